@@ -8,8 +8,8 @@ endmacro()
 # These use the API's messages by their short names, which collide with the library's types. So they are compiled apart.
 cli_folder(store_sources format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
   member_text.cc printer.cc simple.cc table.cc text.cc)
-cli_folder(store_sources keys key_verbs.cc kv.cc lease.cc watch.cc)
-cli_folder(store_sources cluster alarm.cc cluster.cc cluster_verbs.cc hash_agreement.cc leader.cc member.cc snapshot.cc
+cli_folder(store_sources keys kv.cc lease.cc watch.cc)
+cli_folder(store_sources cluster alarm.cc cluster.cc hash_agreement.cc member.cc snapshot.cc
   snapshot_file.cc snapshot_restore.cc progress_bar.cc)
 cli_folder(store_sources accounts accounts.cc)
 conclave_batch(store_verbs conclave_cli_store ${store_sources})
@@ -19,15 +19,14 @@ cli_folder(sources args account_requests.cc arguments.cc help.cc input_rules.cc 
 cli_folder(sources verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
 cli_folder(sources completion completion_verbs.cc typed_line.cc)
 cli_folder(sources turns queue_text.cc supervised.cc turn_queue.cc)
-cli_folder(sources lock lock.cc lock_verbs.cc)
+cli_folder(sources lock lock.cc)
 cli_folder(sources election elect.cc election_text.cc election_verbs.cc)
-cli_folder(sources once once.cc once_text.cc once_verbs.cc)
-cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc
-  semaphore_verbs.cc semaphore_watch.cc)
+cli_folder(sources once once.cc once_text.cc)
+cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc semaphore_watch.cc)
 cli_folder(sources rollout hosts_file.cc plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc
-  rollout_text.cc rollout_verbs.cc)
-cli_folder(sources registry discover.cc register.cc registry_text.cc registry_verbs.cc)
-cli_folder(sources bridges dns.cc gateway_verbs.cc mirror.cc mirror_verbs.cc render.cc catalog.cc fleetlock.cc xds.cc)
+  rollout_text.cc)
+cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
+cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc xds.cc)
 cli_folder(sources status status.cc status_json.cc status_text.cc)
 cli_folder(sources console console.cc)
 

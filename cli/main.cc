@@ -10,6 +10,7 @@
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/exit_status.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/client/grpc/own_program.h"
 #include "conclave/runner/guardian/notice.h"
@@ -55,5 +56,7 @@ int main(int argc, char** argv) {
   }
   explain_failures_with(unread_variables(*arguments, variable));
   conclave::explain_remarks_with(explanation_of);
-  return run_verb({*arguments, command_line(argc, argv)});
+  for (const std::string& warning : arguments->warnings) say("warning: " + warning);
+  arguments->command_line = command_line(argc, argv);
+  return arguments->verb->run(*arguments);
 }

@@ -10,7 +10,7 @@
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/account_text.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 
 namespace conclave::cli {
 namespace {
@@ -93,16 +93,16 @@ Result<std::string> read_new_password(const std::string& user, bool is_interacti
       line += '\n' + *rest;
     }
     if (std::string password = password_in(line); !password.empty()) return password;
-    return Error{Errc::invalid_argument, "there is no password on standard input"};
+    return usage_error("there is no password on standard input");
   }
   const auto typed = [](const std::string& question) {
     const char* text = ::getpass(question.c_str());  // NOLINT(concurrency-mt-unsafe): one thread
     return password_in(text != nullptr ? text : "");
   };
   const std::string password = typed("Password of " + user + ": ");
-  if (password.empty()) return Error{Errc::invalid_argument, "the password is empty"};
+  if (password.empty()) return usage_error("the password is empty");
   if (typed("Type password of " + user + " again for confirmation: ") == password) return password;
-  return Error{Errc::invalid_argument, "the passwords differ"};
+  return usage_error("the passwords differ");
 }
 
 Result<std::string> new_password(const PasswordFlags& flags) {
@@ -120,36 +120,35 @@ std::string lines(const auto& names) {
   return text;
 }
 
-int run_user_add(const Invocation& invocation) {
-  const PasswordFlags flags = user_add_flags(invocation.arguments);
+int run_user_add(const Arguments& arguments) {
+  const PasswordFlags flags = user_add_flags(arguments);
   const Result<std::string> password = new_password(flags);
   if (!password) return fail(password.error());
   AuthUserAddRequest request;
   request.set_name(flags.user);
   request.set_password(*password);
   if (flags.has_no_password) request.mutable_options()->set_no_password(true);
-  return change<AuthUserAddResponse>(invocation.arguments, "UserAdd", request,
+  return change<AuthUserAddResponse>(arguments, "UserAdd", request,
                                      "User " + flags.user + " created\n");
 }
 
-int run_user_passwd(const Invocation& invocation) {
-  const Result<std::string> password = new_password(user_passwd_flags(invocation.arguments));
+int run_user_passwd(const Arguments& arguments) {
+  const Result<std::string> password = new_password(user_passwd_flags(arguments));
   if (!password) return fail(password.error());
-  auto request = named<AuthUserChangePasswordRequest>(invocation.arguments);
+  auto request = named<AuthUserChangePasswordRequest>(arguments);
   request.set_password(*password);
-  return change<AuthUserChangePasswordResponse>(invocation.arguments, "UserChangePassword", request,
+  return change<AuthUserChangePasswordResponse>(arguments, "UserChangePassword", request,
                                                 "Password updated\n");
 }
 
-int run_user_delete(const Invocation& invocation) {
-  const auto request = named<AuthUserDeleteRequest>(invocation.arguments);
-  return change<AuthUserDeleteResponse>(invocation.arguments, "UserDelete", request,
+int run_user_delete(const Arguments& arguments) {
+  const auto request = named<AuthUserDeleteRequest>(arguments);
+  return change<AuthUserDeleteResponse>(arguments, "UserDelete", request,
                                         "User " + request.name() + " deleted\n");
 }
 
 // All calls use one client, so that the password is asked for only once.
-int run_user_get(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_user_get(const Arguments& arguments) {
   const auto request = named<AuthUserGetRequest>(arguments);
   const bool in_detail = arguments.is_set("detail");
   auto printer = printer_of(arguments);
@@ -173,72 +172,70 @@ int run_user_get(const Invocation& invocation) {
   return status;
 }
 
-int run_user_list(const Invocation& invocation) {
+int run_user_list(const Arguments& arguments) {
   return ask<AuthUserListResponse>(
-      invocation.arguments, "UserList", AuthUserListRequest(), CallKind::read,
+      arguments, "UserList", AuthUserListRequest(), CallKind::read,
       [](const AuthUserListResponse& reply) { return lines(reply.users()); });
 }
 
-int run_user_grant_role(const Invocation& invocation) {
+int run_user_grant_role(const Arguments& arguments) {
   AuthUserGrantRoleRequest request;
-  request.set_user(invocation.arguments.operands.at(0));
-  request.set_role(invocation.arguments.operands.at(1));
+  request.set_user(arguments.operands.at(0));
+  request.set_role(arguments.operands.at(1));
   return change<AuthUserGrantRoleResponse>(
-      invocation.arguments, "UserGrantRole", request,
+      arguments, "UserGrantRole", request,
       "Role " + request.role() + " is granted to user " + request.user() + "\n");
 }
 
-int run_user_revoke_role(const Invocation& invocation) {
-  auto request = named<AuthUserRevokeRoleRequest>(invocation.arguments);
-  request.set_role(invocation.arguments.operands.at(1));
+int run_user_revoke_role(const Arguments& arguments) {
+  auto request = named<AuthUserRevokeRoleRequest>(arguments);
+  request.set_role(arguments.operands.at(1));
   return change<AuthUserRevokeRoleResponse>(
-      invocation.arguments, "UserRevokeRole", request,
+      arguments, "UserRevokeRole", request,
       "Role " + request.role() + " is revoked from user " + request.name() + "\n");
 }
 
-int run_role_add(const Invocation& invocation) {
-  const auto request = named<AuthRoleAddRequest>(invocation.arguments);
-  return change<AuthRoleAddResponse>(invocation.arguments, "RoleAdd", request,
+int run_role_add(const Arguments& arguments) {
+  const auto request = named<AuthRoleAddRequest>(arguments);
+  return change<AuthRoleAddResponse>(arguments, "RoleAdd", request,
                                      "Role " + request.name() + " created\n");
 }
 
-int run_role_delete(const Invocation& invocation) {
-  const auto request = named<AuthRoleDeleteRequest>(invocation.arguments);
-  return change<AuthRoleDeleteResponse>(invocation.arguments, "RoleDelete", request,
+int run_role_delete(const Arguments& arguments) {
+  const auto request = named<AuthRoleDeleteRequest>(arguments);
+  return change<AuthRoleDeleteResponse>(arguments, "RoleDelete", request,
                                         "Role " + request.role() + " deleted\n");
 }
 
-int run_role_get(const Invocation& invocation) {
-  const auto request = named<AuthRoleGetRequest>(invocation.arguments);
+int run_role_get(const Arguments& arguments) {
+  const auto request = named<AuthRoleGetRequest>(arguments);
   return ask<AuthRoleGetResponse>(
-      invocation.arguments, "RoleGet", request, CallKind::read,
+      arguments, "RoleGet", request, CallKind::read,
       [&](const AuthRoleGetResponse& reply) { return role_text(request.role(), reply); });
 }
 
-int run_role_list(const Invocation& invocation) {
+int run_role_list(const Arguments& arguments) {
   return ask<AuthRoleListResponse>(
-      invocation.arguments, "RoleList", AuthRoleListRequest(), CallKind::read,
+      arguments, "RoleList", AuthRoleListRequest(), CallKind::read,
       [](const AuthRoleListResponse& reply) { return lines(reply.roles()); });
 }
 
-int run_role_grant_permission(const Invocation& invocation) {
-  const auto request = grant_permission_request(invocation.arguments);
+int run_role_grant_permission(const Arguments& arguments) {
+  const auto request = grant_permission_request(arguments);
   if (!request) return fail(request.error());
-  return change<AuthRoleGrantPermissionResponse>(invocation.arguments, "RoleGrantPermission",
-                                                 *request,
+  return change<AuthRoleGrantPermissionResponse>(arguments, "RoleGrantPermission", *request,
                                                  "Role " + request->name() + " updated\n");
 }
 
-int run_role_revoke_permission(const Invocation& invocation) {
-  const auto request = revoke_permission_request(invocation.arguments);
+int run_role_revoke_permission(const Arguments& arguments) {
+  const auto request = revoke_permission_request(arguments);
   if (!request) return fail(request.error());
-  return change<AuthRoleRevokePermissionResponse>(invocation.arguments, "RoleRevokePermission",
-                                                  *request, revoked_text(*request));
+  return change<AuthRoleRevokePermissionResponse>(arguments, "RoleRevokePermission", *request,
+                                                  revoked_text(*request));
 }
 
 // As etcdctl does, first makes the role root and gives it to the user root, if they lack it.
-int run_auth_enable(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_auth_enable(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto ask_for = [&]<class Request>(const char* method, const Request& request) {
@@ -258,14 +255,14 @@ int run_auth_enable(const Invocation& invocation) {
   return enabled ? print(std::string("Authentication Enabled\n")) : fail(enabled.error());
 }
 
-int run_auth_disable(const Invocation& invocation) {
-  return change<AuthDisableResponse>(invocation.arguments, "AuthDisable", AuthDisableRequest(),
+int run_auth_disable(const Arguments& arguments) {
+  return change<AuthDisableResponse>(arguments, "AuthDisable", AuthDisableRequest(),
                                      "Authentication Disabled\n");
 }
 
-int run_auth_status(const Invocation& invocation) {
+int run_auth_status(const Arguments& arguments) {
   return ask<AuthStatusResponse>(
-      invocation.arguments, "AuthStatus", AuthStatusRequest(), CallKind::read,
+      arguments, "AuthStatus", AuthStatusRequest(), CallKind::read,
       [](const AuthStatusResponse& reply) {
         return std::string("Authentication Status: ") + (reply.enabled() ? "true" : "false") +
                "\nAuthRevision: " + std::to_string(reply.authrevision()) + "\n";
@@ -278,10 +275,7 @@ constexpr Flag kInteractive{
     .help = "ask for the password on the terminal; with =false, read it from standard input"};
 constexpr Flag kUserAddFlags[] = {
     {.name = "no-password", .help = "the user can only log in with a certificate of this name"},
-    {.name = "new-user-password",
-     .kind = FlagKind::text,
-     .help = "the password, for scripts",
-     .input = InputKind::line},
+    {.name = "new-user-password", .kind = ValueKind::password, .help = "the password, for scripts"},
     kInteractive};
 constexpr Flag kPasswdFlags[] = {kInteractive};
 constexpr Flag kUserGetFlags[] = {{.name = "detail", .help = "also show what the roles allow"}};
@@ -299,129 +293,107 @@ constexpr std::string_view kGrantDetails =
     "\n"
     "The manual's page on security has the whole list, including the roles for rollouts.";
 
-constexpr VerbRow kRows[] = {
-    {{.name = "auth enable",
-      .summary = "require a login, and allow users only what their roles allow",
-      .details = "Create the user root first. That user may do everything.",
-      .example = "  conclave user add root && conclave auth enable"},
-     run_auth_enable},
-    {{.name = "auth disable",
-      .summary = "allow everything to everybody",
-      .example = "  conclave --user root auth disable"},
-     run_auth_disable},
-    {{.name = "auth status",
-      .summary = "show whether authentication is enabled",
-      .example = "  conclave auth status"},
-     run_auth_status},
-    {{.name = "user add",
-      .operands = "NAME[:PASSWORD]",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::login},
-      .summary = "add a user",
-      .details = "Asks for the password if none is given.",
-      .example = "  conclave user add ann",
-      .flags = kUserAddFlags},
-     run_user_add},
-    {{.name = "user delete",
-      .operands = "NAME",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::account},
-      .summary = "delete a user",
-      .example = "  conclave --user root user delete ann"},
-     run_user_delete},
-    {{.name = "user get",
-      .operands = "NAME",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::account},
-      .summary = "show the roles of a user",
-      .example = "  conclave --user ann user get ann --detail",
-      .flags = kUserGetFlags},
-     run_user_get},
-    {{.name = "user list",
-      .summary = "list all users",
-      .example = "  conclave --user root user list"},
-     run_user_list},
-    {{.name = "user passwd",
-      .operands = "NAME",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::account},
-      .summary = "change the password of a user",
-      .details = "The user has to log in again everywhere.",
-      .example = "  conclave --user root user passwd ann",
-      .flags = kPasswdFlags},
-     run_user_passwd},
-    {{.name = "user grant-role",
-      .operands = "NAME ROLE",
-      .operands_min = 2,
-      .operands_max = 2,
-      .operand_inputs = {InputKind::account, InputKind::account},
-      .summary = "give a user a role",
-      .example = "  conclave --user root user grant-role ann deployer"},
-     run_user_grant_role},
-    {{.name = "user revoke-role",
-      .operands = "NAME ROLE",
-      .operands_min = 2,
-      .operands_max = 2,
-      .operand_inputs = {InputKind::account, InputKind::account},
-      .summary = "take a role from a user",
-      .example = "  conclave --user root user revoke-role ann deployer"},
-     run_user_revoke_role},
-    {{.name = "role add",
-      .operands = "ROLE",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::account},
-      .summary = "add a role",
-      .example = "  conclave --user root role add deployer"},
-     run_role_add},
-    {{.name = "role delete",
-      .operands = "ROLE",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::account},
-      .summary = "delete a role, and take it from its users",
-      .example = "  conclave --user root role delete deployer"},
-     run_role_delete},
-    {{.name = "role get",
-      .operands = "ROLE",
-      .operands_min = 1,
-      .operands_max = 1,
-      .operand_inputs = {InputKind::account},
-      .summary = "show what a role allows",
-      .example = "  conclave --user root role get deployer"},
-     run_role_get},
-    {{.name = "role list",
-      .summary = "list all roles",
-      .example = "  conclave --user root role list"},
-     run_role_list},
-    {{.name = "role grant-permission",
-      .operands = "ROLE TYPE KEY [RANGE_END]",
-      .operands_min = 3,
-      .operands_max = 4,
-      .operand_inputs = {InputKind::account, InputKind::word},
-      .summary = "let a role read or write keys",
-      .details = kGrantDetails,
-      .example = "  conclave --user root role grant-permission deployer readwrite deploy/ --prefix",
-      .flags = kRangeFlags},
-     run_role_grant_permission},
-    {{.name = "role revoke-permission",
-      .operands = "ROLE KEY [RANGE_END]",
-      .operands_min = 2,
-      .operands_max = 3,
-      .operand_inputs = {InputKind::account},
-      .summary = "take back what was granted for exactly these keys",
-      .example = "  conclave --user root role revoke-permission deployer deploy/ --prefix",
-      .flags = kRangeFlags},
-     run_role_revoke_permission},
+constexpr Verb kRows[] = {
+    {.name = "auth enable",
+     .summary = "require a login, and allow users only what their roles allow",
+     .details = "Create the user root first. That user may do everything.",
+     .example = "  conclave user add root && conclave auth enable",
+     .run = run_auth_enable},
+    {.name = "auth disable",
+     .summary = "allow everything to everybody",
+     .example = "  conclave --user root auth disable",
+     .run = run_auth_disable},
+    {.name = "auth status",
+     .summary = "show whether authentication is enabled",
+     .example = "  conclave auth status",
+     .run = run_auth_status},
+    {.name = "user add",
+     .operands = "NAME[:PASSWORD]",
+     .operand_kinds = {ValueKind::login},
+     .summary = "add a user",
+     .details = "Asks for the password if none is given.",
+     .example = "  conclave user add ann",
+     .flags = kUserAddFlags,
+     .run = run_user_add},
+    {.name = "user delete",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::account},
+     .summary = "delete a user",
+     .example = "  conclave --user root user delete ann",
+     .run = run_user_delete},
+    {.name = "user get",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::account},
+     .summary = "show the roles of a user",
+     .example = "  conclave --user ann user get ann --detail",
+     .flags = kUserGetFlags,
+     .run = run_user_get},
+    {.name = "user list",
+     .summary = "list all users",
+     .example = "  conclave --user root user list",
+     .run = run_user_list},
+    {.name = "user passwd",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::account},
+     .summary = "change the password of a user",
+     .details = "The user has to log in again everywhere.",
+     .example = "  conclave --user root user passwd ann",
+     .flags = kPasswdFlags,
+     .run = run_user_passwd},
+    {.name = "user grant-role",
+     .operands = "NAME ROLE",
+     .operand_kinds = {ValueKind::account, ValueKind::account},
+     .summary = "give a user a role",
+     .example = "  conclave --user root user grant-role ann deployer",
+     .run = run_user_grant_role},
+    {.name = "user revoke-role",
+     .operands = "NAME ROLE",
+     .operand_kinds = {ValueKind::account, ValueKind::account},
+     .summary = "take a role from a user",
+     .example = "  conclave --user root user revoke-role ann deployer",
+     .run = run_user_revoke_role},
+    {.name = "role add",
+     .operands = "ROLE",
+     .operand_kinds = {ValueKind::account},
+     .summary = "add a role",
+     .example = "  conclave --user root role add deployer",
+     .run = run_role_add},
+    {.name = "role delete",
+     .operands = "ROLE",
+     .operand_kinds = {ValueKind::account},
+     .summary = "delete a role, and take it from its users",
+     .example = "  conclave --user root role delete deployer",
+     .run = run_role_delete},
+    {.name = "role get",
+     .operands = "ROLE",
+     .operand_kinds = {ValueKind::account},
+     .summary = "show what a role allows",
+     .example = "  conclave --user root role get deployer",
+     .run = run_role_get},
+    {.name = "role list",
+     .summary = "list all roles",
+     .example = "  conclave --user root role list",
+     .run = run_role_list},
+    {.name = "role grant-permission",
+     .operands = "ROLE TYPE KEY [RANGE_END]",
+     .operand_kinds = {ValueKind::account, ValueKind::word},
+     .summary = "let a role read or write keys",
+     .details = kGrantDetails,
+     .example = "  conclave --user root role grant-permission deployer readwrite deploy/ --prefix",
+     .flags = kRangeFlags,
+     .run = run_role_grant_permission},
+    {.name = "role revoke-permission",
+     .operands = "ROLE KEY [RANGE_END]",
+     .operand_kinds = {ValueKind::account},
+     .summary = "take back what was granted for exactly these keys",
+     .example = "  conclave --user root role revoke-permission deployer deploy/ --prefix",
+     .flags = kRangeFlags,
+     .run = run_role_revoke_permission},
 };
 
 }  // namespace
 
-std::span<const VerbRow> account_verbs() {
+std::span<const Verb> account_verbs() {
   return kRows;
 }
 

@@ -22,8 +22,7 @@ Result<etcdserverpb::AuthRoleGrantPermissionRequest> grant_permission_request(
   } else if (operands[1] == "readwrite") {
     permission.set_permtype(authpb::Permission::READWRITE);
   } else {
-    return Error{Errc::invalid_argument,
-                 "TYPE is read, write or readwrite, not \"" + operands[1] + "\""};
+    return usage_error("TYPE is read, write or readwrite, not \"" + operands[1] + "\"");
   }
   return request;
 }

@@ -26,7 +26,7 @@ bool Arguments::is_set(std::string_view flag) const {
   return parse_boolean(value(flag).text).value_or(false);
 }
 bool Arguments::is_in_effect(const Flag& flag) const {
-  return flag.kind == FlagKind::boolean ? is_set(flag.name) : has(flag.name);
+  return flag.kind == ValueKind::boolean ? is_set(flag.name) : has(flag.name);
 }
 std::string Arguments::text(std::string_view flag) const {
   return value(flag).text;
@@ -48,13 +48,18 @@ std::vector<std::string> Arguments::list(std::string_view flag) const {
   return pieces;
 }
 
+std::vector<std::string> Arguments::values(std::string_view flag) const {
+  if (!has(flag)) return {};
+  const std::vector<std::string_view> parts = parts_of(value(flag).text, '\0');
+  return {parts.begin(), parts.end()};
+}
+
 Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view flag) const {
   std::map<std::string, std::string> values;
   for (const std::string& pair : list(flag)) {
     const std::size_t equals = pair.find('=');
     if (equals == 0 || equals == std::string::npos) {
-      return Error{Errc::invalid_argument,
-                   "--" + std::string(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair};
+      return usage_error("--" + std::string(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair);
     }
     values[pair.substr(0, equals)] = pair.substr(equals + 1);
   }
@@ -80,7 +85,7 @@ Result<void> Arguments::read_password_files(const FileReader& read) {
     }
     std::string& login = values_["dest-user"].text;
     if (login.empty() || login.find(':') != std::string::npos) {
-      return Error{Errc::invalid_argument, named.origin + " needs --dest-user with a NAME alone"};
+      return usage_error(named.origin + " needs --dest-user with a NAME alone");
     }
     values_["dest-user"].raw_text = (login + ":").append(raw);
     login += ":" + password;

@@ -41,12 +41,12 @@ inline std::vector<std::string> spelled_for_boost(std::span<const std::string> w
     out.push_back("--" + std::string(flag->name));
     if (equals != std::string::npos) {
       out.back() += words[i].substr(equals);
-    } else if (flag->kind == FlagKind::boolean) {
+    } else if (flag->kind == ValueKind::boolean) {
       out.back() += "=true";
     } else if (++i < words.size()) {
       // As a word of its own, a value that looks like a short flag is taken for a missing one.
       const Flag* const alike = flag_named(words[i]);
-      if (alike != nullptr && alike->kind == FlagKind::boolean) {
+      if (alike != nullptr && alike->kind == ValueKind::boolean) {
         out.back() += "=" + words[i];
       } else {
         out.push_back(words[i]);

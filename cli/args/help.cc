@@ -11,49 +11,33 @@ namespace {
 
 constexpr Flag kGlobal[] = {
     {.name = "endpoints",
-     .kind = FlagKind::text,
+     .kind = ValueKind::addresses,
      .fallback = "127.0.0.1:2379",
-     .help = "addresses of the members, separated by commas",
-     .input = InputKind::addresses},
+     .help = "addresses of the members, separated by commas"},
     {.name = "command-timeout",
-     .kind = FlagKind::duration,
+     .kind = ValueKind::duration,
      .fallback = "5s",
      .help = "how long one request may take"},
     {.name = "dial-timeout",
-     .kind = FlagKind::duration,
+     .kind = ValueKind::duration,
      .fallback = "2s",
      .help = "how long connecting to one address may take"},
     {.name = "write-out",
      .letter = 'w',
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "simple",
-     .help = "output format: simple, json, fields, table or protobuf",
-     .input = InputKind::word},
+     .help = "output format: simple, json, fields, table or protobuf"},
     {.name = "hex", .help = "print keys and values in hexadecimal"},
     {.name = "cacert",
-     .kind = FlagKind::text,
-     .help = "PEM file of the CA that signed the server's certificate",
-     .input = InputKind::path},
-    {.name = "cert",
-     .kind = FlagKind::text,
-     .help = "PEM file of the client's certificate",
-     .input = InputKind::path},
-    {.name = "key",
-     .kind = FlagKind::text,
-     .help = "PEM file of the client's private key",
-     .input = InputKind::path},
-    {.name = "user",
-     .kind = FlagKind::text,
-     .help = "user to log in as: NAME or NAME:PASSWORD",
-     .input = InputKind::login},
-    {.name = "password",
-     .kind = FlagKind::text,
-     .help = "password of --user",
-     .input = InputKind::line},
+     .kind = ValueKind::path,
+     .help = "PEM file of the CA that signed the server's certificate"},
+    {.name = "cert", .kind = ValueKind::path, .help = "PEM file of the client's certificate"},
+    {.name = "key", .kind = ValueKind::path, .help = "PEM file of the client's private key"},
+    {.name = "user", .kind = ValueKind::login, .help = "user to log in as: NAME or NAME:PASSWORD"},
+    {.name = "password", .kind = ValueKind::password, .help = "password of --user"},
     {.name = "password-file",
-     .kind = FlagKind::text,
-     .help = "file whose first line is the password of --user; - is standard input",
-     .input = InputKind::path},
+     .kind = ValueKind::path,
+     .help = "file whose first line is the password of --user; - is standard input"},
 };
 
 std::string flag_lines(std::span<const Flag> flags) {
@@ -96,17 +80,9 @@ std::string global_flag_lines() {
 std::string flag_form(const Flag& flag) {
   std::string form = flag.letter == 0 ? "--" : std::string("-") + flag.letter + ", --";
   form += flag.name;
-  switch (flag.kind) {
-    case FlagKind::boolean:
-      break;
-    case FlagKind::text:
-      return form + " TEXT";
-    case FlagKind::number:
-      return form + " N";
-    case FlagKind::duration:
-      return form + " TIME";
-  }
-  return form;
+  if (flag.kind == ValueKind::boolean) return form;
+  if (flag.kind == ValueKind::number) return form + " N";
+  return form + (flag.kind == ValueKind::duration ? " TIME" : " TEXT");
 }
 
 std::string usage_of(const Verb& verb) {

@@ -56,43 +56,47 @@ std::vector<std::string_view> items_of(std::string_view text, char separator) {
   return items;
 }
 
-std::string cleaned_input(InputKind kind, std::string_view text) {
+std::string cleaned_input(ValueKind kind, std::string_view text) {
   switch (kind) {
-    case InputKind::login:
+    case ValueKind::login:
       return std::string(text.find(':') == std::string_view::npos ? text : without_line_end(text));
-    case InputKind::line:
+    case ValueKind::line:
+    case ValueKind::password:
       return std::string(as_line(text));
-    case InputKind::path:
+    case ValueKind::path:
       return path_as_meant(text);
-    case InputKind::word:
+    case ValueKind::word:
+    case ValueKind::boolean:
+    case ValueKind::number:
+    case ValueKind::duration:
       return std::string(without_padding(text));
-    case InputKind::addresses:
+    case ValueKind::addresses:
       return as_list(text);
-    case InputKind::seconds:
+    case ValueKind::seconds:
       return in_seconds(without_padding(text));
     default:
       return std::string(text);
   }
 }
 
-Result<std::string> warning_about(InputKind kind, std::string_view text,
+Result<std::string> warning_about(ValueKind kind, std::string_view text,
                                   const std::string& subject) {
   std::string oddity;
   switch (kind) {
-    case InputKind::login:
-      return warning_about(InputKind::account, text.substr(0, text.find(':')), subject);
-    case InputKind::named_value:
-      return warning_about(InputKind::name, trimmed(text.substr(0, text.find('='))), subject);
-    case InputKind::account:
+    case ValueKind::login:
+      return warning_about(ValueKind::account, text.substr(0, text.find(':')), subject);
+    case ValueKind::named_value:
+      return warning_about(ValueKind::name, trimmed(text.substr(0, text.find('='))), subject);
+    case ValueKind::account:
       // The API carries it as UTF-8, so the store could not read the request.
       if (!is_utf8(text)) return Error{Errc::invalid_argument, subject + " must be UTF-8"};
       [[fallthrough]];
-    case InputKind::name:
-    case InputKind::key_part:
-    case InputKind::exclusive_name:
+    case ValueKind::name:
+    case ValueKind::key_part:
+    case ValueKind::exclusive_name:
       oddity = oddity_of_name(text);
       break;
-    case InputKind::prefix:
+    case ValueKind::prefix:
       oddity = oddity_of_prefix(text);
       break;
     default:
@@ -101,8 +105,8 @@ Result<std::string> warning_about(InputKind kind, std::string_view text,
   if (oddity.empty()) return oddity;
   oddity += ": " + go_quoted(text);
   if (text.ends_with('\r')) oddity += " (\\r comes from a file with Windows line ends)";
-  if (kind == InputKind::exclusive_name ||
-      (kind == InputKind::key_part && oddity.starts_with(kControl))) {
+  if (kind == ValueKind::exclusive_name ||
+      (kind == ValueKind::key_part && oddity.starts_with(kControl))) {
     return Error{Errc::invalid_argument, subject + " must not " + oddity};
   }
   return subject + " should not " + oddity + "; it is used as given";

@@ -9,14 +9,14 @@
 
 namespace conclave::cli {
 
-// Applies the rules that InputKind describes to one word of a command line.
+// Applies the rules that ValueKind describes to one word of a command line.
 
 // The text without the characters that its kind loses.
-std::string cleaned_input(InputKind kind, std::string_view text);
+std::string cleaned_input(ValueKind kind, std::string_view text);
 
 // The warning that the text deserves; empty if it deserves none. Errors: invalid_argument if its
 // kind refuses it. Both begin with `subject`, and never contain a password.
-Result<std::string> warning_about(InputKind kind, std::string_view text,
+Result<std::string> warning_about(ValueKind kind, std::string_view text,
                                   const std::string& subject);
 
 // The parts of a text between the separators, empty ones too.

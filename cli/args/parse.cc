@@ -27,19 +27,19 @@ constexpr Flag kHelp{.name = "help", .letter = 'h', .help = "print this and exit
 // Returns what is wrong with the value; nullopt if it is valid.
 std::optional<std::string> value_error(const Flag& flag, const std::string& text) {
   switch (flag.kind) {
-    case FlagKind::boolean:
+    case ValueKind::boolean:
       if (parse_boolean(text).has_value()) return std::nullopt;
       return "takes true or false, not " + go_quoted(text);
-    case FlagKind::text:
-      return std::nullopt;
-    case FlagKind::number:
+
+    case ValueKind::number:
       if (parse_number(text)) return std::nullopt;
       return "takes a whole number, not " + go_quoted(text);
-    case FlagKind::duration:
+    case ValueKind::duration:
       if (parse_duration(text)) return std::nullopt;
       return "takes a time as 500ms, 5s, 10m, 1h30m or 7d, not " + go_quoted(text);
+    default:
+      return std::nullopt;
   }
-  return std::nullopt;
 }
 
 std::vector<Flag> flags_of_no_verb() {
@@ -52,7 +52,7 @@ std::vector<Flag> flags_of_no_verb() {
 bool takes_next_word(const std::string& word) {
   if (word.find('=') != std::string::npos) return false;
   for (const Flag& flag : global_flags()) {
-    if (names(word, flag)) return flag.kind != FlagKind::boolean;
+    if (names(word, flag)) return flag.kind != ValueKind::boolean;
   }
   return false;
 }
@@ -65,9 +65,21 @@ std::size_t next_plain_word(std::span<const std::string> words, std::size_t from
   return std::min(index, words.size());
 }
 
+// The words of Verb::operands up to its first flag.
+std::vector<std::string_view> operand_words(const Verb& verb) {
+  if (verb.operands.empty()) return {};
+  return items_of(verb.operands.substr(0, verb.operands.find(" --")), ' ');
+}
+
+std::size_t operands_min(const Verb& verb) {
+  const auto is_needed = [](std::string_view word) { return !word.starts_with('['); };
+  const auto needed = std::ranges::count_if(operand_words(verb), is_needed);
+  return static_cast<std::size_t>(verb.checks_last_operand ? needed - 1 : needed);
+}
+
 // "NAME [VALUE]" has NAME and VALUE.
 std::string_view operand_word(const Verb& verb, std::size_t index) {
-  const std::string_view word = items_of(verb.operands, ' ').at(index);
+  const std::string_view word = operand_words(verb).at(index);
   return word.starts_with('[') ? word.substr(1, word.size() - 2) : word;
 }
 
@@ -92,8 +104,8 @@ std::string as_typed(std::string_view word) {
 std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view text,
                                              char separator) {
   if (!flag.is_list) return {text};
-  return flag.input == InputKind::exclusive_name ? parts_of(text, separator)
-                                                 : items_of(text, separator);
+  return flag.kind == ValueKind::exclusive_name ? parts_of(text, separator)
+                                                : items_of(text, separator);
 }
 
 }  // namespace
@@ -138,8 +150,8 @@ class Parser {
     }
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
-    return {Errc::invalid_argument,
-            what + (what.ends_with('?') ? " See" : "; see") + " conclave" + verb + " --help"};
+    return usage_error(what + (what.ends_with('?') ? " See" : "; see") + " conclave" + verb +
+                       " --help");
   }
 
   void split_command() {
@@ -307,15 +319,15 @@ class Parser {
 
   // `origin`: the flag or the variable.
   Result<void> set(const Flag& flag, const std::string& given, const std::string& origin) {
-    const InputKind kind = flag.kind == FlagKind::text ? flag.input : InputKind::word;
+    const ValueKind kind = flag.kind;
     const std::string text = cleaned_input(kind, given);
     if (const auto bad = value_error(flag, text)) return wrong(origin + " " + *bad);
     const char separator = flag.items_have_commas ? '\0' : ',';
     for (const std::string_view item : items_to_check(flag, text, separator)) {
       // If a login succeeds, its name is no mistake; if it fails, the store says so.
-      if (kind == InputKind::login) continue;
+      if (kind == ValueKind::login) continue;
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
-      if (kind == InputKind::named_value) warn_of_replaced_name(item, origin);
+      if (kind == ValueKind::named_value) warn_of_replaced_name(item, origin);
     }
     Arguments::Value& value = arguments_.values_[std::string(flag.name)];
     if (flag.is_list && value.given) {
@@ -328,7 +340,7 @@ class Parser {
     return {};
   }
 
-  Result<void> check_input(InputKind kind, std::string_view text, const std::string& subject) {
+  Result<void> check_input(ValueKind kind, std::string_view text, const std::string& subject) {
     Result<std::string> warning = warning_about(kind, text, subject);
     if (!warning) return wrong(warning.error().message);
     if (!warning->empty()) warn(*std::move(warning));
@@ -363,8 +375,8 @@ class Parser {
   Result<void> clean_operands() {
     const Verb& verb = *arguments_.verb;
     for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
-      InputKind kind = verb.operand_inputs.at(i);
-      if (kind == InputKind::exclusive_name && acts_on_existing()) kind = InputKind::name;
+      ValueKind kind = verb.operand_kinds.at(i);
+      if (kind == ValueKind::exclusive_name && acts_on_existing()) kind = ValueKind::name;
       std::string& word = arguments_.operands[i];
       word = cleaned_input(kind, word);
       if (auto checked = check_input(kind, word, subject_of(verb, i)); !checked) return checked;
@@ -375,7 +387,7 @@ class Parser {
   // `word` is one of Flag::excludes or Flag::needs.
   bool is_given(std::string_view word) const {
     if (word == "COMMAND") return !arguments_.command.empty();
-    for (std::size_t i = 0; i < arguments_.verb->operands_max; ++i) {
+    for (std::size_t i = 0; i < operand_words(*arguments_.verb).size(); ++i) {
       if (operand_word(*arguments_.verb, i) == word) return i < arguments_.operands.size();
     }
     return arguments_.is_in_effect(flag_of(word));
@@ -446,9 +458,10 @@ class Parser {
     // A NAME that begins with a dash can stand only after "--", as in `lock --break 5 -- -x`.
     const bool name_follows = operands.empty() && !after_dashes_.empty() &&
                               after_dashes_.front().starts_with('-') && acts_on_existing();
+    const std::size_t operands_max = operand_words(*verb).size();
     if (verb->takes_command && !name_follows) {
-      if (operands.size() > verb->operands_max) {
-        const auto extra = operands.begin() + static_cast<std::ptrdiff_t>(verb->operands_max);
+      if (operands.size() > operands_max) {
+        const auto extra = operands.begin() + static_cast<std::ptrdiff_t>(operands_max);
         arguments_.command.assign(extra, operands.end());
         operands.erase(extra, operands.end());
       }
@@ -460,11 +473,11 @@ class Parser {
     }
     const std::string usage =
         "conclave " + std::string(verb->name) + " " + std::string(verb->operands);
-    if (operands.size() < verb->operands_min) {
+    if (operands.size() < operands_min(*verb)) {
       return wrong("too few arguments: " + usage);
     }
-    if (operands.size() > verb->operands_max) {
-      return wrong("unexpected argument " + go_quoted(operands[verb->operands_max]) + ": " + usage);
+    if (operands.size() > operands_max) {
+      return wrong("unexpected argument " + go_quoted(operands[operands_max]) + ": " + usage);
     }
     return {};
   }

@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/result.h"
@@ -19,6 +20,9 @@ namespace conclave::cli {
 // its row of the verb's table.
 class Arguments {
  public:
+  // Whether the verb has this flag. It is for code that serves several verbs.
+  bool takes(std::string_view flag) const { return values_.contains(flag); }
+
   // `flag` must be one of the verb's or the global flags; anything else is a programming error and
   // ends the process.
   bool has(std::string_view flag) const;     // given, on the command line or in the environment
@@ -31,6 +35,8 @@ class Arguments {
   std::chrono::milliseconds duration(std::string_view flag) const;
   // The parts of a text that is separated by commas, without empty ones.
   std::vector<std::string> list(std::string_view flag) const;
+  // One value for each time that the flag is given. The flag must have Flag::items_have_commas.
+  std::vector<std::string> values(std::string_view flag) const;
   // A list of NAME=VALUE. Errors: invalid_argument, naming the flag.
   Result<std::map<std::string, std::string>> pairs(std::string_view flag) const;
 
@@ -46,6 +52,7 @@ class Arguments {
   std::vector<std::string> operands;
   std::vector<std::string> command;
   std::vector<std::string> warnings;  // about input that is accepted, but looks like a mistake
+  std::span<char> command_line{};     // the bytes of argv
 
  private:
   friend class Parser;
@@ -59,6 +66,11 @@ class Arguments {
 
   std::map<std::string, Value, std::less<>> values_;
 };
+
+// The error for a wrong command line.
+inline Error usage_error(std::string message) {
+  return {Errc::invalid_argument, std::move(message)};
+}
 
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;
 

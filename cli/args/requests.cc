@@ -15,35 +15,27 @@ constexpr Flag kGetFlags[] = {
     {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
     {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"},
     {.name = "limit",
-     .kind = FlagKind::number,
+     .kind = ValueKind::number,
      .fallback = "0",
      .help = "print at most N keys; 0 means all"},
-    {.name = "rev", .kind = FlagKind::number, .fallback = "0", .help = "as of this revision"},
-    {.name = "order",
-     .kind = FlagKind::text,
-     .help = "ASCEND or DESCEND",
-     .input = InputKind::word},
-    {.name = "sort-by",
-     .kind = FlagKind::text,
-     .help = "KEY, VERSION, CREATE, MODIFY or VALUE",
-     .input = InputKind::word},
+    {.name = "rev", .kind = ValueKind::number, .fallback = "0", .help = "as of this revision"},
+    {.name = "order", .kind = ValueKind::word, .help = "ASCEND or DESCEND"},
+    {.name = "sort-by", .kind = ValueKind::word, .help = "KEY, VERSION, CREATE, MODIFY or VALUE"},
     {.name = "keys-only", .help = "without the values"},
     {.name = "count-only", .help = "only how many there are"},
     {.name = "print-value-only", .help = "only the values (with -w simple)"},
     {.name = "consistency",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "l",
      .help =
          "l (linearizable) reads the latest data; s (serializable) asks one member, whose data may "
-         "be old",
-     .input = InputKind::word},
+         "be old"},
 };
 constexpr Flag kPutFlags[] = {
     {.name = "lease",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "0",
-     .help = "lease to attach, hexadecimal",
-     .input = InputKind::word},
+     .help = "lease to attach, hexadecimal"},
     {.name = "prev-kv", .help = "print what was there before"},
     {.name = "ignore-value", .help = "keep the value, change the lease", .excludes = "VALUE"},
     {.name = "ignore-lease", .help = "keep the lease, change the value"},
@@ -56,31 +48,21 @@ constexpr Flag kDelFlags[] = {
 constexpr Verb kVerbs[] = {
     {.name = "put",
      .operands = "KEY [VALUE]",
-     .operands_min = 1,
-     .operands_max = 2,
      .summary = "write a key",
      .details = "Without VALUE, the value is read from standard input.",
      .example = "  conclave put config/limit 10",
      .flags = kPutFlags},
     {.name = "get",
      .operands = "KEY [RANGE_END]",
-     .operands_min = 1,
-     .operands_max = 2,
      .summary = "read a key, or the keys from KEY up to, not including, RANGE_END",
      .example = "  conclave get --prefix config/",
      .flags = kGetFlags},
     {.name = "del",
      .operands = "KEY [RANGE_END]",
-     .operands_min = 1,
-     .operands_max = 2,
      .summary = "delete a key or a range of keys",
      .example = "  conclave del --prefix config/",
      .flags = kDelFlags},
 };
-
-Error invalid(std::string message) {
-  return {Errc::invalid_argument, std::move(message)};
-}
 
 std::string upper(std::string text) {
   std::transform(text.begin(), text.end(), text.begin(),
@@ -96,7 +78,7 @@ Result<void> set_sorting(const Arguments& arguments, RangeRequest& request) {
   } else if (order == "DESCEND") {
     request.set_sort_order(RangeRequest::DESCEND);
   } else if (!order.empty()) {
-    return invalid("--order takes ASCEND or DESCEND, not \"" + arguments.text("order") + "\"");
+    return usage_error("--order takes ASCEND or DESCEND, not \"" + arguments.text("order") + "\"");
   } else if (!target.empty()) {
     request.set_sort_order(RangeRequest::ASCEND);
   }
@@ -112,8 +94,8 @@ Result<void> set_sorting(const Arguments& arguments, RangeRequest& request) {
     request.set_sort_target(value);
     return {};
   }
-  return invalid("--sort-by takes KEY, VERSION, CREATE, MODIFY or VALUE, not \"" +
-                 arguments.text("sort-by") + "\"");
+  return usage_error("--sort-by takes KEY, VERSION, CREATE, MODIFY or VALUE, not \"" +
+                     arguments.text("sort-by") + "\"");
 }
 
 }  // namespace
@@ -126,7 +108,7 @@ KeyRange key_range(const Arguments& arguments, std::size_t key_index) {
   const std::string& key = arguments.operands.at(key_index);
   if (arguments.operands.size() > key_index + 1) return {key, arguments.operands[key_index + 1]};
   const bool prefix = arguments.is_set("prefix");
-  const bool from_key = arguments.verb->name != "watch" && arguments.is_set("from-key");
+  const bool from_key = arguments.takes("from-key") && arguments.is_set("from-key");
   if (!prefix && !from_key) return {key, ""};
   const std::string everything(1, '\0');
   if (key.empty()) return {everything, everything};
@@ -136,7 +118,7 @@ KeyRange key_range(const Arguments& arguments, std::size_t key_index) {
 Result<bool> is_linearizable(const Arguments& arguments) {
   const std::string consistency = arguments.text("consistency");
   if (consistency == "l" || consistency == "s") return consistency == "l";
-  return invalid("--consistency takes l or s, not \"" + consistency + "\"");
+  return usage_error("--consistency takes l or s, not \"" + consistency + "\"");
 }
 
 Result<RangeRequest> range_request(const Arguments& arguments) {
@@ -161,14 +143,15 @@ Result<etcdserverpb::PutRequest> put_request(
   request.set_key(arguments.operands.at(0));
   const auto lease = parse_lease(arguments.text("lease"));
   if (!lease) {
-    return invalid("--lease takes a hexadecimal lease id, not \"" + arguments.text("lease") + "\"");
+    return usage_error("--lease takes a hexadecimal lease id, not \"" + arguments.text("lease") +
+                       "\"");
   }
   request.set_lease(*lease);
   request.set_prev_kv(arguments.is_set("prev-kv"));
   request.set_ignore_value(arguments.is_set("ignore-value"));
   request.set_ignore_lease(arguments.is_set("ignore-lease"));
   if (request.ignore_lease() && *lease != 0) {
-    return invalid("--lease and --ignore-lease exclude each other");
+    return usage_error("--lease and --ignore-lease exclude each other");
   }
   if (arguments.operands.size() > 1) {
     request.set_value(arguments.operands[1]);

@@ -30,7 +30,15 @@ void hide_after_colon(char* text) {
 // This need not know which flags take a value: it always treats the word after a password flag as
 // that flag's value.
 void hide_passwords(const Arguments& arguments, std::span<char* const> words) {
-  const bool adds_user = arguments.verb != nullptr && arguments.verb->name == "user add";
+  const Verb& verb = *arguments.verb;
+  const auto kind_of = [&verb](std::string_view word) {
+    for (const std::span<const Flag> flags : {global_flags(), verb.flags}) {
+      for (const Flag& flag : flags) {
+        if (word.starts_with("--") && word.substr(2) == flag.name) return flag.kind;
+      }
+    }
+    return ValueKind::text;
+  };
   std::string_view previous;
   for (char* const word : words) {
     if (std::string_view(word) == "--") return;  // what follows is a command
@@ -40,13 +48,11 @@ void hide_passwords(const Arguments& arguments, std::span<char* const> words) {
       flag = {word, static_cast<std::size_t>(equals - word)};
       value = equals + 1;
     }
-    if (flag == "--password" || flag == "--new-user-password") hide(value);
+    if (kind_of(flag) == ValueKind::password) hide(value);
     // The operand may have lost a line end.
-    const bool is_new_user =
-        adds_user && value == word && std::string_view(word).starts_with(arguments.operands.at(0));
-    if (flag == "--user" || flag == "--dest-user" || is_new_user) {
-      hide_after_colon(value);
-    }
+    const bool is_login_operand = verb.operand_kinds.front() == ValueKind::login && value == word &&
+                                  std::string_view(word).starts_with(arguments.operands.at(0));
+    if (kind_of(flag) == ValueKind::login || is_login_operand) hide_after_colon(value);
   }
 }
 

@@ -8,8 +8,8 @@
 namespace conclave::cli {
 
 // Overwrites the passwords in the words of the command line, since every user of the machine can
-// see these in the list of processes. `arguments` must have been parsed before; they keep the
-// passwords.
+// see these in the list of processes. `arguments` must have been parsed before, and must name a
+// verb; they keep the passwords.
 void hide_passwords(const Arguments& arguments, std::span<char* const> words);
 
 // The bytes of a file of 64 KiB at most; "-" is standard input. Errors: io, with the path.

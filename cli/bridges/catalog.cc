@@ -2,16 +2,16 @@
 #include <utility>
 
 #include "conclave/catalog/bridge.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
-#include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
 namespace {
 
 Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
   if (arguments.text("datacenter").empty()) {
-    return Error{Errc::invalid_argument, "--datacenter must not be empty"};
+    return usage_error("--datacenter must not be empty");
   }
   Result<http::ServerOptions> listener = listener_options(arguments);
   if (!listener) return listener.error();
@@ -21,21 +21,19 @@ Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
                                operator_log(arguments)};
 }
 
-int run_catalog(const Invocation& invocation) {
-  return run_bridge(invocation.arguments, catalog_flags(invocation.arguments), catalog::serve);
+int run_catalog(const Arguments& arguments) {
+  return run_bridge(arguments, catalog_flags(arguments), catalog::serve);
 }
 
 constexpr Flag kCatalogFlags[] = {
     {.name = "listen",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "127.0.0.1:8500",
-     .help = "HOST:PORT to serve on",
-     .input = InputKind::word},
+     .help = "HOST:PORT to serve on"},
     {.name = "datacenter",
-     .kind = FlagKind::text,
+     .kind = ValueKind::name,
      .fallback = "dc1",
-     .help = "the datacenter name to report",
-     .input = InputKind::name},
+     .help = "the datacenter name to report"},
     {.name = "traefik-weights",
      .help = "pass the weights to Traefik as tags; old versions of Traefik refuse these tags"},
     kCopyFlag,
@@ -69,19 +67,19 @@ constexpr std::string_view kCatalogDetails =
     "Until the registry has been read, the answer is 503. While the cluster is unreachable, "
     "the last answers stay, and a line on stderr says how old they are.";
 
-constexpr VerbRow kCatalogRows[] = {
-    {{.name = "catalog",
-      .summary = "show the services as Consul's catalog, and to Prometheus",
-      .details = kCatalogDetails,
-      .example = "  conclave catalog --listen 127.0.0.1:8500 --copy /var/lib/conclave-catalog\n"
-                 "  curl 'http://127.0.0.1:8500/v1/health/service/web?passing'",
-      .flags = kCatalogFlags},
-     run_catalog},
+constexpr Verb kCatalogRows[] = {
+    {.name = "catalog",
+     .summary = "show the services as Consul's catalog, and to Prometheus",
+     .details = kCatalogDetails,
+     .example = "  conclave catalog --listen 127.0.0.1:8500 --copy /var/lib/conclave-catalog\n"
+                "  curl 'http://127.0.0.1:8500/v1/health/service/web?passing'",
+     .flags = kCatalogFlags,
+     .run = run_catalog},
 };
 
 }  // namespace
 
-std::span<const VerbRow> catalog_verbs() {
+std::span<const Verb> catalog_verbs() {
   return kCatalogRows;
 }
 

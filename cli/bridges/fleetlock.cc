@@ -3,9 +3,10 @@
 #include <utility>
 
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/fleetlock/bridge.h"
+#include "conclave/rollout/summary.h"
 
 namespace conclave::cli {
 namespace {
@@ -13,15 +14,15 @@ namespace {
 Result<fleetlock::ServeOptions> fleetlock_flags(const Arguments& arguments) {
   fleetlock::ServeOptions options{arguments.list("groups"), arguments.duration("long-poll")};
   if (options.long_poll > fleetlock::kLongPollMax) {
-    return Error{Errc::invalid_argument, "--long-poll is 20s at most: clients give up soon after"};
+    return usage_error("--long-poll is 20s at most: clients give up soon after");
   }
   if (arguments.has("groups") && options.groups.empty()) {
-    return Error{Errc::invalid_argument, "--groups names no group"};
+    return usage_error("--groups names no group");
   }
   const auto wrong = std::ranges::find_if_not(options.groups, fleetlock::is_group);
   if (wrong != options.groups.end()) {
-    return Error{Errc::invalid_argument, "no client can name the group " + go_quoted(*wrong) +
-                                             R"(: FleetLock allows letters, digits, "." and "-")"};
+    return usage_error("no client can name the group " + go_quoted(*wrong) +
+                       R"(: FleetLock allows letters, digits, "." and "-")");
   }
   Result<http::ServerOptions> listener = listener_options(arguments);
   if (!listener) return listener.error();
@@ -30,23 +31,22 @@ Result<fleetlock::ServeOptions> fleetlock_flags(const Arguments& arguments) {
   return options;
 }
 
-int run_fleetlock(const Invocation& invocation) {
-  return run_bridge(invocation.arguments, fleetlock_flags(invocation.arguments), fleetlock::serve);
+int run_fleetlock(const Arguments& arguments) {
+  return run_bridge(arguments, fleetlock_flags(arguments), fleetlock::serve);
 }
 
 constexpr Flag kFleetLockFlags[] = {
     {.name = "listen",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "127.0.0.1:3333",
-     .help = "HOST:PORT to serve on",
-     .input = InputKind::word},
+     .help = "HOST:PORT to serve on"},
     {.name = "groups",
-     .kind = FlagKind::text,
+     .kind = ValueKind::key_part,
      .help = "groups to serve, separated by commas (default: all rollouts that have no version)",
      .is_list = true,
-     .input = InputKind::key_part},
+     .recipe = &kRolloutRecipe},
     {.name = "long-poll",
-     .kind = FlagKind::duration,
+     .kind = ValueKind::duration,
      .fallback = "20s",
      .help = "how long a request waits for a free permit, from 0 to 20s"},
     kCertFileFlag,
@@ -69,18 +69,18 @@ constexpr std::string_view kFleetLockDetails =
     "The bridge answers every request within 25 s. While the cluster is unreachable, no host gets\n"
     "a permit, and no host loses one. You can run several bridges side by side.";
 
-constexpr VerbRow kFleetLockRows[] = {
-    {{.name = "fleetlock",
-      .summary = "give permits to reboot by the FleetLock protocol",
-      .details = kFleetLockDetails,
-      .example = "  conclave fleetlock --listen 10.0.0.2:3333 --groups default,workers",
-      .flags = kFleetLockFlags},
-     run_fleetlock},
+constexpr Verb kFleetLockRows[] = {
+    {.name = "fleetlock",
+     .summary = "give permits to reboot by the FleetLock protocol",
+     .details = kFleetLockDetails,
+     .example = "  conclave fleetlock --listen 10.0.0.2:3333 --groups default,workers",
+     .flags = kFleetLockFlags,
+     .run = run_fleetlock},
 };
 
 }  // namespace
 
-std::span<const VerbRow> fleetlock_verbs() {
+std::span<const Verb> fleetlock_verbs() {
   return kFleetLockRows;
 }
 

@@ -1,14 +1,16 @@
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "conclave/cli/args/repeated_flag.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/until_signal.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/registry/summary.h"
 #include "conclave/render/driver/render_job.h"
+#include "conclave/render/gateway_templates.h"
 
 namespace conclave::cli {
 namespace {
@@ -18,10 +20,9 @@ Result<render::JobOptions> render_flags(const Arguments& arguments) {
     return arguments.has(flag) ? std::optional(arguments.text(flag)) : std::nullopt;
   };
   if (arguments.operands.size() < 2) {
-    return Error{Errc::invalid_argument, "render needs a file to write, after the template"};
+    return usage_error("render needs a file to write, after the template");
   }
-  if (arguments.number("min") < 0)
-    return Error{Errc::invalid_argument, "--min must not be below 0"};
+  if (arguments.number("min") < 0) return usage_error("--min must not be below 0");
   auto values = arguments.pairs("set");
   if (!values) return values.error();
   const auto access = render::FileAccess::parse(given("owner"), given("mode"));
@@ -41,9 +42,9 @@ Result<render::JobOptions> render_flags(const Arguments& arguments) {
                                        .once = once},
                             .file = {.path = path,
                                      .access = *access,
-                                     .checks = values_of(arguments, "check"),
-                                     .installed_checks = values_of(arguments, "check-installed"),
-                                     .exec = values_of(arguments, "exec"),
+                                     .checks = arguments.values("check"),
+                                     .installed_checks = arguments.values("check-installed"),
+                                     .exec = arguments.values("exec"),
                                      .exec_timeout = arguments.duration("exec-timeout")},
                             .renderer = {.path = path,
                                          .min = arguments.number("min"),
@@ -53,15 +54,161 @@ Result<render::JobOptions> render_flags(const Arguments& arguments) {
                                          .allows_missing = arguments.is_set("allow-missing")}};
 }
 
-}  // namespace
-
-int run_render(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_render(const Arguments& arguments) {
   if (arguments.is_set("show")) return print(render::read_template(arguments.operands.at(0)));
   auto options = render_flags(arguments);
   if (!options) return fail(options.error());
-  auto job = render::prepare_job(std::move(*options), invocation.command_line, say);
+  auto job = render::prepare_job(std::move(*options), arguments.command_line, say);
   return job ? run_until_signal(arguments, *job) : fail(job.error());
+}
+
+constexpr Flag kRenderFlags[] = {
+    {.name = "service",
+     .kind = ValueKind::name,
+     .help = "services to write, separated by commas (default: all)",
+     .is_list = true,
+     .recipe = &kServiceRecipe},
+    kSelectTagFlag,
+    kSelectMetaFlag,
+    kSelectZoneFlag,
+    kSelectVersionFlag,
+    {.name = "prefix",
+     .kind = ValueKind::prefix,
+     .help = "let the template use the keys that begin with this prefix"},
+    {.name = "min",
+     .kind = ValueKind::number,
+     .fallback = "0",
+     .help = "keep the previous instances or keys in FILE if fewer than N are left"},
+    {.name = "allow-missing",
+     .help = "write FILE even if a service or key that it uses is missing"},
+    {.name = "owner", .kind = ValueKind::word, .help = "USER, USER:GROUP or :GROUP for a new FILE"},
+    {.name = "mode", .kind = ValueKind::word, .help = "permissions for a new FILE, as 640"},
+    {.name = "check",
+     .kind = ValueKind::line,
+     .help =
+         "shell command that tests the new file, whose path is in $CONCLAVE_FILE; if repeated, all "
+         "must pass",
+     .is_list = true,
+     .items_have_commas = true},
+    {.name = "check-installed",
+     .kind = ValueKind::line,
+     .help = "like --check, but runs once the new FILE is in place; if it fails, the old FILE "
+             "is put back",
+     .is_list = true,
+     .items_have_commas = true},
+    {.name = "exec",
+     .kind = ValueKind::line,
+     .help = "shell line to run at the start and when the file has changed"},
+    {.name = "exec-timeout",
+     .kind = ValueKind::duration,
+     .fallback = "1m",
+     .help = "time after which a check or --exec is terminated and fails; 0: none"},
+    {.name = "set",
+     .kind = ValueKind::named_value,
+     .help = "values for the template: NAME=VALUE,…",
+     .is_list = true},
+    {.name = "wait",
+     .kind = ValueKind::duration,
+     .fallback = "200ms",
+     .help = "minimum time between two writes of FILE"},
+    kCopyFlag,
+    kKeepMissingFlag,
+    {.name = "once", .help = "write FILE once, and exit"},
+    {.name = "show", .help = "print TEMPLATE and exit, so that you can base your own on it"},
+    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+};
+
+constexpr std::string_view kRenderDetails =
+    "Fills in TEMPLATE with the current services, writes the result to FILE, and keeps "
+    "running. Whenever instances change, it replaces FILE in one step. SIGHUP reads TEMPLATE "
+    "again. If TEMPLATE is wrong or a check fails, the old FILE stays, and stderr says why.\n"
+    "\n"
+    "TEMPLATE is a file, or one of the built-in templates that are listed below. A built-in "
+    "template with a \"-\" in its name writes only the backends, for your own configuration to "
+    "include. The others write a whole configuration.\n"
+    "\n"
+    "If FILE has text that render did not write, render first saves a copy as .FILE.saved-N. "
+    "The file .FILE.conclave records what render wrote. FILE keeps its owner, mode and ACL. "
+    "If FILE is a link, its target is replaced. A mount point is overwritten in place.\n"
+    "\n"
+    "With --min N, a service that drops below N instances keeps its previous instances in "
+    "FILE, even drained ones. They stay until the service has N again, or render is "
+    "restarted. After a start, render first writes FILE when each --service has N instances. "
+    "Without --service, all services count together. If TEMPLATE uses only keys, FILE stays "
+    "as it is while there are fewer than N keys.\n"
+    "\n"
+    "If an instance's address is a host name that does not resolve, render leaves the "
+    "instance out, even with --min, because nginx would refuse the whole FILE. stderr names "
+    "the instance.\n"
+    "\n"
+    "Templates use the Mustache language. This one writes the instances that get requests:\n"
+    "  {{#services}}{{name}} {{#available}}{{address}} {{/available}}{{/services}}\n"
+    "\n"
+    "An instance has id, address, host, port, status, weight, zone, version and "
+    "metadata.NAME. These tags exist as well:\n"
+    "  {{#service.NAME}}   one service\n"
+    "  {{#instances}}      all instances of a service, including those that get no requests\n"
+    "  {{#tags}}           an instance's tags, each as {{.}}\n"
+    "  {{#tagged.TAG}}     true if the instance has this tag\n"
+    "  {{label}}           the name or id with special characters replaced: \"/\" becomes "
+    "\"..2f\"\n"
+    "  {{small_label}}     the label with capital letters replaced, too\n"
+    "  {{caseless_label}}  {{small_label}} if two services' names differ only in case, and "
+    "otherwise {{label}}\n"
+    "  {{json NAME}}       any text as a JSON string, with its quotes\n"
+    "  {{#last}}           true for the last item of a list; {{#first}} exists, too\n"
+    "  {{#weighted}}       true if the weights of a service's instances differ\n"
+    "  {{#shares}}         each available instance, repeated in proportion to its weight\n"
+    "  {{#keys}}           the keys below --prefix, each with {{name}} and {{value}}\n"
+    "  {{value.NAME}}      the value of one key below --prefix\n"
+    "  {{set.NAME}}        a value of --set\n"
+    "\n"
+    "Labels, addresses and numbers never contain a blank, but other values may. "
+    "{{value.NAME}} is empty without --prefix, and {{set.NAME}} is empty without --set. An "
+    "unknown name is an error.\n"
+    "\n"
+    "render keeps the old FILE if the key of a {{value.NAME}} is deleted, or if a mistyped "
+    "--service or --prefix would leave FILE without backends or keys. --allow-missing "
+    "overrides both rules.\n"
+    "\n"
+    "An inverted section gives a default for an empty zone or version, or for an absent key:\n"
+    "  {{zone}}{{^zone}}anywhere{{/zone}}\n"
+    "  {{#value.n}}{{value.n}}{{/value.n}}{{^value.n}}80{{/value.n}}\n"
+    "\n"
+    "Built-in templates with their checks, where MAIN is your own configuration:\n";
+
+std::string render_details() {
+  constexpr std::size_t kColumn = 19;
+  std::string text(kRenderDetails);
+  for (const render::BuiltInTemplate& each : render::built_in_templates()) {
+    text.append("  ").append(each.name).append(kColumn - each.name.size(), ' ');
+    text.append(each.check).append("\n");
+  }
+  return text +
+         "\nFor --exec, use 'nginx -s reload' or 'systemctl reload caddy'. HAProxy ignores\n"
+         "'systemctl reload' while it is still reloading, so the manual's page on render\n"
+         "has a line that reloads HAProxy through its master socket.";
+}
+
+}  // namespace
+
+std::span<const Verb> render_verbs() {
+  static const std::string details = render_details();
+  static const Verb verbs[] = {
+      {.name = "render",
+       .operands = "TEMPLATE FILE",
+       .checks_last_operand = true,
+       .operand_kinds = {ValueKind::path, ValueKind::path},
+       .summary = "keep a configuration file up to date with services or keys",
+       .details = details,
+       .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
+                  "    --service web --exec ./reload\n"
+                  "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
+                  "  conclave render nginx --show",
+       .flags = kRenderFlags,
+       .run = run_render},
+  };
+  return verbs;
 }
 
 }  // namespace conclave::cli

@@ -8,9 +8,9 @@
 
 #include "conclave/base/text/text.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/xds/bootstrap.h"
 #include "conclave/xds/server.h"
 
@@ -19,11 +19,10 @@ namespace {
 
 constexpr Flag kXdsFlags[] = {
     {.name = "listen",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "127.0.0.1:18000",
      .help = "HOST:PORT to serve on; with --bootstrap, the addresses of all bridges, separated by "
-             "commas",
-     .input = InputKind::word},
+             "commas"},
     kListenMetricsFlag,
     kCertFileFlag,
     kKeyFileFlag,
@@ -31,37 +30,31 @@ constexpr Flag kXdsFlags[] = {
     kCopyFlag,
     kKeepMissingFlag,
     {.name = "bootstrap",
-     .kind = FlagKind::text,
+     .kind = ValueKind::text,
      .help = "print the bootstrap file for a client, and exit; TEXT is envoy or grpc"},
     {.name = "envoy-listen",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .help = "with --bootstrap envoy: IP:PORT of Envoy's listener (default: 127.0.0.1:10000)",
-     .input = InputKind::word,
      .needs = "bootstrap"},
     {.name = "id",
-     .kind = FlagKind::text,
+     .kind = ValueKind::name,
      .help = "with --bootstrap: the client's name in the log (default: the host's name)",
-     .input = InputKind::name,
      .needs = "bootstrap"},
     {.name = "zone",
-     .kind = FlagKind::text,
+     .kind = ValueKind::name,
      .help = "with --bootstrap: the client's zone",
-     .input = InputKind::name,
      .needs = "bootstrap"},
     {.name = "client-cacert",
-     .kind = FlagKind::text,
+     .kind = ValueKind::path,
      .help = "with --bootstrap: path, on the client, of the CA certificate that signed --cert-file",
-     .input = InputKind::path,
      .needs = "bootstrap"},
     {.name = "client-cert",
-     .kind = FlagKind::text,
+     .kind = ValueKind::path,
      .help = "with --bootstrap: path, on the client, of the client's certificate",
-     .input = InputKind::path,
      .needs = "bootstrap client-key"},
     {.name = "client-key",
-     .kind = FlagKind::text,
+     .kind = ValueKind::path,
      .help = "the key of --client-cert",
-     .input = InputKind::path,
      .needs = "bootstrap client-cert"},
     {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
 };
@@ -94,41 +87,41 @@ Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
     if (address.empty()) continue;
     const Result<Url> url = parse_url("http://" + address);
     if (!url || url->port == 0 || is_wildcard_host(url->host)) {
-      return Error{Errc::invalid_argument,
-                   "--bootstrap needs the address at which clients reach the bridge as --listen, "
-                   "not " +
-                       address};
+      return usage_error(
+          "--bootstrap needs the address at which clients reach the bridge as --listen, "
+          "not " +
+          address);
     }
     HostPort bridge{url->host, url->port};
     if (std::ranges::find(bridges, bridge) == bridges.end()) bridges.push_back(std::move(bridge));
   }
-  if (bridges.empty()) return Error{Errc::invalid_argument, "--listen names no address"};
+  if (bridges.empty()) return usage_error("--listen names no address");
   return bridges;
 }
 
 Result<HostPort> envoy_listener(const Arguments& arguments) {
   if (!arguments.has("envoy-listen")) return xds::BootstrapOptions().listener;
   if (arguments.text("bootstrap") != "envoy") {
-    return Error{Errc::invalid_argument, "--envoy-listen needs --bootstrap envoy"};
+    return usage_error("--envoy-listen needs --bootstrap envoy");
   }
   const Result<Url> url = listen_url(arguments, "envoy-listen");
   if (!url) return url.error();
   if (!is_bindable_host(url->host)) {
-    return Error{Errc::invalid_argument, "--envoy-listen needs an IP address, not " + url->host};
+    return usage_error("--envoy-listen needs an IP address, not " + url->host);
   }
   return HostPort{url->host == "localhost" ? "127.0.0.1" : url->host, url->port};
 }
 
 Result<BootstrapFlags> xds_bootstrap_flags(const Arguments& arguments) {
-  const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
   const std::string kind = arguments.text("bootstrap");
-  if (kind != "grpc" && kind != "envoy") return wrong("--bootstrap is grpc or envoy, not " + kind);
+  if (kind != "grpc" && kind != "envoy")
+    return usage_error("--bootstrap is grpc or envoy, not " + kind);
   const Result<std::vector<HostPort>> bridges = bridge_addresses(arguments);
   if (!bridges) return bridges.error();
   const Result<HostPort> listener = envoy_listener(arguments);
   if (!listener) return listener.error();
   if (arguments.has("trusted-ca-file") && !arguments.has("client-cert")) {
-    return wrong("with --trusted-ca-file, a client needs --client-cert and --client-key");
+    return usage_error("with --trusted-ca-file, a client needs --client-cert and --client-key");
   }
   std::array<char, 256> host{};
   ::gethostname(host.data(), host.size() - 1);
@@ -154,27 +147,26 @@ Result<xds::ServeOptions> xds_flags(const Arguments& arguments) {
                            operator_log(arguments)};
 }
 
-int run_xds(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_xds(const Arguments& arguments) {
   if (!arguments.has("bootstrap")) return run_bridge(arguments, xds_flags(arguments), xds::serve);
   const Result<BootstrapFlags> flags = xds_bootstrap_flags(arguments);
   return flags ? print(flags->make_file(flags->options)) : fail(flags.error());
 }
 
-constexpr VerbRow kXdsRows[] = {
-    {{.name = "xds",
-      .summary = "serve the services to Envoy and to gRPC clients",
-      .details = kXdsDetails,
-      .example = "  conclave xds --listen 10.0.0.2:18000 --listen-metrics 10.0.0.2:18001\n"
-                 "  conclave xds --listen 10.0.0.2:18000,10.0.0.3:18000 --bootstrap envoy\n"
-                 "  conclave xds --listen 10.0.0.2:18000 --bootstrap grpc --zone rack-1",
-      .flags = kXdsFlags},
-     run_xds},
+constexpr Verb kXdsRows[] = {
+    {.name = "xds",
+     .summary = "serve the services to Envoy and to gRPC clients",
+     .details = kXdsDetails,
+     .example = "  conclave xds --listen 10.0.0.2:18000 --listen-metrics 10.0.0.2:18001\n"
+                "  conclave xds --listen 10.0.0.2:18000,10.0.0.3:18000 --bootstrap envoy\n"
+                "  conclave xds --listen 10.0.0.2:18000 --bootstrap grpc --zone rack-1",
+     .flags = kXdsFlags,
+     .run = run_xds},
 };
 
 }  // namespace
 
-std::span<const VerbRow> xds_verbs() {
+std::span<const Verb> xds_verbs() {
   return kXdsRows;
 }
 

@@ -1,4 +1,7 @@
-#include "conclave/cli/verbs/verb_table.h"
+#include <span>
+#include <string_view>
+
+#include "conclave/cli/verbs/context.h"
 
 namespace conclave::cli {
 namespace {
@@ -40,17 +43,40 @@ int run_and_print(const Arguments& arguments, Ask ask_store) {
   return print((*printer)->alarms(*reply));
 }
 
-}  // namespace
-
-int run_alarm_list(const Invocation& invocation) {
-  return run_and_print(invocation.arguments, [&](Client& client) {
-    return ask(client, invocation.arguments, AlarmRequest());
-  });
+int run_alarm_list(const Arguments& arguments) {
+  return run_and_print(arguments,
+                       [&](Client& client) { return ask(client, arguments, AlarmRequest()); });
 }
 
-int run_alarm_disarm(const Invocation& invocation) {
-  return run_and_print(invocation.arguments,
-                       [&](Client& client) { return disarm_all(client, invocation.arguments); });
+int run_alarm_disarm(const Arguments& arguments) {
+  return run_and_print(arguments, [&](Client& client) { return disarm_all(client, arguments); });
+}
+
+constexpr std::string_view kAlarmDetails =
+    "There are two alarms:\n"
+    "  NOSPACE  The store has reached its quota. Reads, deletes and compactions work, but puts "
+    "and new leases are refused. conclaved clears this alarm when a tenth of the quota is free "
+    "again. On etcd, you have to clear it.\n"
+    "  CORRUPT  A member's data is damaged. All writes are refused.";
+
+constexpr Verb kAlarmVerbs[] = {
+    {.name = "alarm list",
+     .summary = "list the alarms that keep the store from taking writes",
+     .details = kAlarmDetails,
+     .example = "  conclave alarm list",
+     .run = run_alarm_list},
+    {.name = "alarm disarm",
+     .summary = "clear all alarms",
+     .details = kAlarmDetails,
+     .example = "  conclave compaction 1000 --physical && conclave defrag --cluster && conclave "
+                "alarm disarm",
+     .run = run_alarm_disarm},
+};
+
+}  // namespace
+
+std::span<const Verb> alarm_verbs() {
+  return kAlarmVerbs;
 }
 
 }  // namespace conclave::cli

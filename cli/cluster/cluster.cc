@@ -1,10 +1,12 @@
 #include <algorithm>
 #include <cstdio>
+#include <span>
+#include <string_view>
 
 #include "conclave/api/stall.h"
 #include "conclave/cli/cluster/hash_agreement.h"
 #include "conclave/cli/exit_status.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 
 namespace conclave::cli {
 namespace {
@@ -99,16 +101,14 @@ int no_answer(const char* what, const std::string& endpoint, const Error& error)
   return static_cast<int>(status_of(error.code));
 }
 
-}  // namespace
-
-int run_endpoint_status(const Invocation& invocation) {
+int run_endpoint_status(const Arguments& arguments) {
   std::vector<EndpointStatus> all;
   return ask_each(
-      invocation.arguments,
+      arguments,
       [&](Client& client, const std::string& endpoint) {
         auto reply = call_at<etcdserverpb::StatusResponse>(
-            client, call_options(invocation.arguments), endpoint,
-            "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest(), CallKind::read);
+            client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
+            etcdserverpb::StatusRequest(), CallKind::read);
         if (!reply) return no_answer("status", endpoint, reply.error());
         all.push_back({endpoint, *reply});
         return 0;
@@ -116,17 +116,16 @@ int run_endpoint_status(const Invocation& invocation) {
       [&](const Printer& printer) { return printer.endpoint_status(all); });
 }
 
-int run_endpoint_health(const Invocation& invocation) {
+int run_endpoint_health(const Arguments& arguments) {
   std::vector<EndpointHealth> all;
   const int status = ask_each(
-      invocation.arguments,
+      arguments,
       [&](Client& client, const std::string& endpoint) {
         const Instant begin = BootClock::now();
-        auto healthy = check_not_stalled(client, invocation.arguments, endpoint);
-        if (healthy)
-          healthy = read_linearizably(client, endpoint, call_options(invocation.arguments));
+        auto healthy = check_not_stalled(client, arguments, endpoint);
+        if (healthy) healthy = read_linearizably(client, endpoint, call_options(arguments));
         const Duration took = BootClock::now() - begin;
-        if (healthy) healthy = check_no_alarm(client, invocation.arguments, endpoint);
+        if (healthy) healthy = check_no_alarm(client, arguments, endpoint);
         all.push_back(
             {endpoint, healthy.has_value(), took, healthy ? "" : healthy.error().message});
         return healthy ? 0 : static_cast<int>(status_of(healthy.error().code));
@@ -138,21 +137,21 @@ int run_endpoint_health(const Invocation& invocation) {
   return status;
 }
 
-int run_endpoint_hashkv(const Invocation& invocation) {
+int run_endpoint_hashkv(const Arguments& arguments) {
   std::vector<EndpointHash> all;
   Revisions revisions;
   etcdserverpb::HashKVRequest request;
   const int status = ask_each(
-      invocation.arguments,
+      arguments,
       [&](Client& client, const Addresses& endpoints) {
-        const std::int64_t asked = invocation.arguments.number("rev");
-        if (asked <= 0) revisions = common_revision(client, invocation.arguments, endpoints);
+        const std::int64_t asked = arguments.number("rev");
+        if (asked <= 0) revisions = common_revision(client, arguments, endpoints);
         request.set_revision(asked > 0 ? asked : revisions.common);
       },
       [&](Client& client, const std::string& endpoint) {
         auto reply = call_at<etcdserverpb::HashKVResponse>(
-            client, call_options(invocation.arguments), endpoint,
-            "/etcdserverpb.Maintenance/HashKV", request, CallKind::read);
+            client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/HashKV", request,
+            CallKind::read);
         if (!reply) return no_answer("hash", endpoint, reply.error());
         all.push_back({endpoint, *reply});
         return 0;
@@ -165,16 +164,16 @@ int run_endpoint_hashkv(const Invocation& invocation) {
                                   "not be compared"});
 }
 
-int run_defrag(const Invocation& invocation) {
-  auto client = connect(invocation.arguments);
+int run_defrag(const Arguments& arguments) {
+  auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const auto endpoints = asked_endpoints(*client, invocation.arguments);
+  const auto endpoints = asked_endpoints(*client, arguments);
   if (!endpoints) return fail(endpoints.error());
   int last_failure = 0;
   for (const std::string& endpoint : *endpoints) {
     auto reply = call_at<etcdserverpb::DefragmentResponse>(
-        *client, call_options(invocation.arguments), endpoint,
-        "/etcdserverpb.Maintenance/Defragment", etcdserverpb::DefragmentRequest(), CallKind::write);
+        *client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Defragment",
+        etcdserverpb::DefragmentRequest(), CallKind::write);
     if (!reply) {
       std::fprintf(stderr, "Failed to defragment endpoint %s (%s)\n", endpoint.c_str(),
                    reply.error().message.c_str());
@@ -187,8 +186,67 @@ int run_defrag(const Invocation& invocation) {
   return last_failure;
 }
 
-int run_version(const Invocation&) {
+int run_version(const Arguments&) {
   return print(std::string("conclave " CONCLAVE_VERSION "\nAPI: etcd v3\n"));
+}
+
+constexpr Flag kEndpointFlags[] = {kClusterFlag};
+
+constexpr Flag kHashFlags[] = {
+    kClusterFlag,
+    {.name = "rev",
+     .kind = ValueKind::number,
+     .help = "compare at this revision (default: the newest that all members have)"}};
+
+constexpr std::string_view kHashDetails =
+    "Asks every endpoint for a hash of its data at the same revision. Members that have the "
+    "same data have the same hash. If two hashes differ, the command names those members on "
+    "stderr and exits with status 1.";
+
+constexpr std::string_view kHealthDetails =
+    "A member is healthy if no alarm is raised and it answers a linearizable read. Such a read "
+    "needs a majority of the members. The command fails if any endpoint is unhealthy.";
+
+constexpr Verb kEndpointVerbs[] = {
+    {.name = "endpoint status",
+     .summary = "show version, size, leader and errors of each endpoint",
+     .example = "  conclave endpoint status -w table",
+     .flags = kEndpointFlags,
+     .run = run_endpoint_status},
+    {.name = "endpoint health",
+     .summary = "check that each endpoint answers a read",
+     .details = kHealthDetails,
+     .example = "  conclave endpoint health --cluster",
+     .flags = kEndpointFlags,
+     .run = run_endpoint_health},
+    {.name = "endpoint hashkv",
+     .summary = "check that all endpoints hold the same data",
+     .details = kHashDetails,
+     .example = "  conclave endpoint hashkv --cluster",
+     .flags = kHashFlags,
+     .run = run_endpoint_hashkv},
+    {.name = "defrag",
+     .summary = "shrink the store's file at each endpoint",
+     .example = "  conclave defrag --cluster --command-timeout 60s",
+     .flags = kEndpointFlags,
+     .run = run_defrag},
+};
+
+constexpr Verb kVersionVerbs[] = {
+    {.name = "version",
+     .summary = "print the version of this program",
+     .example = "  conclave version",
+     .run = run_version},
+};
+
+}  // namespace
+
+std::span<const Verb> endpoint_verbs() {
+  return kEndpointVerbs;
+}
+
+std::span<const Verb> version_verbs() {
+  return kVersionVerbs;
 }
 
 }  // namespace conclave::cli

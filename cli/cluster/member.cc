@@ -1,8 +1,12 @@
 #include <cstdio>
+#include <optional>
+#include <span>
+#include <string_view>
 
+#include "conclave/base/bytes.h"
 #include "conclave/cli/args/member_requests.h"
 #include "conclave/cli/format/member_text.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 
 namespace conclave::cli {
 namespace {
@@ -53,23 +57,20 @@ Result<Request> request_for_operand(const Arguments& arguments) {
   return request;
 }
 
-}  // namespace
-
-int run_member_list(const Invocation& invocation) {
-  const auto request = member_list_request(invocation.arguments);
+int run_member_list(const Arguments& arguments) {
+  const auto request = member_list_request(arguments);
   if (!request) return fail(request.error());
-  auto printer = printer_of(invocation.arguments);
+  auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
-  auto client = connect(invocation.arguments);
+  auto client = connect(arguments);
   if (!client) return fail(client.error());
-  auto reply = call<MemberListResponse>(
-      *client, invocation.arguments, "/etcdserverpb.Cluster/MemberList", *request, CallKind::read);
+  auto reply = call<MemberListResponse>(*client, arguments, "/etcdserverpb.Cluster/MemberList",
+                                        *request, CallKind::read);
   if (!reply) return fail(reply.error());
   return print((*printer)->members(*reply));
 }
 
-int run_member_add(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_member_add(const Arguments& arguments) {
   const auto request = member_add_request(arguments);
   if (!request) return fail(request.error());
   auto printer = printer_of(arguments);
@@ -92,23 +93,168 @@ int run_member_add(const Invocation& invocation) {
   return 0;
 }
 
-int run_member_remove(const Invocation& invocation) {
-  return change<MemberRemoveResponse>(
-      invocation.arguments, "/etcdserverpb.Cluster/MemberRemove",
-      request_for_operand<MemberRemoveRequest>(invocation.arguments), MemberChange::Kind::removed);
+int run_member_remove(const Arguments& arguments) {
+  return change<MemberRemoveResponse>(arguments, "/etcdserverpb.Cluster/MemberRemove",
+                                      request_for_operand<MemberRemoveRequest>(arguments),
+                                      MemberChange::Kind::removed);
 }
 
-int run_member_update(const Invocation& invocation) {
-  return change<MemberUpdateResponse>(invocation.arguments, "/etcdserverpb.Cluster/MemberUpdate",
-                                      member_update_request(invocation.arguments),
+int run_member_update(const Arguments& arguments) {
+  return change<MemberUpdateResponse>(arguments, "/etcdserverpb.Cluster/MemberUpdate",
+                                      member_update_request(arguments),
                                       MemberChange::Kind::updated);
 }
 
-int run_member_promote(const Invocation& invocation) {
-  return change<MemberPromoteResponse>(
-      invocation.arguments, "/etcdserverpb.Cluster/MemberPromote",
-      request_for_operand<MemberPromoteRequest>(invocation.arguments),
-      MemberChange::Kind::promoted);
+int run_member_promote(const Arguments& arguments) {
+  return change<MemberPromoteResponse>(arguments, "/etcdserverpb.Cluster/MemberPromote",
+                                       request_for_operand<MemberPromoteRequest>(arguments),
+                                       MemberChange::Kind::promoted);
+}
+
+struct LeadingMember {
+  std::uint64_t member = 0;
+  std::string endpoint;
+};
+
+// Finds the member that reports itself as the leader: only the leader can hand over the leadership.
+Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
+  const auto endpoints = asked_endpoints(client, arguments);
+  if (!endpoints) return endpoints.error();
+  std::optional<Error> silence;
+  std::uint64_t elsewhere = 0;
+  for (const std::string& endpoint : *endpoints) {
+    auto reply = call_at<etcdserverpb::StatusResponse>(
+        client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
+        etcdserverpb::StatusRequest(), CallKind::read);
+    if (!reply) {
+      silence = reply.error();
+      continue;
+    }
+    const std::uint64_t member = reply->header().member_id();
+    if (reply->leader() == member) return LeadingMember{member, endpoint};
+    if (reply->leader() != 0) elsewhere = reply->leader();
+  }
+  if (elsewhere != 0) {
+    return Error{Errc::refused, "the leader, member " + hex(elsewhere) +
+                                    ", is not among the addresses that answer; name its own with "
+                                    "--endpoints, or use --cluster"};
+  }
+  return silence.value_or(Error{Errc::unavailable, "the cluster has no leader now; ask again"});
+}
+
+int run_move_leader(const Arguments& arguments) {
+  const auto target = member_operand(arguments);
+  if (!target) return fail(target.error());
+  auto printer = printer_of(arguments);
+  if (!printer) return fail(printer.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const auto leader = find_leader(*client, arguments);
+  if (!leader) return fail(leader.error());
+  etcdserverpb::MoveLeaderRequest request;
+  request.set_targetid(*target);
+  auto reply = call_at<etcdserverpb::MoveLeaderResponse>(
+      *client, call_options(arguments), leader->endpoint, "/etcdserverpb.Maintenance/MoveLeader",
+      request, CallKind::write);
+  if (!reply) {
+    Error error = of_store(reply.error());
+    if (error.reason == ErrorReason::not_a_voter) {
+      error.message +=
+          ": " + hex(*target) + " is not the id of a voting member; see conclave member list";
+    } else if (error.code == Errc::unknown_outcome) {
+      error.message += "; conclave endpoint status shows who leads now";
+    }
+    return fail(error);
+  }
+  return print((*printer)->leader_moved({leader->member, *target, *reply}));
+}
+
+constexpr Flag kPeerUrlsFlag{
+    .name = "peer-urls",
+    .kind = ValueKind::addresses,
+    .help = "addresses at which the other members reach this one, separated by commas",
+    .is_list = true};
+
+constexpr Flag kPeerUrlFlags[] = {kPeerUrlsFlag};
+
+constexpr Flag kMoveLeaderFlags[] = {kClusterFlag};
+
+constexpr Flag kMemberAddFlags[] = {
+    kPeerUrlsFlag,
+    {.name = "learner", .help = "add a learner, which has no vote until conclave member promote"}};
+
+constexpr Flag kMemberListFlags[] = {{.name = "consistency",
+                                      .kind = ValueKind::word,
+                                      .fallback = "l",
+                                      .help = "l (linearizable) needs a majority of the members; s "
+                                              "(serializable) asks only one member"}};
+
+constexpr std::string_view kMemberAddDetails =
+    "Run this before you start the new member. NAME is the --name that you will start it with. "
+    "From now on the new member counts towards the majority, unless you give --learner.\n"
+    "\n"
+    "The command prints the new member's settings twice: as etcd's variables on standard "
+    "output, and as conclaved's flags on stderr.";
+
+constexpr std::string_view kMemberRemoveDetails =
+    "conclave member list shows each member's ID. A removed member cannot come back. To use its "
+    "machine again, delete its data directory and add it as a new member.";
+
+constexpr std::string_view kMoveLeaderDetails =
+    "Makes the member ID the Raft leader. The current Raft leader must be among the endpoints; "
+    "--cluster ensures that. The change takes a few milliseconds, during which writes wait or "
+    "are refused.";
+
+constexpr Verb kMemberVerbs[] = {
+    {.name = "member list",
+     .summary = "list the members of the cluster",
+     .example = "  conclave member list -w table\n"
+                "  conclave member list --consistency s --endpoints 10.0.0.3:2379",
+     .flags = kMemberListFlags,
+     .run = run_member_list},
+    {.name = "member add",
+     .operands = "NAME --peer-urls URLS",
+     .operand_kinds = {ValueKind::name},
+     .summary = "announce a new member",
+     .details = kMemberAddDetails,
+     .example = "  conclave member add m4 --peer-urls http://10.0.0.4:2380 --learner",
+     .flags = kMemberAddFlags,
+     .run = run_member_add},
+    {.name = "member remove",
+     .operands = "ID",
+     .operand_kinds = {ValueKind::word},
+     .summary = "remove a member",
+     .details = kMemberRemoveDetails,
+     .example = "  conclave member remove 8211f1d0f64f3269",
+     .run = run_member_remove},
+    {.name = "member update",
+     .operands = "ID --peer-urls URLS",
+     .operand_kinds = {ValueKind::word},
+     .summary = "change the peer URLs of a member",
+     .example = "  conclave member update 8211f1d0f64f3269 --peer-urls http://10.0.0.5:2380",
+     .flags = kPeerUrlFlags,
+     .run = run_member_update},
+    {.name = "member promote",
+     .operands = "ID",
+     .operand_kinds = {ValueKind::word},
+     .summary = "give a learner its vote",
+     .details = "This fails until the learner has nearly caught up with the Raft leader.",
+     .example = "  conclave member promote 8211f1d0f64f3269",
+     .run = run_member_promote},
+    {.name = "move-leader",
+     .operands = "ID",
+     .operand_kinds = {ValueKind::word},
+     .summary = "make another member the Raft leader",
+     .details = kMoveLeaderDetails,
+     .example = "  conclave move-leader --cluster 8211f1d0f64f3269",
+     .flags = kMoveLeaderFlags,
+     .run = run_move_leader},
+};
+
+}  // namespace
+
+std::span<const Verb> member_verbs() {
+  return kMemberVerbs;
 }
 
 }  // namespace conclave::cli

@@ -2,11 +2,13 @@
 #include <cstdint>
 #include <cstdio>
 #include <optional>
+#include <span>
 #include <stop_token>
+#include <string_view>
 #include <utility>
 
 #include "conclave/cli/cluster/snapshot_file.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
@@ -107,15 +109,13 @@ Result<Saved> save(const SaveFlags& flags, std::stop_token stop) {
       fills_standard_output};
 }
 
-}  // namespace
-
-int run_snapshot_save(const Invocation& invocation) {
-  auto printer = printer_of(invocation.arguments);
+int run_snapshot_save(const Arguments& arguments) {
+  auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (const auto shown = (*printer)->snapshot_saved({}); !shown) return fail(shown.error());
   // This comes before signals are taken, so that Ctrl-C ends a prompt for the password at once.
-  const Result<SaveFlags> flags = save_flags(invocation.arguments);
+  const Result<SaveFlags> flags = save_flags(arguments);
   if (!flags) return fail(flags.error());
   // A signal makes the work fail, so that it removes its file, and then ends the process.
   const Signals signals(false);
@@ -127,6 +127,34 @@ int run_snapshot_save(const Invocation& invocation) {
   if (!saved->fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;
+}
+
+constexpr std::string_view kSnapshotDetails =
+    "Saves one member's copy of the store, in the format of that member's server. If you give "
+    "several endpoints, the first one that is in contact with a majority is used, so that no "
+    "acknowledged write is missing. If you give one endpoint, that member is saved even if the "
+    "cluster has no majority.\n"
+    "\n"
+    "The snapshot is written to FILE.part, and renamed to FILE when it is complete and on disk. "
+    "If FILE is a symbolic link, its target is replaced. A FIFO or a device is written to "
+    "directly. If FILE is -, the snapshot goes to standard output, and the summary goes to "
+    "stderr.";
+
+constexpr Verb kSnapshotSaveVerbs[] = {
+    {.name = "snapshot save",
+     .operands = "FILE",
+     .operand_kinds = {ValueKind::path},
+     .summary = "save the store to a file",
+     .details = kSnapshotDetails,
+     .example = "  conclave snapshot save backup-$(date +%F).db\n"
+                "  conclave snapshot save - | gzip > backup-$(date +%s).db.gz",
+     .run = run_snapshot_save},
+};
+
+}  // namespace
+
+std::span<const Verb> snapshot_save_verbs() {
+  return kSnapshotSaveVerbs;
 }
 
 }  // namespace conclave::cli

@@ -4,7 +4,9 @@
 #include <cstdio>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -16,7 +18,6 @@
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/node/restore.h"
 #include "conclave/runner/supervisor/signals.h"
 
@@ -67,8 +68,7 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
                         number(summary.leases), human_size(summary.bytes)}});
   }
   if (format != "simple") {
-    return Error{Errc::invalid_argument,
-                 "--write-out " + format + " does not go with this command"};
+    return usage_error("--write-out " + format + " does not go with this command");
   }
   return "revision " + number(summary.revision) + ", " + number(summary.records) + " records, " +
          number(summary.leases) + " leases, " + number(summary.bytes) + " bytes, checksum " +
@@ -82,7 +82,7 @@ std::vector<std::string> texts(const std::vector<Url>& urls) {
 }
 
 Error wrong_flag(const std::string& flag, const std::string& what) {
-  return {Errc::invalid_argument, "--" + flag + ": " + what};
+  return usage_error("--" + flag + ": " + what);
 }
 
 Result<server::NodeOptions> member_of(const Arguments& arguments) {
@@ -128,7 +128,7 @@ SnapshotFlags snapshot_flags(const Arguments& arguments) {
   const std::string& file = arguments.operands.at(0);
   return {.file = file == "-" ? "/dev/stdin" : file,
           .format = arguments.text("write-out"),
-          .is_status = arguments.verb->name == "snapshot status",
+
           .reading = {.skips_hash_check = arguments.is_set("skip-hash-check"),
                       .lock_timeout = arguments.duration("timeout")}};
 }
@@ -175,22 +175,22 @@ Result<std::string> work_on_snapshot(const SnapshotFlags& flags, const SnapshotW
   return summary.error();
 }
 
-}  // namespace
-
-int run_snapshot_status(const Invocation& invocation) {
-  return print(work_on_snapshot(snapshot_flags(invocation.arguments), server::inspect_snapshot));
+int run_snapshot_status(const Arguments& arguments) {
+  SnapshotFlags flags = snapshot_flags(arguments);
+  flags.is_status = true;
+  return print(work_on_snapshot(flags, server::inspect_snapshot));
 }
 
-int run_snapshot_restore(const Invocation& invocation) {
-  const Result<RestoreFlags> flags = restore_flags(invocation.arguments);
+int run_snapshot_restore(const Arguments& arguments) {
+  const Result<RestoreFlags> flags = restore_flags(arguments);
   if (!flags) return fail(flags.error());
   return print(work_on_snapshot(flags->snapshot, [&](const std::string& file, const auto& reading) {
     return server::restore_snapshot(file, flags->member, flags->revision_bump, reading);
   }));
 }
 
-int run_snapshot_export(const Invocation& invocation) {
-  const Result<ExportFlags> flags = export_flags(invocation.arguments);
+int run_snapshot_export(const Arguments& arguments) {
+  const Result<ExportFlags> flags = export_flags(arguments);
   if (!flags) return fail(flags.error());
   bool fills_standard_output = false;
   const auto write_file = [&](const std::string& file,
@@ -210,6 +210,113 @@ int run_snapshot_export(const Invocation& invocation) {
   if (!text || !fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;
+}
+
+constexpr std::string_view kRestoreDetails =
+    "Creates the data directory of one member of a new cluster. FILE is a snapshot of conclaved "
+    "or of etcd 3.4 to 3.7, or the file member/snap/db of a stopped etcd.\n"
+    "\n"
+    "Run this once for each member, with the same file. Give it the name and the peer URLs that "
+    "you will start that member with. The new cluster has the file's keys, leases, users and "
+    "roles. Members of the old cluster cannot join it.\n"
+    "\n"
+    "The new cluster's revisions begin far above those of the old cluster, and it has no "
+    "history. So new holders get higher fences than any old holder had, and watchers learn that "
+    "they have missed changes.\n"
+    "\n"
+    "--keep-revisions keeps the revisions and the history. Use it only if the old cluster "
+    "accepted no write after the snapshot, or if none of its clients will use the new cluster.";
+
+constexpr std::string_view kSnapshotStatusDetails =
+    "FILE is a snapshot of conclaved or of etcd 3.4 to 3.7, or the file member/snap/db of a "
+    "stopped etcd. If FILE is -, the snapshot is read from standard input. A snapshot of etcd "
+    "is then copied to $TMPDIR first.\n"
+    "\n"
+    "With -w json or -w fields, the output has the same fields as in etcdutl 3.7.";
+
+constexpr std::string_view kSnapshotExportDetails =
+    "Converts a snapshot of conclaved into a file that etcdutl can restore for etcd 3.4 to 3.7. "
+    "The revisions, the hash of the data, the users and the roles stay the same. Leases start "
+    "again with their full TTL.\n"
+    "\n"
+    "The output file must not exist yet, and appears only when it is complete. Use --to-etcd - "
+    "to write to standard output. If FILE is -, the snapshot is read from standard input and "
+    "copied to $TMPDIR first. The summary that is printed describes FILE.";
+
+constexpr Flag kSkipHashFlag{
+    "skip-hash-check", 0, ValueKind::boolean, "",
+    "do not check the SHA-256 at the end of FILE; not needed for etcd's member/snap/db"};
+
+constexpr Flag kFileLockFlag{"timeout", 0, ValueKind::duration, "2s",
+                             "how long to wait for an etcd that has FILE open"};
+
+constexpr Flag kSnapshotStatusFlags[] = {kSkipHashFlag, kFileLockFlag};
+
+constexpr Flag kSnapshotExportFlags[] = {
+    {.name = "to-etcd", .kind = ValueKind::path, .help = "the file to write"},
+    kSkipHashFlag,
+    kFileLockFlag};
+
+constexpr Flag kRestoreFlags[] = {
+    {.name = "name", .kind = ValueKind::line, .fallback = "default", .help = "name of the member"},
+    {.name = "data-dir",
+     .kind = ValueKind::path,
+     .help = "data directory to create (default: NAME.conclave)"},
+    {"initial-cluster", 0, ValueKind::text, "",
+     "NAME=URL,... of all members (default: only this one)"},
+    {"initial-cluster-token", 0, ValueKind::text, "conclave-cluster",
+     "text from which the cluster's id is made; use a different one for each cluster"},
+    {.name = "initial-advertise-peer-urls",
+     .kind = ValueKind::addresses,
+     .fallback = "http://localhost:2380",
+     .help = "peer URLs of this member"},
+    {"bump-revision", 0, ValueKind::number, "1000000000000",
+     "how far above the saved revision the new cluster begins; the same for all members"},
+    {"mark-compacted", 0, ValueKind::boolean, "",
+     "has no effect; accepted so that scripts for etcdutl work"},
+    {"keep-revisions", 0, ValueKind::boolean, "", "the same as --bump-revision 0"},
+    {.name = "wal-dir",
+     .kind = ValueKind::path,
+     .help = "directory for the log (default: the data directory)"},
+    {"initial-memory-map-size", 0, ValueKind::number, "",
+     "has no effect; accepted so that scripts for etcdutl work"},
+    kSkipHashFlag,
+    kFileLockFlag,
+};
+
+constexpr Verb kSnapshotFileVerbs[] = {
+    {.name = "snapshot status",
+     .operands = "FILE",
+     .operand_kinds = {ValueKind::path},
+     .summary = "check a saved snapshot, and summarize it",
+     .details = kSnapshotStatusDetails,
+     .example = "  conclave snapshot status backup.db",
+     .flags = kSnapshotStatusFlags,
+     .run = run_snapshot_status},
+    {.name = "snapshot restore",
+     .operands = "FILE",
+     .operand_kinds = {ValueKind::path},
+     .summary = "make a member of a new cluster from a saved snapshot",
+     .details = kRestoreDetails,
+     .example = "  conclave snapshot restore backup.db --name a --data-dir /srv/conclave \\\n"
+                "    --initial-advertise-peer-urls http://10.0.0.1:2380 \\\n"
+                "    --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
+     .flags = kRestoreFlags,
+     .run = run_snapshot_restore},
+    {.name = "snapshot export",
+     .operands = "FILE",
+     .operand_kinds = {ValueKind::path},
+     .summary = "convert a saved snapshot to etcd's format",
+     .details = kSnapshotExportDetails,
+     .example = "  conclave snapshot export backup.db --to-etcd etcd.db",
+     .flags = kSnapshotExportFlags,
+     .run = run_snapshot_export},
+};
+
+}  // namespace
+
+std::span<const Verb> snapshot_file_verbs() {
+  return kSnapshotFileVerbs;
 }
 
 }  // namespace conclave::cli

@@ -5,6 +5,7 @@
 
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/completion/typed_line.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/console/reading/status.h"
 
@@ -61,7 +62,7 @@ Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> w
   if (auto read = typed->read_password_files(read_password_file); !read) return read.error();
   if (typed->has("user") && !typed->has("password") &&
       typed->text("user").find(':') == std::string::npos) {
-    return Error{Errc::invalid_argument, "--user has no password"};
+    return usage_error("--user has no password");
   }
   return connect(*typed);
 }
@@ -71,11 +72,11 @@ int answer_shell(const Arguments& arguments, Shell shell) {
   if (!text) return fail(text.error());
   const TypedLine line = typed_line(*text);
   Continuations next = continuations(line, all_verbs());
-  if (next.names) {
+  if (next.recipe != nullptr) {
     auto client = connect_as_typed(arguments, next.global_flags);
     if (!client) return fail(client.error());
     const auto names =
-        console::read_item_names(*std::move(client), *next.names, kCompletionPatience);
+        console::read_item_names(*std::move(client), *next.recipe, kCompletionPatience);
     if (!names && names.error().code == Errc::timed_out) std::_Exit(fail(names.error()));
     if (!names) return fail(names.error());
     for (const std::string& name : *names) next.offers.push_back({next.before_name + name});
@@ -83,11 +84,11 @@ int answer_shell(const Arguments& arguments, Shell shell) {
   return print(answer_for(shell, line, next.offers));
 }
 
-int run_completion(const Invocation& invocation) {
-  const std::string& name = invocation.arguments.operands[0];
+int run_completion(const Arguments& arguments) {
+  const std::string& name = arguments.operands[0];
   const std::optional<Shell> shell = shell_named(name);
-  if (!shell) return fail({Errc::invalid_argument, "SHELL is bash, zsh or fish, not " + name});
-  if (invocation.arguments.is_set("answer")) return answer_shell(invocation.arguments, *shell);
+  if (!shell) return fail(usage_error("SHELL is bash, zsh or fish, not " + name));
+  if (arguments.is_set("answer")) return answer_shell(arguments, *shell);
   return print(std::string(shell == Shell::bash  ? kBashScript
                            : shell == Shell::zsh ? kZshScript
                                                  : kFishScript));
@@ -100,24 +101,21 @@ constexpr Flag kCompletionFlags[] = {
          "completions"},
 };
 
-constexpr VerbRow kCompletionRows[] = {
-    {{.name = "completion",
-      .operands = "SHELL",
-      .operands_min = 1,
-      .operands_max = 1,
-      .summary = "print the script by which bash, zsh or fish completes command lines",
-      .details =
-          "The Tab key then offers commands, flags and, from the store, the names of locks,\n"
-          "elections, jobs, semaphores, rollouts and services. The package installs these "
-          "scripts.",
-      .example = "  conclave completion bash",
-      .flags = kCompletionFlags},
-     run_completion},
+constexpr Verb kCompletionRows[] = {
+    {.name = "completion",
+     .operands = "SHELL",
+     .summary = "print the script by which bash, zsh or fish completes command lines",
+     .details = "The Tab key then offers commands, flags and, from the store, the names of locks,\n"
+                "elections, jobs, semaphores, rollouts and services. The package installs these "
+                "scripts.",
+     .example = "  conclave completion bash",
+     .flags = kCompletionFlags,
+     .run = run_completion},
 };
 
 }  // namespace
 
-std::span<const VerbRow> completion_verbs() {
+std::span<const Verb> completion_verbs() {
   return kCompletionRows;
 }
 

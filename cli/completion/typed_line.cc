@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 
 namespace conclave::cli {
 namespace {
@@ -49,7 +48,7 @@ LineSoFar read_so_far(const std::vector<std::string>& words, std::span<const Ver
       is_global = typed_flag(global_flags(), word) != nullptr;
       if (is_global) read.global_words.push_back(word);
       const bool has_value = word.find('=') != std::string::npos;
-      if (flag != nullptr && flag->kind != FlagKind::boolean && !has_value) {
+      if (flag != nullptr && flag->kind != ValueKind::boolean && !has_value) {
         read.awaits_value = flag;
       }
     } else if (read.verb != nullptr) {
@@ -85,13 +84,6 @@ std::vector<Offer> flag_offers(const Verb* verb) {
     }
   }
   return offers;
-}
-
-std::optional<console::Section> names_for_flag(const Flag& flag) {
-  if (flag.name == "service" || flag.name == "register") return console::Section::services;
-  if (flag.name == "groups") return console::Section::rollouts;
-  if (flag.name == "also") return console::Section::locks;
-  return std::nullopt;
 }
 
 // Within quotes some characters cannot be escaped in the same way for both kinds.
@@ -154,14 +146,14 @@ Continuations continuations(const TypedLine& line, std::span<const Verb> verbs) 
     next.before_name = line.begun.substr(0, equals + 1);
   }
   if (flag != nullptr) {
-    next.names = names_for_flag(*flag);
+    next.recipe = flag->recipe;
     if (const std::size_t comma = line.begun.rfind(','); comma != std::string::npos) {
       next.before_name = line.begun.substr(0, comma + 1);
     }
   } else if (read.verb == nullptr) {
     next.offers = verb_offers(verbs, read.group);
   } else if (read.operands == 0) {
-    next.names = recipe_section_of(*read.verb);
+    next.recipe = read.verb->recipe;
     if (read.verb->name == "completion") next.offers = {{"bash"}, {"zsh"}, {"fish"}};
   }
   return next;

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "conclave/cli/args/spec.h"
-#include "conclave/console/reading/section.h"
 
 namespace conclave::cli {
 
@@ -29,7 +28,7 @@ struct Offer {
 
 struct Continuations {
   std::vector<Offer> offers;                // verbs or flags; not all of them fit the begun word
-  std::optional<console::Section> names{};  // the recipe whose items' names may follow
+  const summary::Recipe* recipe = nullptr;  // whose items' names may follow
   std::string before_name{};                // "--service=", or a list's earlier items
   std::vector<std::string> global_flags{};  // those on the line, which say how to reach the store
 };

@@ -7,9 +7,9 @@
 
 #include "conclave/base/text/utf8.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/status_flags.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/console/serving/site.h"
 
 namespace conclave::cli {
@@ -51,7 +51,7 @@ Result<console::AccessRules> console_access(const Arguments& arguments, const st
   }
   for (const std::string& given : arguments.list("origin")) {
     Result<std::string> origin = console::normal_origin(given);
-    if (!origin) return Error{Errc::invalid_argument, "--origin: " + origin.error().message};
+    if (!origin) return usage_error("--origin: " + origin.error().message);
     rules.origins.push_back(*std::move(origin));
   }
   return rules;
@@ -94,7 +94,7 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
   const bool is_color = color.size() == 7 && color.front() == '#' &&
                         color.find_first_not_of("0123456789abcdefABCDEF", 1) == std::string::npos;
   if (arguments.has("color") && !is_color) {
-    return Error{Errc::invalid_argument, "--color is not of the form '#d9480f'"};
+    return usage_error("--color is not of the form '#d9480f'");
   }
   std::string connection;
   for (const char* flag : {"endpoints", "cacert", "cert", "key"}) {
@@ -116,10 +116,10 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
   return flags;
 }
 
-int run_console(const Invocation& invocation) {
-  Result<ConsoleFlags> flags = console_flags(invocation.arguments);
+int run_console(const Arguments& arguments) {
+  Result<ConsoleFlags> flags = console_flags(arguments);
   if (!flags) return fail(flags.error());
-  return run_serving(invocation.arguments, [&flags](Client& client, const std::stop_token& stop) {
+  return run_serving(arguments, [&flags](Client& client, const std::stop_token& stop) {
     int status = 0;
     const auto announce = [&](const Url& url) {
       if (flags->is_quiet) return true;
@@ -135,33 +135,31 @@ int run_console(const Invocation& invocation) {
 
 constexpr Flag kConsoleFlags[] = {
     {.name = "listen",
-     .kind = FlagKind::text,
+     .kind = ValueKind::word,
      .fallback = "127.0.0.1:2390",
-     .help = "HOST:PORT to serve on",
-     .input = InputKind::word},
+     .help = "HOST:PORT to serve on"},
     {.name = "read-only",
      .help = "let visitors look, but not change anything",
      .excludes = "allow-actions"},
     {.name = "allow-actions",
      .help = "let visitors act without a login, even if --listen is not a loopback address"},
     {.name = "origin",
-     .kind = FlagKind::text,
+     .kind = ValueKind::text,
      .help = "the console's public URL, such as https://ops.example; needed behind a proxy or with "
              "a DNS name",
      .is_list = true},
-    {.name = "title", .kind = FlagKind::text, .help = "the cluster's name, shown on every page"},
+    {.name = "title", .kind = ValueKind::text, .help = "the cluster's name, shown on every page"},
     {.name = "color",
-     .kind = FlagKind::text,
+     .kind = ValueKind::text,
      .help = "a colour that marks this cluster's pages, such as '#d9480f'"},
     kExpectElectionsFlag,
     kExpectServicesFlag,
     kPrefixesFlag,
     {.name = "show-keys",
-     .kind = FlagKind::text,
+     .kind = ValueKind::prefix,
      .help =
          "with --cert, more prefixes that visitors may browse without a login; '*' means all keys",
-     .is_list = true,
-     .input = InputKind::prefix},
+     .is_list = true},
     kCertFileFlag,
     kKeyFileFlag,
     kTrustedCaFileFlag,
@@ -186,19 +184,19 @@ constexpr std::string_view kConsoleDetails =
     "Prometheus can scrape the state of elections, rollouts and the other recipes from "
     "/metrics. If authentication is enabled, give Prometheus a user in basic_auth.";
 
-constexpr VerbRow kConsoleRows[] = {
-    {{.name = "console",
-      .summary = "serve a page for the browser that shows what is going on",
-      .details = kConsoleDetails,
-      .example = "  conclave console\n"
-                 "  conclave console --listen :2390 --title production --read-only",
-      .flags = kConsoleFlags},
-     run_console},
+constexpr Verb kConsoleRows[] = {
+    {.name = "console",
+     .summary = "serve a page for the browser that shows what is going on",
+     .details = kConsoleDetails,
+     .example = "  conclave console\n"
+                "  conclave console --listen :2390 --title production --read-only",
+     .flags = kConsoleFlags,
+     .run = run_console},
 };
 
 }  // namespace
 
-std::span<const VerbRow> console_verbs() {
+std::span<const Verb> console_verbs() {
   return kConsoleRows;
 }
 

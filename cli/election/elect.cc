@@ -13,7 +13,7 @@
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/check_flags.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/election/election.h"
 #include "conclave/runner/hooks/hook_folder.h"
 #include "conclave/runner/policies/election.h"
@@ -50,10 +50,6 @@ struct ElectFlags {
   std::int64_t fence = 0;             // of --break
 };
 
-Error wrong_election_flag(const std::string& why) {
-  return {Errc::invalid_argument, why};
-}
-
 // The shell lines of the hooks and of --priority-from, and the check of a folder. A flag overrides
 // the file of its name.
 Result<runner::HookLines> hook_lines(const Arguments& arguments) {
@@ -64,12 +60,12 @@ Result<runner::HookLines> hook_lines(const Arguments& arguments) {
   for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
     if (!arguments.has(flag)) continue;
     if (trimmed(arguments.text(flag)).empty()) {
-      return wrong_election_flag(std::string("--") + flag + " takes a shell line");
+      return usage_error(std::string("--") + flag + " takes a shell line");
     }
     (*lines)[flag] = arguments.text(flag);
   }
   if (arguments.has("priority") && lines->contains("priority-from")) {
-    return wrong_election_flag("--priority and the file priority-from exclude each other");
+    return usage_error("--priority and the file priority-from exclude each other");
   }
   return lines;
 }
@@ -80,7 +76,7 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const runner:
   for (const Flag& flag : kCheckFlags) {
     const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
     if (arguments.has(flag.name) && !(is_pace && lines.contains("priority-from"))) {
-      return wrong_election_flag(std::string("--").append(flag.name) + " needs --check");
+      return usage_error(std::string("--").append(flag.name) + " needs --check");
     }
   }
   return {};
@@ -113,9 +109,9 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
   request.candidate.insists_on_clean_up = has_folder || arguments.has("max-lag");
   if (arguments.has("max-lag")) {
     request.candidate.max_lag = arguments.number("max-lag");
-    if (request.candidate.max_lag < 0) return wrong_election_flag("--max-lag must not be negative");
+    if (request.candidate.max_lag < 0) return usage_error("--max-lag must not be negative");
     if (request.priority_from.empty()) {
-      return wrong_election_flag(
+      return usage_error(
           "--max-lag needs a position: give --priority-from, or --hooks with a file priority-from");
     }
   }
@@ -125,7 +121,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
     if (!arguments.has(flag)) continue;
     *timeout = arguments.duration(flag);
     if (*timeout <= std::chrono::hours(0) || *timeout > std::chrono::hours(8760)) {
-      return wrong_election_flag(std::string("--") + flag + " is longer than 0, and at most 8760h");
+      return usage_error(std::string("--") + flag + " is longer than 0, and at most 8760h");
     }
   }
   if (has_folder && !request.follow_timeout && !request.hook_timeout) {
@@ -165,17 +161,17 @@ Result<ElectFlags> elect_flags(const Arguments& arguments) {
                    .force = arguments.is_set("force")};
   if (!arguments.operands.empty()) {
     flags.name = arguments.operands.front();
-    if (flags.name.empty()) return wrong_election_flag("NAME must not be empty");
+    if (flags.name.empty()) return usage_error("NAME must not be empty");
   } else if (!arguments.is_set("list")) {
-    return wrong_election_flag("elect needs a NAME; only --list goes without one");
+    return usage_error("elect needs a NAME; only --list goes without one");
   }
   if (flags.force && action != Action::hand_over && action != Action::step_down &&
       action != Action::resume) {
-    return wrong_election_flag("--force needs --hand-over, --step-down or --resume");
+    return usage_error("--force needs --hand-over, --step-down or --resume");
   }
   if (action == Action::campaign) {
     if (arguments.operands.size() < 2) {
-      return wrong_election_flag(
+      return usage_error(
           "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
     }
     const auto request = candidate_flags(arguments, *lines);
@@ -190,7 +186,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments) {
     flags.candidate = arguments.text(flag);
   if (action >= Action::hand_over && action <= Action::resume && arguments.has("timeout")) {
     if (arguments.duration("timeout").count() <= 0) {
-      return wrong_election_flag("--timeout of --" + flag + " must be longer than 0");
+      return usage_error("--timeout of --" + flag + " must be longer than 0");
     }
     flags.deadline = BootClock::now() + arguments.duration("timeout");
   }
@@ -217,11 +213,10 @@ etcdserverpb::RangeResponse leader_reply(Client& client, const Arguments& argume
   return known;
 }
 
-int campaign(const Invocation& invocation, const ElectFlags& flags) {
-  const Arguments& arguments = invocation.arguments;
+int campaign(const Arguments& arguments, const ElectFlags& flags) {
   const auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
-  const auto options = supervisor_options(invocation);
+  const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   const auto print_leader = [&](Client& client, const Leader& leader) {
     return print((*printer)->get(leader_reply(client, arguments, flags, leader, 0)));
@@ -354,14 +349,14 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
 
 }  // namespace
 
-int run_elect(const Invocation& invocation) {
+int run_elect(const Arguments& arguments) {
   using Action = ElectFlags::Action;
-  const auto flags = elect_flags(invocation.arguments);
+  const auto flags = elect_flags(arguments);
   if (!flags) return fail(flags.error());
-  if (flags->action == Action::campaign) return campaign(invocation, *flags);
-  auto client = connect(invocation.arguments);
+  if (flags->action == Action::campaign) return campaign(arguments, *flags);
+  auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (flags->action == Action::listen) return listen(*client, invocation.arguments, *flags);
+  if (flags->action == Action::listen) return listen(*client, arguments, *flags);
   if (flags->action == Action::leader) return show_leader(*client, *flags);
   if (flags->action == Action::list) return list_elections(*client, *flags);
   if (flags->action == Action::history) return show_history(*client, *flags);

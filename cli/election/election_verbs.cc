@@ -2,11 +2,13 @@
 
 #include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/verbs/check_flags.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/election/summary.h"
+#include "conclave/registry/summary.h"
 
 namespace conclave::cli {
 
-int run_elect(const Invocation& invocation);
+int run_elect(const Arguments& arguments);
 
 namespace {
 
@@ -17,7 +19,7 @@ constexpr std::string_view kOtherActions =
 constexpr Flag kElectFlags[] = {
     kTtlFlag,
     {.name = "timeout",
-     .kind = FlagKind::duration,
+     .kind = ValueKind::duration,
      .help =
          "how long to wait for the leadership, a hand-over or a pause; with 0, campaign only if "
          "nobody leads (default: no limit)"},
@@ -29,20 +31,19 @@ constexpr Flag kElectFlags[] = {
      .help = "campaign again after a term has ended, until conclave gets a signal",
      .excludes = kOtherActions},
     {.name = "priority",
-     .kind = FlagKind::number,
+     .kind = ValueKind::number,
      .fallback = "0",
      .help = "when a term ends, the candidate with the highest number leads",
      .excludes = kOtherActions},
     {.name = "priority-from",
-     .kind = FlagKind::text,
+     .kind = ValueKind::line,
      .help =
          "shell command that prints the candidate's position, such as a replication offset; the "
          "highest position leads; it runs every --check-interval",
-     .input = InputKind::line,
      .excludes =
          "priority leader listen list break hand-over step-down pause resume history forget"},
     {.name = "max-lag",
-     .kind = FlagKind::number,
+     .kind = ValueKind::number,
      .help =
          "lead only if this candidate has followed the last leader, and its position is at most N "
          "below that leader's",
@@ -55,43 +56,39 @@ constexpr Flag kElectFlags[] = {
      .help = "ask a leader with a lower priority to hand over",
      .excludes = kOtherActions},
     {.name = "hooks",
-     .kind = FlagKind::text,
+     .kind = ValueKind::path,
      .help = "folder with executables named check, priority-from, on-leader, on-follower and "
              "on-demote; a flag of the same name overrides the file",
-     .input = InputKind::path,
      .excludes = kOtherActions},
     {.name = "on-leader",
-     .kind = FlagKind::text,
+     .kind = ValueKind::line,
      .help = "shell line that promotes the service; if it fails, the next candidate leads",
-     .input = InputKind::line,
      .excludes = kOtherActions},
     {.name = "on-follower",
-     .kind = FlagKind::text,
+     .kind = ValueKind::line,
      .help = "shell line that makes the service follow $CONCLAVE_LEADER; repeated if it fails",
-     .input = InputKind::line,
      .excludes = kOtherActions},
     {.name = "on-demote",
-     .kind = FlagKind::text,
+     .kind = ValueKind::line,
      .help =
          "shell line that demotes the service, also if conclave is killed; repeated if it fails",
-     .input = InputKind::line,
      .excludes = kOtherActions},
     {.name = "hook-timeout",
-     .kind = FlagKind::duration,
+     .kind = ValueKind::duration,
      .help = "a hook has failed after this time (default: 1m, but one TTL for --on-demote)",
      .excludes = kOtherActions},
     {.name = "follow-timeout",
-     .kind = FlagKind::duration,
+     .kind = ValueKind::duration,
      .help = "--on-follower has failed after this time (default: --hook-timeout if you give it; "
              "otherwise 1m, or 24h with --hooks)",
      .excludes = kOtherActions},
     {.name = "register",
-     .kind = FlagKind::text,
+     .kind = ValueKind::key_part,
      .help =
          "register VALUE as the service TEXT while this candidate leads, and as TEXT-replica while "
          "it follows",
-     .input = InputKind::key_part,
-     .excludes = kOtherActions},
+     .excludes = kOtherActions,
+     .recipe = &kServiceRecipe},
     {.name = "leader",
      .help = "print the leader's value; exit with status 1 if nobody leads",
      .acts_on_existing = true,
@@ -112,7 +109,7 @@ constexpr Flag kElectFlags[] = {
      .excludes =
          "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"},
     {.name = "hand-over",
-     .kind = FlagKind::text,
+     .kind = ValueKind::text,
      .help = "demote the leader, and promote the candidate with this VALUE",
      .acts_on_existing = true,
      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"},
@@ -133,7 +130,7 @@ constexpr Flag kElectFlags[] = {
          "with --hand-over or --step-down: ignore --max-lag, which may lose data; with --resume: "
          "resume even if conclave is not running on the leader"},
     {.name = "forget",
-     .kind = FlagKind::text,
+     .kind = ValueKind::text,
      .help = "stop waiting for the candidate with this VALUE, which is gone for good",
      .acts_on_existing = true,
      .excludes = "VALUE COMMAND check leader listen list break"},
@@ -143,7 +140,7 @@ constexpr Flag kElectFlags[] = {
      .acts_on_existing = true,
      .excludes = "VALUE check"},
 };
-constexpr auto kElectAndCheckFlags = with_check_flags(kElectFlags);
+constexpr auto kElectAndCheckFlags = concatenated(kElectFlags, kCheckFlags);
 
 constexpr std::string_view kElectDetails =
     "Campaigns in the election NAME, and publishes VALUE while it leads. The leader runs "
@@ -165,28 +162,28 @@ constexpr std::string_view kElectDetails =
     "  CONCLAVE_ROLE           only for --check and --priority-from: \"leader\" after "
     "--on-leader has succeeded, \"follower\" after --on-follower has, and otherwise \"none\"";
 
-constexpr VerbRow kElectionRows[] = {
-    {{.name = "elect",
-      .operands = "NAME [VALUE]",
-      .operands_min = 0,
-      .operands_max = 2,
-      .operand_inputs = {InputKind::exclusive_name},
-      .takes_command = true,
-      .holds_turn = true,
-      .summary = "campaign for leadership, or show who leads",
-      .details = kElectDetails,
-      .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
-                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
-                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
-                 "  conclave elect db --leader\n"
-                 "  conclave elect db --step-down",
-      .flags = kElectAndCheckFlags},
-     run_elect},
+constexpr Verb kElectionRows[] = {
+    {.name = "elect",
+     .operands = "NAME [VALUE]",
+     .checks_last_operand = true,
+     .operand_kinds = {ValueKind::exclusive_name},
+     .takes_command = true,
+     .holds_turn = true,
+     .summary = "campaign for leadership, or show who leads",
+     .details = kElectDetails,
+     .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
+                "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
+                "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
+                "  conclave elect db --leader\n"
+                "  conclave elect db --step-down",
+     .flags = kElectAndCheckFlags,
+     .recipe = &kElectionRecipe,
+     .run = run_elect},
 };
 
 }  // namespace
 
-std::span<const VerbRow> election_verbs() {
+std::span<const Verb> election_verbs() {
   return kElectionRows;
 }
 

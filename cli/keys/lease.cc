@@ -2,9 +2,10 @@
 #include <chrono>
 #include <cstdio>
 #include <optional>
+#include <span>
 
 #include "conclave/cli/exit_status.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/client/keep_alive.h"
 
 namespace conclave::cli {
@@ -14,7 +15,7 @@ Result<std::int64_t> lease_operand(const Arguments& arguments) {
   const std::string& text = arguments.operands.at(0);
   const auto lease = parse_lease(text);
   if (lease) return *lease;
-  return Error{Errc::invalid_argument, "LEASE is a hexadecimal lease id, not \"" + text + "\""};
+  return usage_error("LEASE is a hexadecimal lease id, not \"" + text + "\"");
 }
 
 struct Tools {
@@ -37,66 +38,60 @@ etcdserverpb::LeaseKeepAliveResponse reply_of(std::int64_t lease, const Renewal&
   return reply;
 }
 
-}  // namespace
-
-int run_lease_grant(const Invocation& invocation) {
-  const std::string& text = invocation.arguments.operands.at(0);
+int run_lease_grant(const Arguments& arguments) {
+  const std::string& text = arguments.operands.at(0);
   const auto ttl_s = parse_number(text);
   if (!ttl_s) {
-    return fail({Errc::invalid_argument, "TTL is a number of seconds, not \"" + text + "\""});
+    return fail(usage_error("TTL is a number of seconds, not \"" + text + "\""));
   }
-  auto tools = tools_of(invocation.arguments);
+  auto tools = tools_of(arguments);
   if (!tools) return fail(tools.error());
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(*ttl_s);
-  auto reply = call<etcdserverpb::LeaseGrantResponse>(tools->client, invocation.arguments,
-                                                      "/etcdserverpb.Lease/LeaseGrant", request,
-                                                      CallKind::write);
+  auto reply = call<etcdserverpb::LeaseGrantResponse>(
+      tools->client, arguments, "/etcdserverpb.Lease/LeaseGrant", request, CallKind::write);
   if (!reply) return fail(reply.error());
   return print(tools->printer->grant(*reply));
 }
 
-int run_lease_revoke(const Invocation& invocation) {
-  const auto lease = lease_operand(invocation.arguments);
+int run_lease_revoke(const Arguments& arguments) {
+  const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
-  auto tools = tools_of(invocation.arguments);
+  auto tools = tools_of(arguments);
   if (!tools) return fail(tools.error());
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(*lease);
-  auto reply = call<etcdserverpb::LeaseRevokeResponse>(tools->client, invocation.arguments,
-                                                       "/etcdserverpb.Lease/LeaseRevoke", request,
-                                                       CallKind::write);
+  auto reply = call<etcdserverpb::LeaseRevokeResponse>(
+      tools->client, arguments, "/etcdserverpb.Lease/LeaseRevoke", request, CallKind::write);
   if (!reply) return fail(reply.error());
   return print(tools->printer->revoke(*lease, *reply));
 }
 
-int run_lease_timetolive(const Invocation& invocation) {
-  const auto lease = lease_operand(invocation.arguments);
+int run_lease_timetolive(const Arguments& arguments) {
+  const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
-  auto tools = tools_of(invocation.arguments);
+  auto tools = tools_of(arguments);
   if (!tools) return fail(tools.error());
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(*lease);
-  request.set_keys(invocation.arguments.is_set("keys"));
-  auto reply = call<etcdserverpb::LeaseTimeToLiveResponse>(tools->client, invocation.arguments,
-                                                           "/etcdserverpb.Lease/LeaseTimeToLive",
-                                                           request, CallKind::read);
+  request.set_keys(arguments.is_set("keys"));
+  auto reply = call<etcdserverpb::LeaseTimeToLiveResponse>(
+      tools->client, arguments, "/etcdserverpb.Lease/LeaseTimeToLive", request, CallKind::read);
   if (!reply) return fail(reply.error());
   return print(tools->printer->time_to_live(*reply, request.keys()));
 }
 
-int run_lease_list(const Invocation& invocation) {
-  auto tools = tools_of(invocation.arguments);
+int run_lease_list(const Arguments& arguments) {
+  auto tools = tools_of(arguments);
   if (!tools) return fail(tools.error());
   auto reply = call<etcdserverpb::LeaseLeasesResponse>(
-      tools->client, invocation.arguments, "/etcdserverpb.Lease/LeaseLeases",
+      tools->client, arguments, "/etcdserverpb.Lease/LeaseLeases",
       etcdserverpb::LeaseLeasesRequest(), CallKind::read);
   if (!reply) return fail(reply.error());
   return print(tools->printer->leases(*reply));
 }
 
-int run_lease_keep_alive(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_lease_keep_alive(const Arguments& arguments) {
   const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
   auto tools = tools_of(arguments);
@@ -112,6 +107,50 @@ int run_lease_keep_alive(const Invocation& invocation) {
   if (kept.error().code != Errc::not_found || !status) return fail(of_store(kept.error()));
   std::printf("lease %016lx expired or revoked.\n", static_cast<unsigned long>(*lease));
   return static_cast<int>(ExitStatus::success);
+}
+
+constexpr Flag kTimeToLiveFlags[] = {{.name = "keys", .help = "also list its keys"}};
+
+constexpr Flag kKeepAliveFlags[] = {{.name = "once", .help = "renew once and exit"}};
+
+constexpr Verb kLeaseVerbs[] = {
+    {.name = "lease grant",
+     .operands = "TTL",
+     .operand_kinds = {ValueKind::seconds},
+     .summary = "grant a lease of TTL seconds",
+     .example = "  conclave lease grant 60\n"
+                "  conclave lease grant 60 -w json | jq -r .ID_hex",
+     .run = run_lease_grant},
+    {.name = "lease revoke",
+     .operands = "LEASE",
+     .operand_kinds = {ValueKind::word},
+     .summary = "revoke a lease and delete its keys",
+     .example = "  conclave lease revoke 6b93a1f9141d7112",
+     .run = run_lease_revoke},
+    {.name = "lease timetolive",
+     .operands = "LEASE",
+     .operand_kinds = {ValueKind::word},
+     .summary = "show the remaining time of a lease",
+     .example = "  conclave lease timetolive 6b93a1f9141d7112 --keys",
+     .flags = kTimeToLiveFlags,
+     .run = run_lease_timetolive},
+    {.name = "lease list",
+     .summary = "list all leases",
+     .example = "  conclave lease list",
+     .run = run_lease_list},
+    {.name = "lease keep-alive",
+     .operands = "LEASE",
+     .operand_kinds = {ValueKind::word},
+     .summary = "renew a lease until interrupted",
+     .example = "  conclave lease keep-alive 6b93a1f9141d7112",
+     .flags = kKeepAliveFlags,
+     .run = run_lease_keep_alive},
+};
+
+}  // namespace
+
+std::span<const Verb> lease_verbs() {
+  return kLeaseVerbs;
 }
 
 }  // namespace conclave::cli

@@ -1,5 +1,6 @@
 #include <chrono>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <system_error>
@@ -7,8 +8,8 @@
 
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/until_signal.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::cli {
@@ -124,10 +125,7 @@ int watch(Client& client, const WatchFlags& flags, const Printer& printer, Watch
   }
 }
 
-}  // namespace
-
-int run_watch(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_watch(const Arguments& arguments) {
   const WatchFlags flags = watch_flags(arguments);
   auto printer = printer_of(arguments);
   if (!printer) return fail(printer.error());
@@ -136,7 +134,7 @@ int run_watch(const Invocation& invocation) {
     if (!client) return fail(client.error());
     return watch(*client, flags, **printer, nullptr, {});
   }
-  auto command = prepare_repeated(arguments.command, invocation.command_line);
+  auto command = prepare_repeated(arguments.command, arguments.command_line);
   if (!command) return fail(command.error());
   WatchHandler handler{std::move(*command), arguments.command.front()};
   int watched = 0;
@@ -145,6 +143,36 @@ int run_watch(const Invocation& invocation) {
     return Result<void>();
   });
   return status != 0 ? status : watched;
+}
+
+constexpr Flag kWatchFlags[] = {
+    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "RANGE_END"},
+    {.name = "rev", .kind = ValueKind::number, .fallback = "0", .help = "from this revision on"},
+    {.name = "prev-kv", .help = "also print the former value"},
+    {.name = "progress-notify", .help = "let the store report its revision while nothing changes"},
+};
+
+constexpr Verb kWatchVerbs[] = {
+    {.name = "watch",
+     .operands = "KEY [RANGE_END]",
+     .takes_command = true,
+     .summary = "print changes as they happen, even across outages",
+     .details =
+         "If you give a COMMAND, it runs once for every change. It gets ETCD_WATCH_EVENT_TYPE, "
+         "ETCD_WATCH_KEY, ETCD_WATCH_VALUE and ETCD_WATCH_REVISION in its environment.\n"
+         "\n"
+         "COMMAND's exit status is ignored. If COMMAND cannot be started, the watch exits with "
+         "status 1. If COMMAND is still running when the watch ends, COMMAND is terminated.",
+     .example = "  conclave watch --prefix config/ --rev 1\n"
+                "  conclave watch config/limit -- ./reload.sh",
+     .flags = kWatchFlags,
+     .run = run_watch},
+};
+
+}  // namespace
+
+std::span<const Verb> watch_verbs() {
+  return kWatchVerbs;
 }
 
 }  // namespace conclave::cli

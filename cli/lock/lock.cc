@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,13 +12,15 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/turns/turn_queue.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/lock/detached_lock.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/lock/lock_token.h"
 #include "conclave/lock/mutex.h"
+#include "conclave/lock/summary.h"
 
 namespace conclave::cli {
 namespace {
@@ -37,11 +40,11 @@ struct LockFlags {
 Result<LockFlags> lock_flags(const Arguments& arguments) {
   using enum LockFlags::Action;
   const auto wrong = [](const std::string& why) {
-    return Error{Errc::invalid_argument, why + "; see conclave lock --help"};
+    return usage_error(why + "; see conclave lock --help");
   };
   LockFlags flags{.format = arguments.text("write-out"),
                   .request_timeout = arguments.duration("command-timeout")};
-  if (arguments.verb->name == "unlock") {
+  if (arguments.operands.size() == 2) {  // only `unlock` has a TOKEN
     flags.action = unlock;
     flags.token = arguments.operands.at(1);
   } else if (arguments.is_set("list") || arguments.is_set("detach")) {
@@ -60,7 +63,7 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
     return wrong("too few arguments: conclave lock NAME");
   }
   flags.name = arguments.operands.front();
-  if (flags.name.empty()) return Error{Errc::invalid_argument, "NAME must not be empty"};
+  if (flags.name.empty()) return usage_error("NAME must not be empty");
   if (flags.action != hold && flags.action != detach) return flags;
   if (flags.action == detach && !arguments.has("ttl")) {
     return wrong("--detach needs --ttl, the time for which the lock stays held");
@@ -81,9 +84,8 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
   return flags;
 }
 
-int take_lock(const Invocation& invocation, const LockFlags& flags) {
-  const Arguments& arguments = invocation.arguments;
-  const auto options = supervisor_options(invocation);
+int take_lock(const Arguments& arguments, const LockFlags& flags) {
+  const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   if (flags.action == LockFlags::Action::detach) {
     const auto print_token = [&](const DetachedLock& lock) {
@@ -150,24 +152,127 @@ int use_token(Client& client, const Arguments& arguments, const LockFlags& flags
   return fail(error);
 }
 
-}  // namespace
-
 // Also serves `unlock`.
-int run_lock(const Invocation& invocation) {
+int run_lock(const Arguments& arguments) {
   using enum LockFlags::Action;
-  const auto flags = lock_flags(invocation.arguments);
+  const auto flags = lock_flags(arguments);
   if (!flags) return fail(flags.error());
-  if (flags->action == hold || flags->action == detach) return take_lock(invocation, *flags);
+  if (flags->action == hold || flags->action == detach) return take_lock(arguments, *flags);
   if (flags->action != list && flags->action != take_away) {
     const auto guard = locks::guard_of_token(flags->name, flags->token);
     if (!guard) return fail(guard.error());
   }
-  auto client = connect(invocation.arguments);
+  auto client = connect(arguments);
   if (!client) return fail(client.error());
   if (flags->action == take_away) return break_holder(*client, flags->name, flags->fence);
-  if (flags->action != list) return use_token(*client, invocation.arguments, *flags);
+  if (flags->action != list) return use_token(*client, arguments, *flags);
   return flags->name.empty() ? list_all_locks(*client, flags->format == "json")
                              : list_queue(*client, *flags);
+}
+
+constexpr Flag kLockFlags[] = {
+    kTtlFlag,
+    {.name = "timeout",
+     .kind = ValueKind::duration,
+     .help = "how long to wait for the lock; 0 means do not wait (default: no limit)"},
+    kConflictFlag,
+    kQuietFlag,
+    {.name = "label",
+     .kind = ValueKind::text,
+     .help = "what you hold the lock for; waiters see this text"},
+    kMaxRuntimeFlag,
+    kLeaveRunningFlag,
+    {.name = "shared",
+     .help = "hold the lock as a reader, together with other readers",
+     .excludes = "renew downgrade list break"},
+    {.name = "also",
+     .kind = ValueKind::exclusive_name,
+     .help = "more locks to take in the same step, separated by commas",
+     .is_list = true,
+     .excludes = "renew downgrade list break",
+     .recipe = &kLockRecipe},
+    {.name = "detach",
+     .help = "take the lock, print a token and exit; the lock stays held for --ttl or until "
+             "conclave unlock",
+     .excludes = "list break max-runtime COMMAND"},
+    {.name = "renew",
+     .kind = ValueKind::word,
+     .help = "restart the TTL of the detached lock that has this token",
+     .acts_on_existing = true,
+     .excludes = "downgrade detach list break ttl max-runtime COMMAND"},
+    {.name = "downgrade",
+     .kind = ValueKind::word,
+     .help = "turn the holder that has this token into a reader",
+     .acts_on_existing = true,
+     .excludes = "detach list break ttl max-runtime COMMAND"},
+    {.name = "list",
+     .help = "show the holders and waiters of NAME, or of all locks",
+     .acts_on_existing = true},
+    kBreakFlag,
+};
+
+constexpr std::string_view kLockDetails =
+    "Waits for the lock NAME, runs COMMAND, and releases the lock. Without COMMAND, conclave "
+    "prints the lock's key and holds the lock until you interrupt it.\n"
+    "\n"
+    "COMMAND and all processes that it started have exited before the next holder gets the "
+    "lock. A separate guardian process ensures this even if conclave is killed: it sends them "
+    "SIGTERM and then SIGKILL. The guardian also terminates processes that COMMAND leaves "
+    "behind, unless you give --leave-running.\n"
+    "\n"
+    "If the cluster is unreachable, COMMAND keeps running for at least half of --ttl, which is "
+    "5 s by default. Then COMMAND is terminated. For a long job such as a backup, use --ttl 5m. "
+    "In return, others wait up to 5 minutes if this machine dies.\n"
+    "\n"
+    "COMMAND gets these environment variables:\n"
+    "  CONCLAVE_FENCE       a number that is higher for each new holder; send it with your "
+    "writes, so that their receiver can refuse a former holder\n"
+    "  CONCLAVE_LOCK_NAME   NAME\n"
+    "  CONCLAVE_LOCK_TOKEN  the token for --downgrade\n"
+    "  ETCD_LOCK_KEY        the lock's key, as etcdctl sets it\n"
+    "  ETCD_LOCK_REV        the lock's revision, as etcdctl sets it\n"
+    "\n"
+    "--break takes the lock away from its holder, whose COMMAND is then killed. A holder that "
+    "is cut off from the cluster does not notice this at once. Meanwhile only the fence can "
+    "stop its writes.\n"
+    "\n"
+    "Do not store your own keys below NAME/. etcdctl and Go clients would mistake them for "
+    "holders, and wait forever.";
+
+constexpr Verb kLockVerbs[] = {
+    {.name = "lock",
+     .operands = "NAME",
+     .checks_last_operand = true,
+     .operand_kinds = {ValueKind::exclusive_name},
+     .takes_command = true,
+     .holds_turn = true,
+     .summary = "hold a lock, and run a command meanwhile",
+     .details = kLockDetails,
+     .example = "  conclave lock deploy --label rollout -- ./deploy.sh\n"
+                "  conclave lock backup --timeout 0 --quiet -E 0 -- ./backup.sh\n"
+                "  conclave lock schema --shared -- ./report.sh\n"
+                "  conclave lock orders --also cache -- ./migrate.sh\n"
+                "  conclave lock deploy --detach --ttl 30m\n"
+                "  conclave lock --list deploy\n"
+                "  conclave lock --break 41 deploy",
+     .flags = kLockFlags,
+     .recipe = &kLockRecipe,
+     .run = run_lock},
+    {.name = "unlock",
+     .operands = "NAME TOKEN",
+     .operand_kinds = {ValueKind::name, ValueKind::word},
+     .summary = "release a lock that was taken with lock --detach",
+     .details = "Releases all locks that were taken with TOKEN. If the lock has already expired, "
+                "or was released or broken, unlock changes nothing and exits with status 121.",
+     .example = "  conclave unlock deploy 41-694d77aa9e38260f-5c1e0b7d93a2f648",
+     .recipe = &kLockRecipe,
+     .run = run_lock},
+};
+
+}  // namespace
+
+std::span<const Verb> lock_verbs() {
+  return kLockVerbs;
 }
 
 }  // namespace conclave::cli

@@ -2,12 +2,16 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "conclave/cli/once/once_text.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/turns/turn_queue.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/once/summary.h"
 
 namespace conclave::cli {
 namespace {
@@ -21,18 +25,17 @@ struct OnceFlags {
 };
 
 Result<OnceFlags> once_flags(const Arguments& arguments) {
-  const auto wrong = [](const std::string& why) { return Error{Errc::invalid_argument, why}; };
   const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
   if (arguments.is_set("list")) {
     const Result<bool> json = wants_json(arguments, "--list");
     if (!json) return json.error();
     return OnceFlags{.name = name, .lists = true, .in_json = *json};
   }
-  if (arguments.operands.empty()) return wrong("once needs a NAME, or --list");
+  if (arguments.operands.empty()) return usage_error("once needs a NAME, or --list");
   if (!arguments.has("every")) {
-    return wrong("--every is missing: the time from one run to the next, as in --every 1h");
+    return usage_error("--every is missing: the time from one run to the next, as in --every 1h");
   }
-  if (arguments.command.empty()) return wrong("once needs a COMMAND to run, after --");
+  if (arguments.command.empty()) return usage_error("once needs a COMMAND to run, after --");
   const std::string label = arguments.text("label");
   OnceOptions options{.every = arguments.duration("every"),
                       .attempts = static_cast<int>(
@@ -43,10 +46,7 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
   return OnceFlags{.name = name, .job = options};
 }
 
-}  // namespace
-
-int run_once(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_once(const Arguments& arguments) {
   const auto flags = once_flags(arguments);
   if (!flags) return fail(flags.error());
   if (flags->lists) {
@@ -56,9 +56,97 @@ int run_once(const Invocation& invocation) {
     if (!list) return fail(list.error());
     return print(flags->in_json ? jobs_json(*list) : jobs_text(flags->name, *list));
   }
-  const auto options = supervisor_options(invocation);
+  const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   return finish(arguments, runner::run_job_if_due(*options, flags->name, flags->job));
+}
+
+constexpr Flag kOnceFlags[] = {
+    {.name = "every",
+     .kind = ValueKind::duration,
+     .help = "the time from one run to the next, such as 1h; use the same value on all machines"},
+    {.name = "standby",
+     .help = "wait while another machine runs COMMAND, and take over if that run fails or its "
+             "machine dies"},
+    {.name = "attempts",
+     .kind = ValueKind::number,
+     .fallback = "5",
+     .help = "how many times a failing COMMAND is tried in one period"},
+    {.name = "ttl",
+     .kind = ValueKind::duration,
+     .fallback = "10",
+     .help = "time after which another machine can take over if this one dies; at most 8760h"},
+    {.name = "timeout",
+     .kind = ValueKind::duration,
+     .help = "how long to wait for an unreachable cluster, or for another machine's run under "
+             "--standby (default: the value of --every)"},
+    kMaxRuntimeFlag,
+    {.name = "quiet",
+     .letter = 'q',
+     .help = "print no messages about waiting, or about why COMMAND does not run here"},
+    {.name = "label",
+     .kind = ValueKind::text,
+     .help = "the text that --list shows for this run (default: COMMAND's name)"},
+    {.name = "leave-running",
+     .help = "let processes that COMMAND leaves behind keep running, even during the next run"},
+    {.name = "list",
+     .help = "show the latest runs, with their start, result, duration and machine",
+     .acts_on_existing = true,
+     .excludes = "COMMAND"},
+};
+
+constexpr std::string_view kOnceDetails =
+    "Put the same line into the crontab of every machine. In each period of --every, one "
+    "machine runs COMMAND, and the others exit with status 0. The machines' clocks may differ "
+    "by less than half of --every.\n"
+    "\n"
+    "If you start this command by hand less than half a period before the next scheduled run, "
+    "your run replaces that one. For an extra run, start COMMAND directly.\n"
+    "\n"
+    "If COMMAND fails or its machine dies, another machine repeats the run. That is either a "
+    "machine that waits with --standby, or one that starts this command within half a period. "
+    "So COMMAND must be idempotent. If it is not, use --attempts 1.\n"
+    "\n"
+    "Two runs never overlap. If a run takes longer than --every, the runs that were due "
+    "meanwhile are skipped. One machine reports this on stderr, and --list shows it. Use "
+    "--max-runtime to terminate a run that hangs. COMMAND is supervised in the same way as "
+    "under conclave lock.\n"
+    "\n"
+    "COMMAND gets these environment variables:\n"
+    "  CONCLAVE_FENCE     a number that is higher for each new run; send it with your writes\n"
+    "  CONCLAVE_JOB_NAME  NAME\n"
+    "  CONCLAVE_TICK      the start of the period, in seconds since 1970; it stays the same "
+    "when a run is repeated\n"
+    "  CONCLAVE_ATTEMPT   the number of this run within its period, from 1\n"
+    "\n"
+    "If COMMAND ran on this machine, conclave exits with COMMAND's status or signal, or with "
+    "one of these statuses:\n"
+    "  121  the cluster was unreachable for too long, and COMMAND was terminated\n"
+    "  124  COMMAND ran for longer than --max-runtime, and was terminated\n"
+    "  126  COMMAND cannot be executed\n"
+    "  127  COMMAND was not found";
+
+constexpr Verb kOnceVerbs[] = {
+    {.name = "once",
+     .operands = "NAME --every TIME",
+     .checks_last_operand = true,
+     .operand_kinds = {ValueKind::exclusive_name},
+     .takes_command = true,
+     .summary = "run a command on one of many machines, once in each period",
+     .details = kOnceDetails,
+     .example = "  conclave once report --every 1h --max-runtime 50m -- ./report.sh\n"
+                "  conclave once backup --every 24h --standby --ttl 1m -- ./backup.sh\n"
+                "  conclave once --list\n"
+                "  conclave once --list report -w json",
+     .flags = kOnceFlags,
+     .recipe = &kJobRecipe,
+     .run = run_once},
+};
+
+}  // namespace
+
+std::span<const Verb> once_verbs() {
+  return kOnceVerbs;
 }
 
 }  // namespace conclave::cli

@@ -1,22 +1,19 @@
 #include <chrono>
 #include <memory>
-#include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
-#include <vector>
 
-#include "conclave/base/text/text.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/registry/registry_text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/selector_flags.h"
-#include "conclave/cli/verbs/verb_table.h"
-#include "conclave/machine/actions.h"
 #include "conclave/registry/following/missing_report.h"
 #include "conclave/registry/following/outage_report.h"
-#include "conclave/registry/host_override.h"
-#include "conclave/registry/registry.h"
+#include "conclave/registry/summary.h"
 
 namespace conclave::cli {
 namespace {
@@ -46,7 +43,7 @@ Result<DirectoryQuery> directory_query(const Arguments& arguments) {
   if (!arguments.operands.empty()) {
     query.options.service = arguments.operands.front();
     if (query.options.service.empty()) {
-      return Error{Errc::invalid_argument, "SERVICE must not be empty"};
+      return usage_error("SERVICE must not be empty");
     }
     auto selector = selector_of(arguments);
     if (!selector) return selector.error();
@@ -75,74 +72,7 @@ int follow(const Directory& directory, View seen, const DirectoryQuery& query,
   }
 }
 
-// The flags of `override`.
-struct OverrideRequest {
-  std::optional<std::string> host{};  // nullopt: one instance, which the next two fields name
-  std::string service{};
-  std::string id{};
-  std::optional<InstanceOverride> decided{};  // nullopt: --clear
-};
-
-Result<OverrideRequest> override_request(const Arguments& arguments) {
-  const bool has_host = arguments.has("host");
-  if (arguments.operands.size() != (has_host ? 0U : 2U)) {
-    return Error{Errc::invalid_argument, "override takes SERVICE and ID, or else --host"};
-  }
-  const bool has_decision = arguments.has("status") || arguments.has("weight");
-  const bool clears = arguments.is_set("clear");
-  if (clears ? has_decision : !has_decision && !has_host) {
-    return Error{Errc::invalid_argument, "override takes --status or --weight, or else --clear"};
-  }
-  OverrideRequest request;
-  if (has_host) {
-    request.host = trimmed(arguments.text("host"));
-  } else {
-    request.service = arguments.operands.at(0);
-    request.id = arguments.operands.at(1);
-  }
-  if (clears) return request;
-  InstanceOverride decided{.reason = arguments.text("reason")};
-  if (!has_decision) decided.status = InstanceStatus::draining;
-  if (arguments.has("status")) {
-    const auto status = parse_status(arguments.text("status"));
-    if (!status) return status.error();
-    decided.status = *status;
-  }
-  if (arguments.has("weight")) decided.weight = arguments.number("weight");
-  request.decided = decided;
-  return request;
-}
-
-int override_host(Client& client, const std::string& host,
-                  const std::optional<InstanceOverride>& decided) {
-  const auto names = decided ? decide_host(client, host, *decided) : undecide_host(client, host);
-  if (!names) {
-    Error error = names.error();
-    if (machine::is_transient(error.code)) error.message += "; some may have changed: run it again";
-    return fail(error);
-  }
-  const auto leaders = leaders_at(client, host);
-  if (!leaders) return fail(leaders.error());
-  for (const InstanceName& name : *leaders) {
-    if (!decided) break;
-    say(printable(name.service) + " still gets requests here, because this machine leads its " +
-        "election; to move them, use conclave elect NAME --hand-over");
-  }
-  if (names->empty() && leaders->empty()) {
-    return fail({Errc::not_found, decided ? "no instance has an address at " + host
-                                          : "nothing was decided about " + host});
-  }
-  std::string lines;
-  for (const InstanceName& name : *names) {
-    lines.append(printable(name.service)).append(" ").append(printable(name.id)).append("\n");
-  }
-  return print(lines);
-}
-
-}  // namespace
-
-int run_discover(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_discover(const Arguments& arguments) {
   const auto query = directory_query(arguments);
   if (!query) return fail(query.error());
   const DirectoryOptions& options = query->options;
@@ -174,21 +104,53 @@ int run_discover(const Invocation& invocation) {
   return follow(*directory, view, *query, outages);
 }
 
-int run_override(const Invocation& invocation) {
-  const auto request = override_request(invocation.arguments);
-  if (!request) return fail(request.error());
-  const auto& [host, service, id, decided] = *request;
-  auto client = connect(invocation.arguments);
-  if (!client) return fail(client.error());
-  if (host) return override_host(*client, *host, decided);
-  if (!decided) {
-    const Result<void> done = Registry::undecide(*client, service, id);
-    return done ? 0 : fail(done.error());
-  }
-  const Result<bool> done = Registry::decide(*client, service, id, *decided);
-  if (!done) return fail(done.error());
-  if (!*done) say(service + " has no instance " + id + " now; this counts once it has");
-  return 0;
+constexpr Flag kWatchFlag{.name = "watch",
+                          .help = "keep running, and print the list again after each change"};
+
+constexpr Flag kServicesFlags[] = {kWatchFlag, kCopyFlag, kKeepMissingFlag};
+
+constexpr Flag kDiscoverFlags[] = {kSelectTagFlag,     kSelectMetaFlag, kSelectZoneFlag,
+                                   kSelectVersionFlag, kWatchFlag,      kCopyFlag,
+                                   kKeepMissingFlag};
+
+constexpr std::string_view kDiscoverDetails =
+    "Prints the instances of SERVICE: id, address, status, weight, zone and version. -w addr\n"
+    "prints only the addresses of the instances that get requests. -w json also has the metadata\n"
+    "and the tags. The exit status is 1 if SERVICE has no matching instance.\n"
+    "\n"
+    "With --watch, prints the instances again after each change, either as one line of JSON or\n"
+    "followed by an empty line. While the cluster is unreachable, the last list stays valid, and\n"
+    "stderr says from time to time how old it is. JSON output then has \"live\":false.\n"
+    "\n"
+    "If at least half of the instances, and at least three, vanish without draining, the cause\n"
+    "may be a fault of the cluster. The bridges then keep sending them requests for a minute.\n"
+    "discover shows such instances as missing.";
+
+constexpr Verb kDiscoverVerbs[] = {
+    {.name = "discover",
+     .operands = "SERVICE",
+     .operand_kinds = {ValueKind::key_part},
+     .summary = "print the instances of a service",
+     .details = kDiscoverDetails,
+     .example = "  conclave discover web\n"
+                "  conclave discover web -w addr --tag canary --zone rack-1\n"
+                "  conclave discover web --watch -w json --copy /var/lib/conclave-web",
+     .flags = kDiscoverFlags,
+     .recipe = &kServiceRecipe,
+     .needed_rights = rights_of_reader,
+     .run = run_discover},
+    {.name = "services",
+     .summary = "list the services",
+     .example = "  conclave services\n"
+                "  conclave services --watch -w json",
+     .flags = kServicesFlags,
+     .run = run_discover},
+};
+
+}  // namespace
+
+std::span<const Verb> discover_verbs() {
+  return kDiscoverVerbs;
 }
 
 }  // namespace conclave::cli

@@ -1,10 +1,13 @@
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/selector_flags.h"
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/registry/summary.h"
 #include "conclave/runner/policies/registration.h"
 
 namespace conclave::cli {
@@ -46,19 +49,98 @@ Result<runner::RegistrationRequest> registration_request(const Arguments& argume
   if (!instance) return instance.error();
   const OtherForms forms{arguments.text("go-naming"), arguments.text("skydns")};
   if (const auto good = check_forms(forms); !good) return good.error();
-  const auto check = check_options(arguments);
+  const auto check = check_options(arguments, /*allows_blank=*/true);
   if (!check) return check.error();
   return runner::RegistrationRequest{*instance, forms, *check, arguments.duration("drain")};
 }
 
+int run_register(const Arguments& arguments) {
+  const auto request = registration_request(arguments);
+  if (!request) return fail(request.error());
+  const auto options = supervisor_options(arguments);
+  if (!options) return fail(options.error());
+  return finish(arguments, runner::run_registered(*options, *request));
+}
+
+constexpr Flag kRegisterFlags[] = {
+    {.name = "id",
+     .kind = ValueKind::key_part,
+     .help = "the instance's name, which should survive restarts (default: ADDRESS)"},
+    {.name = "weight",
+     .kind = ValueKind::number,
+     .fallback = "100",
+     .help = "the instance's share of the requests, from 0 to 256"},
+    {.name = "zone", .kind = ValueKind::key_part, .help = "the instance's zone, such as its rack"},
+    {.name = "version", .kind = ValueKind::text, .help = "the version of the instance's software"},
+    {.name = "meta",
+     .kind = ValueKind::named_value,
+     .help = "metadata that clients can read: NAME=VALUE,NAME=VALUE",
+     .is_list = true},
+    {.name = "tag",
+     .kind = ValueKind::name,
+     .help = "a label by which clients can select the instance; may be repeated",
+     .is_list = true,
+     .items_have_commas = true},
+    {.name = "drain",
+     .kind = ValueKind::duration,
+     .fallback = "3s",
+     .help = "how long the instance may finish its requests before COMMAND gets the signal"},
+    {.name = "ttl",
+     .kind = ValueKind::duration,
+     .fallback = "10",
+     .help = "if conclave dies, the instance is removed after this time; at most 8760h"},
+    {.name = "go-naming",
+     .kind = ValueKind::key_part,
+     .help =
+         "also register the instance for grpc-go's etcd resolver, under the key TEXT/SERVICE/ID"},
+    {.name = "skydns",
+     .kind = ValueKind::word,
+     .help = "also register the instance for CoreDNS's etcd plugin, in this domain, such as "
+             "example.internal"},
+    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+};
+
+constexpr auto kRegisterAndCheckFlags = concatenated(kRegisterFlags, kCheckFlags);
+
+constexpr std::string_view kRegisterDetails =
+    "Runs COMMAND, and lists it as an instance of SERVICE. ADDRESS is the HOST:PORT at which "
+    "clients reach it. With --check, the instance gets requests only while the check passes. "
+    "To register a process that something else has started, leave COMMAND out. The instance "
+    "then stays listed until conclave gets a signal.\n"
+    "\n"
+    "On SIGTERM or SIGINT, the instance drains: it gets no new requests, and COMMAND has the "
+    "time of --drain to finish those that it has. Then conclave passes the signal on to "
+    "COMMAND. A second signal is passed on at once. SIGHUP, SIGUSR1 and SIGUSR2 are passed on "
+    "without a drain.\n"
+    "\n"
+    "When COMMAND exits, the instance is removed, and conclave exits with the same status or "
+    "signal. COMMAND keeps running while the cluster is unreachable.\n"
+    "\n"
+    "--drain should be longer than the time for which clients cache an answer. That is 2 s "
+    "for `conclave dns`, and 30 s for CoreDNS (--skydns).\n"
+    "\n"
+    "COMMAND finds CONCLAVE_SERVICE, CONCLAVE_INSTANCE_ID and CONCLAVE_INSTANCE_ADDRESS in "
+    "its environment.";
+
+constexpr Verb kRegisterVerbs[] = {
+    {.name = "register",
+     .operands = "SERVICE ADDRESS",
+     .operand_kinds = {ValueKind::key_part, ValueKind::word},
+     .takes_command = true,
+     .summary = "run a process of a service, and announce it to the service's clients",
+     .details = kRegisterDetails,
+     .example = "  conclave register web 10.0.0.7:8080 --check http://10.0.0.7:8080/health \\\n"
+                "    -- ./serve --port 8080\n"
+                "  conclave register db 10.0.0.9:5432 --check pg_isready",
+     .flags = kRegisterAndCheckFlags,
+     .recipe = &kServiceRecipe,
+     .run = run_register},
+};
+
 }  // namespace
 
-int run_register(const Invocation& invocation) {
-  const auto request = registration_request(invocation.arguments);
-  if (!request) return fail(request.error());
-  const auto options = supervisor_options(invocation);
-  if (!options) return fail(options.error());
-  return finish(invocation.arguments, runner::run_registered(*options, *request));
+std::span<const Verb> register_verbs() {
+  return kRegisterVerbs;
 }
 
 }  // namespace conclave::cli

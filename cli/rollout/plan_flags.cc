@@ -1,6 +1,7 @@
 #include "conclave/cli/rollout/plan_flags.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <optional>
 #include <string>
@@ -18,9 +19,80 @@
 namespace conclave::cli {
 namespace {
 
+constexpr Flag kRolloutPlanFlags[] = {
+    {.name = "version",
+     .kind = ValueKind::exclusive_name,
+     .help = "the version that each host installs once; without a version, the plan never ends"},
+    {.name = "fleet",
+     .kind = ValueKind::number,
+     .help = "number of hosts; the rollout is complete when this many are done or skipped"},
+    {.name = "limit",
+     .kind = ValueKind::word,
+     .help =
+         "how many hosts may upgrade at once: a number such as 6, or a share of the fleet such as "
+         "10% (in a new plan: 1)"},
+    {.name = "zone-limit",
+     .kind = ValueKind::word,
+     .help = "how many hosts of one zone may upgrade at once; none means no such limit"},
+    {.name = "waves",
+     .kind = ValueKind::text,
+     .help = "the waves, as running totals of hosts, such as 1,25%,100%",
+     .is_list = true},
+    {.name = "canary",
+     .kind = ValueKind::text,
+     .help = "hosts that must succeed before any other host starts",
+     .is_list = true},
+    {.name = "soak",
+     .kind = ValueKind::duration,
+     .help = "time between the end of one wave and the start of the next"},
+    {.name = "failure-budget",
+     .kind = ValueKind::number,
+     .help = "stop the rollout when N hosts have failed (in a new plan: 1)"},
+    {.name = "deadline",
+     .kind = ValueKind::duration,
+     .help = "a host that holds its permit for longer than this has failed; 0 means no deadline"},
+    {.name = "on-overdue",
+     .kind = ValueKind::text,
+     .help = "what happens to a permit after --deadline: hold or release (in a new plan: hold)"},
+    {.name = "window",
+     .kind = ValueKind::text,
+     .help = "when hosts may begin: '[DAYS] HH:MM-HH:MM [ZONE]'; may be repeated",
+     .is_list = true,
+     .items_have_commas = true},
+    {.name = "blackout",
+     .kind = ValueKind::text,
+     .help = "days on which no host may start: '2026-12-24[..2027-01-02] [ZONE]'",
+     .is_list = true},
+    {.name = "keep-up",
+     .kind = ValueKind::text,
+     .help = "SERVICE=N: admit a host only if N instances of SERVICE stay up without it; may be "
+             "repeated",
+     .is_list = true},
+    {.name = "recheck", .help = "after the soak, the hosts of a wave must pass --until again"},
+    {.name = "hosts",
+     .kind = ValueKind::path,
+     .help = "file that lists the hosts; it replaces --fleet, and other hosts are refused"},
+};
+
+constexpr Flag kResetFlags[] = {
+    {.name = "reset",
+     .help = "do not inherit the safeguards of a version that failures have stopped"}};
+constexpr auto kRolloutStartFlags = concatenated(kRolloutPlanFlags, kResetFlags);
+
+// `set` accepts these two flags so that one list of flags serves both `start` and `set`.
+constexpr auto kRolloutSetFlags = [] {
+  auto flags = std::to_array(kRolloutPlanFlags);
+  for (Flag& flag : flags) {
+    if (flag.name == "version" || flag.name == "canary") {
+      flag.help = "cannot be changed; accepted only with the plan's current value";
+    }
+  }
+  return flags;
+}();
+
 // An empty value is more likely a variable that is not set than the wish to do without a window.
 Error empty_plan_list(const std::string& flag) {
-  return {Errc::invalid_argument, "--" + flag + " is empty; to do without, say none"};
+  return usage_error("--" + flag + " is empty; to do without, say none");
 }
 
 // Whether it names days, and whether it names a zone.
@@ -40,9 +112,9 @@ Result<std::vector<std::string>> window_list(std::string_view text) {
       return parts_of_window(window) != parts_of_window(windows.front());
     };
     if (std::ranges::any_of(windows, differs)) {
-      return Error{Errc::invalid_argument, "--window " + go_quoted(std::string(value)) +
-                                               " is ambiguous: give each window a --window of "
-                                               "its own, with its days and its zone"};
+      return usage_error("--window " + go_quoted(std::string(value)) +
+                         " is ambiguous: give each window a --window of "
+                         "its own, with its days and its zone");
     }
     all.insert(all.end(), windows.begin(), windows.end());
   }
@@ -50,13 +122,13 @@ Result<std::vector<std::string>> window_list(std::string_view text) {
 }
 
 Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std::string& flag) {
-  const std::string text = cleaned_input(InputKind::word, arguments.text(flag));
+  const std::string text = cleaned_input(ValueKind::word, arguments.text(flag));
   if (text == "none") return std::vector<std::string>();
   Result<std::vector<std::string>> items =
       flag == "window" ? window_list(text) : Result<std::vector<std::string>>(arguments.list(flag));
   if (!items) return items;
   if (items->empty()) return empty_plan_list(flag);
-  for (std::string& item : *items) item = cleaned_input(InputKind::word, item);
+  for (std::string& item : *items) item = cleaned_input(ValueKind::word, item);
   return items;
 }
 
@@ -113,9 +185,8 @@ Result<void> take_keep_up(const Arguments& arguments, rollout::PlanChange& terms
     std::int64_t instances = 0;
     if (equals == std::string::npos || equals == 0 ||
         std::from_chars(item.data() + equals + 1, end, instances).ptr != end || instances < 1) {
-      return Error{Errc::invalid_argument,
-                   "--keep-up takes SERVICE=N with an N of at least 1, such as web=3, not " +
-                       go_quoted(item)};
+      return usage_error("--keep-up takes SERVICE=N with an N of at least 1, such as web=3, not " +
+                         go_quoted(item));
     }
     services.push_back({std::string(trimmed(std::string_view(item).substr(0, equals))), instances});
   }
@@ -131,9 +202,9 @@ Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& terms,
   std::vector<RolloutPlan::Host> hosts;
   if (path != "none") {
     const Result<std::string> bytes = read_file(path);
-    if (!bytes) return Error{Errc::invalid_argument, "--hosts: " + bytes.error().message};
+    if (!bytes) return usage_error("--hosts: " + bytes.error().message);
     const Result<HostsFile> file = parse_hosts_file(*bytes);
-    if (!file) return Error{Errc::invalid_argument, path + ": " + file.error().message};
+    if (!file) return usage_error(path + ": " + file.error().message);
     for (const HostsFile::Host& host : file->hosts) hosts.push_back({host.id, host.zone});
     for (const std::string& warning : file->warnings)
       warnings.push_back(std::string(path).append(": ").append(warning));
@@ -144,12 +215,20 @@ Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& terms,
 
 }  // namespace
 
+std::span<const Flag> rollout_start_flags() {
+  return kRolloutStartFlags;
+}
+
+std::span<const Flag> rollout_set_flags() {
+  return kRolloutSetFlags;
+}
+
 Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
                                        std::vector<std::string>& warnings) {
   rollout::PlanChange terms;
   if (arguments.has("version")) {
     if (arguments.text("version").empty()) {
-      return Error{Errc::invalid_argument, "--version is empty; leave it out for a standing plan"};
+      return usage_error("--version is empty; leave it out for a standing plan");
     }
     terms.set(&RolloutPlan::version, arguments.text("version"));
   }
@@ -159,8 +238,7 @@ Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
   if (arguments.has("on-overdue")) {
     const std::string choice(trimmed(arguments.text("on-overdue")));
     if (choice != "hold" && choice != "release") {
-      return Error{Errc::invalid_argument,
-                   "--on-overdue is hold or release, not " + go_quoted(choice)};
+      return usage_error("--on-overdue is hold or release, not " + go_quoted(choice));
     }
     terms.set(&RolloutPlan::release_overdue, choice == "release");
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,9 @@
 #include "conclave/rollout/plan_change.h"
 
 namespace conclave::cli {
+
+std::span<const Flag> rollout_start_flags();
+std::span<const Flag> rollout_set_flags();
 
 // The terms that the flags of `rollout start` and `rollout set` name. Errors are invalid_argument
 // and name the flag; whether the plan makes sense as a whole is for RolloutPlan::check(). It reads

@@ -1,5 +1,5 @@
 #include <algorithm>
-#include <array>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,17 +13,13 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/rollout/summary.h"
 #include "conclave/rollout/windows.h"
 
 namespace conclave::cli {
 namespace {
 
 using OrderedKind = RolloutOrder::Kind;
-
-// In the order of RolloutOrder::Kind.
-constexpr std::array<std::string_view, 12> kOrderVerbs{"start",   "set",     "pause",  "resume",
-                                                       "forgive", "hold",    "unhold", "skip",
-                                                       "retry",   "release", "abort",  "delete"};
 
 struct OrderFlags {
   RolloutOrder order{};
@@ -32,17 +28,12 @@ struct OrderFlags {
   std::vector<std::string> warnings{};
 };
 
-Result<OrderFlags> order_flags(const Arguments& arguments) {
+Result<OrderFlags> order_flags(const Arguments& arguments, OrderedKind kind) {
   if (auto printer = printer_of(arguments); !printer) return printer.error();
-  const Verb& verb = *arguments.verb;
-  const std::string_view word = verb.name.substr(verb.name.find(' ') + 1);
-  OrderFlags flags{.json = arguments.text("write-out") == "json"};
+  OrderFlags flags{.order = {.kind = kind}, .json = arguments.text("write-out") == "json"};
   RolloutOrder& order = flags.order;
-  order.kind = static_cast<OrderedKind>(std::ranges::find(kOrderVerbs, word) - kOrderVerbs.begin());
   if (arguments.operands.size() > 1) order.host = arguments.operands[1];
-  if (std::ranges::count(verb.flags, "reason", &Flag::name) > 0) {
-    order.reason = arguments.text("reason");
-  }
+  if (arguments.takes("reason")) order.reason = arguments.text("reason");
   if (order.kind == OrderedKind::erase) order.force = arguments.is_set("force");
   if (order.kind > OrderedKind::set) return flags;
   Result<rollout::PlanChange> terms = plan_flags(arguments, flags.warnings);
@@ -51,7 +42,7 @@ Result<OrderFlags> order_flags(const Arguments& arguments) {
   if (order.kind == OrderedKind::start) {
     if (arguments.is_set("reset")) flags.terms.reset();
   } else if (flags.terms.empty()) {
-    return Error{Errc::invalid_argument, "nothing to set; see conclave rollout set --help"};
+    return usage_error("nothing to set; see conclave rollout set --help");
   }
   return flags;
 }
@@ -139,11 +130,8 @@ Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
   return {};
 }
 
-}  // namespace
-
-int run_rollout_order(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
-  const Result<OrderFlags> flags = order_flags(arguments);
+int run_order(const Arguments& arguments, OrderedKind kind) {
+  const Result<OrderFlags> flags = order_flags(arguments, kind);
   if (!flags) return fail(flags.error());
   const RolloutOrder& order = flags->order;
   auto client = connect(arguments);
@@ -166,6 +154,156 @@ int run_rollout_order(const Invocation& invocation) {
   RolloutState brief = *state;
   std::erase_if(brief.hosts, [&](const RolloutHost& host) { return host.id != order.host; });
   return print(rollout_text(brief));
+}
+
+constexpr Flag kRolloutReasonFlags[] = {
+    {.name = "reason",
+     .kind = ValueKind::word,
+     .help = "your reason, which conclave rollout status shows"},
+};
+
+constexpr Flag kRolloutDeleteFlags[] = {
+    {.name = "force",
+     .help =
+         "delete the rollout even if it is damaged or hosts hold permits; the upgrades that are "
+         "running on those hosts are killed"},
+};
+
+constexpr std::string_view kRolloutStartDetails =
+    "Stores a plan, and prints its settings. The plan decides when conclave rollout run may "
+    "upgrade each host. A plan without --version is called standing: it never ends, and "
+    "admits a host each time that the host asks.\n"
+    "\n"
+    "A new --version starts with no host done and no failure counted. Permits, holds, "
+    "windows, blackouts and a pause carry over from the previous version. Every other setting "
+    "that you do not give returns to its default. You get a warning if this drops a "
+    "safeguard, such as a canary.\n"
+    "\n"
+    "If failures stopped the previous version, the new version also inherits --canary, "
+    "--waves, --soak, --recheck, --zone-limit, --deadline, --keep-up, --hosts and --fleet. "
+    "Give one of these flags to change its value, or add --reset to inherit none of them.\n"
+    "\n"
+    "It is safe to repeat the same start command. If the rollout was aborted, the repeated "
+    "command lets it continue. To switch from a plan with a version to a standing plan, run "
+    "conclave rollout abort first.\n"
+    "\n"
+    "A wave starts when the previous wave has finished and --soak has passed. Any failure in "
+    "the first wave stops the rollout. With --recheck, each host of a wave must pass its "
+    "--until check again after the soak. Otherwise that host has failed.\n"
+    "\n"
+    "With --keep-up, every host must run with --drain-host. A host is admitted only if enough "
+    "instances are up on other hosts that hold no permit. The rule does not apply to a host "
+    "whose own instances of SERVICE are all down, so an upgrade can repair that host.\n"
+    "\n"
+    "The file of --hosts has one host on each line, with an optional zone after it. It may "
+    "also be a CSV file whose header has the columns host and zone. A # begins a comment. A "
+    "zone in the file replaces the host's own --zone.\n"
+    "\n"
+    "In --window, DAYS are the days on which the window opens, such as Mon-Thu, Sat,Sun, "
+    "second Tue, last Fri or daily. ZONE is a time zone such as Europe/Berlin, or local for "
+    "each host's own time zone. The default is UTC.\n"
+    "\n"
+    "Conclave 0.2.0 cannot read a plan that has --keep-up, --recheck or --hosts. Do not add "
+    "these settings while a host with that release is upgrading, because the host could not "
+    "report its result.";
+
+constexpr std::string_view kRolloutSetDetails =
+    "Changes only the settings that you give. conclave rollout start --help explains them. To "
+    "change the version or the canaries, start a new version instead.\n"
+    "\n"
+    "A flag that takes several values, such as --waves or --window, replaces all its stored "
+    "values. The value none removes them. --recheck=false turns rechecks off. Hosts that are "
+    "upgrading keep their permits and their deadlines. If you change --soak during a soak, the "
+    "soak starts again with the new length.";
+
+constexpr std::string_view kRolloutResumeDetails =
+    "A rollout also pauses itself when the store is restored from a backup, because the "
+    "backup may be older than a failure. Check that the version is good before you resume.\n"
+    "\n"
+    "Conclave 0.2.0 does not notice a restore. If some hosts still have that release, run "
+    "conclave rollout pause after a restore.";
+
+constexpr std::string_view kRolloutSkipDetails =
+    "If the host holds a permit, it loses the permit, and its upgrade is terminated. If the "
+    "host is already done, the next wave no longer waits for its recheck.";
+
+std::string rights_of_operator(const summary::Recipe& recipe, const std::string& name) {
+  return "an operator, but no host, needs: " +
+         grant_command("readwrite", recipe.prefixes_of(name).front());
+}
+
+template <OrderedKind kKind>
+constexpr Verb order_row(std::string_view name, std::string_view operands, std::string_view summary,
+                         std::string_view example, std::span<const Flag> flags = {},
+                         std::string_view details = {}) {
+  // Only `start` can make a second rollout that looks like the first.
+  const ValueKind name_kind =
+      kKind == OrderedKind::start ? ValueKind::exclusive_name : ValueKind::key_part;
+  return {.name = name,
+          .operands = operands,
+          .operand_kinds = {name_kind, ValueKind::key_part},
+          .summary = summary,
+          .details = details,
+          .example = example,
+          .flags = flags,
+          .recipe = &kRolloutRecipe,
+          .needed_rights = rights_of_operator,
+          .run = [](const Arguments& arguments) { return run_order(arguments, kKind); }};
+}
+
+constexpr Verb kRolloutOrderVerbs[] = {
+    order_row<OrderedKind::pause>(
+        "rollout pause", "NAME", "let no further host start until you resume",
+        "  conclave rollout pause upgrades --reason 'sales week'", kRolloutReasonFlags),
+    order_row<OrderedKind::resume>("rollout resume", "NAME", "continue a paused rollout",
+                                   "  conclave rollout resume upgrades", {}, kRolloutResumeDetails),
+    order_row<OrderedKind::forgive>("rollout forgive", "NAME",
+                                    "continue a rollout that failures have stopped",
+                                    "  conclave rollout forgive upgrades"),
+    order_row<OrderedKind::hold>("rollout hold", "NAME HOST",
+                                 "keep a host out of this and all later versions",
+                                 "  conclave rollout hold upgrades db-1", kRolloutReasonFlags),
+    order_row<OrderedKind::unhold>("rollout unhold", "NAME HOST", "let a held host upgrade again",
+                                   "  conclave rollout unhold upgrades db-1"),
+    order_row<OrderedKind::skip>("rollout skip", "NAME HOST", "finish this version without a host",
+                                 "  conclave rollout skip upgrades db-1", kRolloutReasonFlags,
+                                 kRolloutSkipDetails),
+    order_row<OrderedKind::retry>("rollout retry", "NAME HOST",
+                                  "let a failed, skipped or done host run again",
+                                  "  conclave rollout retry upgrades web-3"),
+    order_row<OrderedKind::release>("rollout release", "NAME HOST",
+                                    "take a host's permit away; the host runs again after retry",
+                                    "  conclave rollout release upgrades web-3",
+                                    kRolloutReasonFlags),
+    order_row<OrderedKind::abort>("rollout abort", "NAME",
+                                  "let no further host start, and make waiting hosts exit",
+                                  "  conclave rollout abort upgrades", kRolloutReasonFlags),
+    order_row<OrderedKind::erase>("rollout delete", "NAME", "remove a rollout with its results",
+                                  "  conclave rollout delete upgrades", kRolloutDeleteFlags),
+};
+
+}  // namespace
+
+std::span<const Verb> rollout_start_verbs() {
+  static const Verb verb = order_row<OrderedKind::start>(
+      "rollout start", "NAME", "plan an upgrade of a fleet, or its reboots",
+      "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
+      "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
+      "    --window 'Mon-Thu 02:00-05:00 Europe/Berlin'",
+      rollout_start_flags(), kRolloutStartDetails);
+  return {&verb, 1};
+}
+
+std::span<const Verb> rollout_set_verbs() {
+  static const Verb verb =
+      order_row<OrderedKind::set>("rollout set", "NAME", "change the settings of a running rollout",
+                                  "  conclave rollout set upgrades --limit 6 --window none",
+                                  rollout_set_flags(), kRolloutSetDetails);
+  return {&verb, 1};
+}
+
+std::span<const Verb> rollout_order_verbs() {
+  return kRolloutOrderVerbs;
 }
 
 }  // namespace conclave::cli

@@ -1,21 +1,27 @@
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "conclave/cli/turns/permit_flags.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/entries.h"
+#include "conclave/rollout/summary.h"
 #include "conclave/runner/permit/rollout_policy.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::cli {
 namespace {
 
-Result<runner::RolloutRunOptions> rollout_run_options(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments) {
   if (arguments.command.empty()) {
-    return Error{Errc::invalid_argument, "conclave rollout run needs a COMMAND, after --"};
+    return usage_error("conclave rollout run needs a COMMAND, after --");
   }
   runner::RolloutRunOptions options;
-  if (const auto taken = take_permit_flags(invocation, options); !taken) return taken.error();
+  if (const auto taken = take_permit_flags(arguments, options); !taken) return taken.error();
   const std::string& name = arguments.operands.front();
   const RolloutRequest request{
       .id = arguments.has("id") ? arguments.text("id") : HolderInfo::of_this_process("").host,
@@ -28,7 +34,7 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Invocation& invocati
   if (!good) return good.error();
   if (arguments.has("drain-host")) {
     if (const Result<std::string> host = registry::checked_host(request.drain_host); !host) {
-      return Error{Errc::invalid_argument, "--drain-host: " + host.error().message};
+      return usage_error("--drain-host: " + host.error().message);
     }
   }
   options.host = {.rollout = name,
@@ -41,12 +47,127 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Invocation& invocati
   return options;
 }
 
+int run_rollout_run(const Arguments& arguments) {
+  const auto options = rollout_run_options(arguments);
+  if (!options) return fail(options.error());
+  return finish(arguments, runner::run_rollout_host(*options));
+}
+
+// A host gets no right to write the plan, which has the version that all other hosts install.
+std::string rights_of_host(const summary::Recipe& /*recipe*/, const std::string& name) {
+  const rollout::Keys keys(name);
+  std::string text = "a host needs: " + grant_command("read", keys.root);
+  for (const auto& [first, end] : keys.host_ranges()) {
+    text.append(" && ").append(grant_command("write", first, end));
+  }
+  return text +
+         "; with --drain-host also read on the prefix '+svc/', and write on the prefix "
+         "'+svc/SERVICE/ID/' of each of its instances";
+}
+
+constexpr Flag kRolloutRunFlags[] = {
+    {.name = "id",
+     .kind = ValueKind::key_part,
+     .help = "name of this host (default: the machine's host name)"},
+    {.name = "zone", .kind = ValueKind::key_part, .help = "this host's zone, such as its rack"},
+    {.name = "until",
+     .kind = ValueKind::line,
+     .help =
+         "health check: the host is done when this shell command succeeds; it is tried every 2 s"},
+    {.name = "settle",
+     .kind = ValueKind::duration,
+     .help = "instead of --until: the host is done this long after COMMAND has succeeded",
+     .excludes = "until"},
+    {.name = "drain-host",
+     .kind = ValueKind::word,
+     .help = "this host's address; its instances are taken out of service during the upgrade"},
+    {.name = "drain-time",
+     .kind = ValueKind::duration,
+     .fallback = "3",
+     .help = "time between the drain and COMMAND, in which open requests can finish",
+     .needs = "drain-host"},
+    {.name = "reboot",
+     .help = "keep the permit until the machine has rebooted; use this if COMMAND reboots"},
+    {.name = "resume",
+     .help = "continue only if this host already has a permit; otherwise exit with status 0"},
+    {.name = "timeout",
+     .kind = ValueKind::duration,
+     .help = "how long to wait for a permit; 0 means do not wait (default: no limit)"},
+    kConflictFlag,
+    kQuietFlag,
+    {.name = "state-dir",
+     .kind = ValueKind::text,
+     .help = "directory for the permit and the checkpoint; it must survive a reboot"},
+    {.name = "boot-id-file",
+     .kind = ValueKind::path,
+     .fallback = "/proc/sys/kernel/random/boot_id",
+     .help = "a file whose text changes with each boot"},
+    {.name = "ttl",
+     .kind = ValueKind::duration,
+     .fallback = "10",
+     .help = "if this host dies while it waits, it delays the other hosts for this long"},
+    kMaxRuntimeFlag,
+    kLeaveRunningFlag,
+};
+
+constexpr std::string_view kRolloutRunDetails =
+    "Run the same command on every host, from a timer and at boot. conclave waits until the "
+    "plan admits this host, which then holds a permit. It runs COMMAND, waits until the check "
+    "of --until succeeds, records the result, and releases the permit.\n"
+    "\n"
+    "In these cases conclave exits without running COMMAND:\n"
+    "  status 0    this host is already done, or was skipped\n"
+    "  status 1    this host has failed, or the rollout is aborted or does not exist\n"
+    "  status 120  another conclave rollout run is already running for this host\n"
+    "\n"
+    "COMMAND can exit with status 75 to say \"not now\". The permit is then released, and no "
+    "failure is counted. COMMAND keeps running while the cluster is unreachable.\n"
+    "\n"
+    "If a signal or a crash interrupts COMMAND, the host keeps its permit, and its next "
+    "rollout run starts COMMAND again. If the version was aborted or replaced meanwhile, "
+    "COMMAND starts again only if it had saved a checkpoint (see conclave checkpoint put "
+    "--help).\n"
+    "\n"
+    "With --reboot, the host keeps its permit until it has booted and --until succeeds. After "
+    "the boot, COMMAND runs again only if it had saved a checkpoint. Status 75 still releases "
+    "the permit at once.\n"
+    "\n"
+    "Give --drain-host the host part of the addresses that this machine's instances have "
+    "registered, such as 10.0.0.7. Those instances are drained before COMMAND starts. They "
+    "return to service when --until has succeeded and they are all up, and only then is the "
+    "permit released. If they are not up by the plan's deadline, the host has failed. A "
+    "failed host stays drained until a later run succeeds, or until you run conclave override "
+    "--host HOST --clear.\n"
+    "\n"
+    "If the plan has --recheck, conclave keeps running until the soak is over, and then runs "
+    "the check of --until once more. With --timeout or --resume, conclave may exit earlier. "
+    "The host's next rollout run then does the recheck, and the next wave waits for it.\n"
+    "\n"
+    "The default --state-dir is /var/lib/conclave-pinned for root, and "
+    "~/.local/state/conclave-pinned for other users.\n"
+    "\n"
+    "COMMAND and --until get the environment variables CONCLAVE_ROLLOUT_VERSION, "
+    "CONCLAVE_ROLLOUT_NAME and CONCLAVE_ROLLOUT_HOST.";
+
+constexpr Verb kRolloutRunVerbs[] = {
+    {.name = "rollout run",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::key_part},
+     .takes_command = true,
+     .holds_turn = true,
+     .summary = "upgrade this host when the plan admits it",
+     .details = kRolloutRunDetails,
+     .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh",
+     .flags = kRolloutRunFlags,
+     .recipe = &kRolloutRecipe,
+     .needed_rights = rights_of_host,
+     .run = run_rollout_run},
+};
+
 }  // namespace
 
-int run_rollout_run(const Invocation& invocation) {
-  const auto options = rollout_run_options(invocation);
-  if (!options) return fail(options.error());
-  return finish(invocation.arguments, runner::run_rollout_host(*options));
+std::span<const Verb> rollout_run_verbs() {
+  return kRolloutRunVerbs;
 }
 
 }  // namespace conclave::cli

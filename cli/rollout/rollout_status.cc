@@ -1,6 +1,8 @@
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -9,8 +11,10 @@
 
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/rollout/summary.h"
 #include "conclave/runner/policies/rollout_watch.h"
 #include "conclave/runner/supervisor/retry.h"
 
@@ -28,13 +32,13 @@ struct RolloutQuery {
 Result<RolloutQuery> rollout_query(const Arguments& arguments) {
   RolloutQuery query{.json = arguments.text("write-out") == "json"};
   if (!arguments.operands.empty()) query.name = arguments.operands.front();
-  if (arguments.verb->name == "rollout status") {
+  if (arguments.takes("watch")) {
     query.watches = arguments.is_set("watch");
   } else if (arguments.has("timeout")) {
     query.timeout = arguments.duration("timeout");
   }
   if (query.watches && !query.name) {
-    return Error{Errc::invalid_argument, "--watch needs the NAME of a rollout"};
+    return usage_error("--watch needs the NAME of a rollout");
   }
   if (const auto printer = printer_of(arguments); !printer) return printer.error();
   return query;
@@ -93,13 +97,12 @@ int list_rollouts(Client& client, bool json) {
   return status != 0 ? status : unreadable_status;
 }
 
-Result<runner::RolloutWatchOptions> rollout_watch_options(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+Result<runner::RolloutWatchOptions> rollout_watch_options(const Arguments& arguments) {
   if (const auto printer = printer_of(arguments); !printer) return printer.error();
   const std::string& name = arguments.operands.front();
   runner::RolloutWatchOptions options{
       .supervisor = {.client_options = [&arguments] { return client_options(arguments); },
-                     .command_line = invocation.command_line},
+                     .command_line = arguments.command_line},
       .name = name,
       .exec = arguments.text("exec"),
       .exec_timeout = arguments.duration("exec-timeout"),
@@ -111,16 +114,13 @@ Result<runner::RolloutWatchOptions> rollout_watch_options(const Invocation& invo
           }};
   if (!arguments.has("exec")) return options;
   if (options.exec.empty() || options.exec_timeout.count() <= 0) {
-    return Error{Errc::invalid_argument, "--exec needs a shell line, and time to run it"};
+    return usage_error("--exec needs a shell line, and time to run it");
   }
   options.environment = connection_variables(arguments);
   return options;
 }
 
-}  // namespace
-
-int run_rollout_status(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_rollout_status(const Arguments& arguments) {
   const Result<RolloutQuery> query = rollout_query(arguments);
   if (!query) return fail(query.error());
   auto client = connect(arguments);
@@ -141,8 +141,7 @@ int run_rollout_status(const Invocation& invocation) {
                         {.subject = "the rollout", .say = say}, show);
 }
 
-int run_rollout_wait(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_rollout_wait(const Arguments& arguments) {
   const Result<RolloutQuery> query = rollout_query(arguments);
   if (!query) return fail(query.error());
   auto client = connect(arguments);
@@ -173,10 +172,92 @@ int run_rollout_wait(const Invocation& invocation) {
   return follow_rollout(arguments, rollout, {.deadline = deadline, .say = say}, judge);
 }
 
-int run_rollout_watch(const Invocation& invocation) {
-  const auto options = rollout_watch_options(invocation);
+int run_rollout_watch(const Arguments& arguments) {
+  const auto options = rollout_watch_options(arguments);
   if (!options) return fail(options.error());
-  return finish(invocation.arguments, runner::watch_rollout(*options));
+  return finish(arguments, runner::watch_rollout(*options));
+}
+
+constexpr Flag kRolloutStatusFlags[] = {
+    {.name = "watch", .help = "keep running, and show the status again whenever it changes"},
+};
+
+constexpr Flag kRolloutWaitFlags[] = {
+    {.name = "timeout",
+     .kind = ValueKind::duration,
+     .help = "exit with status 120 after this time (default: no limit)"},
+};
+
+constexpr Flag kRolloutWatchFlags[] = {
+    {.name = "exec",
+     .kind = ValueKind::line,
+     .help = "shell command to run for each event, one event at a time"},
+    {.name = "exec-timeout",
+     .kind = ValueKind::duration,
+     .fallback = "1m",
+     .help = "terminate the command of --exec after this time"},
+};
+
+constexpr std::string_view kRolloutWaitDetails =
+    "Waits until the rollout has ended, even through pauses and outages, and prints its "
+    "status. The exit status is 0 if every host is done or skipped. It is 1 if hosts have "
+    "failed, or if the rollout was stopped, aborted, deleted or replaced by another version.\n"
+    "\n"
+    "If no host is upgrading or waiting, the command names the hosts that still have to "
+    "upgrade. If one of them is gone for good, use conclave rollout skip.";
+
+constexpr std::string_view kRolloutWatchDetails =
+    "Prints a line for each event from now on. These are the events:\n"
+    "  start, success, failure  a host has started, succeeded or failed\n"
+    "  postponed                a host's COMMAND has exited with status 75\n"
+    "  recheck                  a host has passed its recheck\n"
+    "  plan                     an operator has run conclave rollout start\n"
+    "  stop                     failures have stopped the rollout\n"
+    "  gap                      the watch has missed some events\n"
+    "\n"
+    "The commands set, pause, resume, forgive, hold, unhold, skip, retry, release, abort and "
+    "delete each cause an event of the same name.\n"
+    "\n"
+    "The command of --exec gets the environment variables CONCLAVE_ROLLOUT_EVENT, "
+    "CONCLAVE_ROLLOUT_HOST, CONCLAVE_ROLLOUT_VERSION, CONCLAVE_ROLLOUT_REASON and "
+    "CONCLAVE_ROLLOUT_NAME. CONCLAVE_ROLLOUT_TEXT has the printed line.";
+
+constexpr Verb kRolloutStatusVerbs[] = {
+    {.name = "rollout status",
+     .operands = "[NAME]",
+     .operand_kinds = {ValueKind::key_part},
+     .summary = "show the progress of one rollout, or of all",
+     .example = "  conclave rollout status upgrades --watch",
+     .flags = kRolloutStatusFlags,
+     .recipe = &kRolloutRecipe,
+     .needed_rights = rights_of_reader,
+     .run = run_rollout_status},
+    {.name = "rollout wait",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::key_part},
+     .summary = "wait until a rollout has succeeded or failed",
+     .details = kRolloutWaitDetails,
+     .example = "  conclave rollout wait upgrades --timeout 12h",
+     .flags = kRolloutWaitFlags,
+     .recipe = &kRolloutRecipe,
+     .needed_rights = rights_of_reader,
+     .run = run_rollout_wait},
+    {.name = "rollout watch",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::key_part},
+     .summary = "print each start, success, failure and stop",
+     .details = kRolloutWatchDetails,
+     .example = "  conclave rollout watch upgrades --exec ./notify.sh",
+     .flags = kRolloutWatchFlags,
+     .recipe = &kRolloutRecipe,
+     .needed_rights = rights_of_reader,
+     .run = run_rollout_watch},
+};
+
+}  // namespace
+
+std::span<const Verb> rollout_status_verbs() {
+  return kRolloutStatusVerbs;
 }
 
 }  // namespace conclave::cli

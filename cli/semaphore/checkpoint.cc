@@ -3,10 +3,12 @@
 #include <chrono>
 #include <cstdlib>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
-#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/runner/permit/checkpoint.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/session/store_calls.h"
@@ -80,17 +82,14 @@ Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions&
   return {};
 }
 
-}  // namespace
-
-int run_checkpoint_get(const Invocation& invocation) {
-  const auto options = checkpoint_options(invocation.arguments);
+int run_checkpoint_get(const Arguments& arguments) {
+  const auto options = checkpoint_options(arguments);
   if (!options) return fail(options.error());
-  const auto bytes = get_checkpoint(invocation.arguments, *options);
+  const auto bytes = get_checkpoint(arguments, *options);
   return bytes ? print(bytes->value_or("")) : fail_to_reach(bytes.error(), options->run);
 }
 
-int run_checkpoint_put(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+int run_checkpoint_put(const Arguments& arguments) {
   const auto options = checkpoint_options(arguments);
   if (!options) return fail(options.error());
   Result<std::string> bytes =
@@ -98,6 +97,40 @@ int run_checkpoint_put(const Invocation& invocation) {
   if (!bytes) return fail(bytes.error());
   const Result<void> written = put_checkpoint(arguments, *options, *std::move(bytes));
   return written ? 0 : fail_to_reach(written.error(), options->run);
+}
+
+constexpr std::string_view kCheckpointDetails =
+    "A checkpoint is a note of up to 1 MiB in which a long job records how far it has come. "
+    "Use these commands inside the COMMAND of conclave semaphore --id or of conclave rollout "
+    "run. Without VALUE, checkpoint put reads standard input.\n"
+    "\n"
+    "If COMMAND fails or its machine dies, the next run with the same id can read the "
+    "checkpoint. When COMMAND succeeds, the checkpoint is removed. In a rollout, a checkpoint "
+    "belongs to one version.\n"
+    "\n"
+    "If the permit has been lost, both commands exit with status 121. If the cluster is "
+    "unreachable, they exit with status 122. In a rollout or with --pinned, the checkpoint is "
+    "on the host's disk, so the commands work without the cluster.";
+
+constexpr Verb kCheckpointVerbs[] = {
+    {.name = "checkpoint get",
+     .summary = "print a run's checkpoint, if it has one",
+     .details = kCheckpointDetails,
+     .example = "  conclave checkpoint get | ./go-on-after",
+     .run = run_checkpoint_get},
+    {.name = "checkpoint put",
+     .operands = "[VALUE]",
+     .summary = "save how far a run has come",
+     .details = kCheckpointDetails,
+     .example = "  conclave checkpoint put packages-installed\n"
+                "  ./describe-state | conclave checkpoint put",
+     .run = run_checkpoint_put},
+};
+
+}  // namespace
+
+std::span<const Verb> checkpoint_verbs() {
+  return kCheckpointVerbs;
 }
 
 }  // namespace conclave::cli

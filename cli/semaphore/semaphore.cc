@@ -50,14 +50,14 @@ int print_if_changed(const Result<void>& changed, const std::string& line) {
 
 }  // namespace
 
-int run_semaphore(const Invocation& invocation) {
+int run_semaphore(const Arguments& arguments) {
   using Action = SemaphoreFlags::Action;
-  const Result<SemaphoreFlags> flags = semaphore_flags(invocation);
+  const Result<SemaphoreFlags> flags = semaphore_flags(arguments);
   if (!flags) return fail(flags.error());
   if (flags->action == Action::run) {
-    return finish(invocation.arguments, runner::run_with_permit(flags->options));
+    return finish(arguments, runner::run_with_permit(flags->options));
   }
-  auto client = connect(invocation.arguments);
+  auto client = connect(arguments);
   if (!client) return fail(client.error());
   const std::string& name = flags->options.name;
   const std::string& value = flags->value;

@@ -1,20 +1,21 @@
 #include "conclave/cli/semaphore/semaphore_flags.h"
 
 #include <optional>
+#include <span>
+#include <string_view>
 #include <utility>
 
 #include "conclave/base/text/display.h"
 #include "conclave/cli/turns/permit_flags.h"
+#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/summary.h"
 
 namespace conclave::cli {
 namespace {
 
 using SemaphoreAction = SemaphoreFlags::Action;
-
-Error wrong(std::string what) {
-  return {Errc::invalid_argument, std::move(what)};
-}
 
 Result<runner::LimitFields> limit_fields(const Arguments& arguments) {
   runner::LimitFields fields;
@@ -45,38 +46,40 @@ Result<PermitOptions> permit_options(const Arguments& arguments) {
                         .durable = arguments.is_set("durable"),
                         .lists_long_queue = false,
                         .take_over = arguments.is_set("take-over")};
-  if (options.weight < 1) return wrong("weight must be at least 1");
+  if (options.weight < 1) return usage_error("weight must be at least 1");
   // An empty text is an error: it most likely comes from an unset variable in a script, and does
   // not mean "no zone" or "no id".
   Result<void> good;
   if (arguments.has("zone")) good = semaphore::check_part("zone", options.zone);
   if (good && arguments.has("id")) good = semaphore::check_id(options.id);
   if (!good) return good.error();
-  if (options.durable && options.id.empty()) return wrong("--durable needs an --id");
+  if (options.durable && options.id.empty()) return usage_error("--durable needs an --id");
   for (const std::string flag : {"resume", "pinned", "take-over"}) {
-    if (arguments.is_set(flag) && !options.durable) return wrong("--" + flag + " needs --durable");
+    if (arguments.is_set(flag) && !options.durable)
+      return usage_error("--" + flag + " needs --durable");
   }
   if (!arguments.has("deadline")) return options;
   options.hold_for = arguments.duration("deadline");
-  if (!options.durable) return wrong("--deadline is for --durable permits only");
-  if (options.hold_for.count() == 0) return wrong("deadline must be longer than 0");
+  if (!options.durable) return usage_error("--deadline is for --durable permits only");
+  if (options.hold_for.count() == 0) return usage_error("deadline must be longer than 0");
   return options;
 }
 
-Result<void> take_run_flags(const Invocation& invocation, runner::SemaphoreRunOptions& options) {
-  const Arguments& arguments = invocation.arguments;
+Result<void> take_run_flags(const Arguments& arguments, runner::SemaphoreRunOptions& options) {
   if (arguments.command.empty()) {
-    return wrong(options.limit.empty()
-                     ? "conclave semaphore needs a COMMAND, or one of --status, --set-limit, "
-                       "--release, --freeze, --unfreeze, --forget"
-                     : "there is no COMMAND. To change a limit, use --set-limit; --zone-limit, "
-                       "--fleet and --failure-budget go with it");
+    return usage_error(
+        options.limit.empty()
+            ? "conclave semaphore needs a COMMAND, or one of --status, --set-limit, "
+              "--release, --freeze, --unfreeze, --forget"
+            : "there is no COMMAND. To change a limit, use --set-limit; --zone-limit, "
+              "--fleet and --failure-budget go with it");
   }
   const auto permit = permit_options(arguments);
   if (!permit) return permit.error();
   options.pinned = arguments.is_set("pinned");
-  if (arguments.has("state-dir") && !options.pinned) return wrong("--state-dir needs --pinned");
-  if (Result<void> taken = take_permit_flags(invocation, options); !taken) return taken;
+  if (arguments.has("state-dir") && !options.pinned)
+    return usage_error("--state-dir needs --pinned");
+  if (Result<void> taken = take_permit_flags(arguments, options); !taken) return taken;
   if (const auto printer = printer_of(arguments); !printer) return printer.error();
   options.label = arguments.text("label");
   if (options.label.empty()) options.label = arguments.command.front();
@@ -101,14 +104,14 @@ std::pair<SemaphoreAction, std::string> action_of(const Arguments& arguments) {
 Result<void> take_operator_flags(const Arguments& arguments, const std::string& flag,
                                  SemaphoreFlags& flags) {
   if (!arguments.command.empty()) {
-    return wrong("--" + flag + " runs no COMMAND: " + printable(arguments.command.front()));
+    return usage_error("--" + flag + " runs no COMMAND: " + printable(arguments.command.front()));
   }
   if (flags.action == SemaphoreAction::set_limit) {
     if (!arguments.has("limit")) return {};
-    return wrong("--set-limit names the new limit; leave --limit out");
+    return usage_error("--set-limit names the new limit; leave --limit out");
   }
   if (!flags.options.limit.empty()) {
-    return wrong("--" + flag + " changes no limit: that is for --set-limit");
+    return usage_error("--" + flag + " changes no limit: that is for --set-limit");
   }
   if (flags.action == SemaphoreAction::release || flags.action == SemaphoreAction::forget) {
     flags.value = arguments.text(flag);
@@ -118,18 +121,169 @@ Result<void> take_operator_flags(const Arguments& arguments, const std::string& 
   if (flags.action > SemaphoreAction::watch) return {};
   flags.json = arguments.text("write-out") == "json";
   if (flags.json || arguments.text("write-out") == "simple") return {};
-  return wrong("--status goes with --write-out simple or json");
+  return usage_error("--status goes with --write-out simple or json");
 }
+
+constexpr Flag kSemaphoreFlags[] = {
+    {.name = "limit",
+     .kind = ValueKind::word,
+     .help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%"},
+    {.name = "zone-limit",
+     .kind = ValueKind::word,
+     .help = "how many permits one zone may hold (default: no such limit)"},
+    {.name = "fleet",
+     .kind = ValueKind::number,
+     .help = "number of machines, for a limit that is given in percent"},
+    {.name = "failure-budget",
+     .kind = ValueKind::number,
+     .help = "freeze the semaphore when N runs have failed; 0 means never"},
+    {.name = "weight",
+     .kind = ValueKind::number,
+     .fallback = "1",
+     .help = "how many permits this run counts as"},
+    {.name = "zone", .kind = ValueKind::key_part, .help = "this machine's zone, such as its rack"},
+    {.name = "id",
+     .kind = ValueKind::key_part,
+     .help = "name of the run, which must be the same on every attempt; needed for checkpoints"},
+    {.name = "durable", .help = "keep the permit for --id if conclave or its machine dies"},
+    {.name = "pinned",
+     .help =
+         "with --durable: tie the permit to this machine, so that COMMAND keeps running while the "
+         "cluster is unreachable"},
+    {.name = "take-over",
+     .help = "take the permit of --id although it is pinned to another machine"},
+    {.name = "state-dir",
+     .kind = ValueKind::text,
+     .help = "directory in which --pinned keeps the permit and the checkpoint; it must survive a "
+             "reboot"},
+    {.name = "resume",
+     .help =
+         "for use at boot: run only if --id still has a durable permit, and otherwise exit with "
+         "status 120",
+     .acts_on_existing = true},
+    {.name = "deadline",
+     .kind = ValueKind::duration,
+     .help = "a durable permit held for longer is overdue, which counts as a failure"},
+    {.name = "settle",
+     .kind = ValueKind::duration,
+     .help = "time to keep the permit after COMMAND has succeeded",
+     .excludes = "until"},
+    {.name = "until",
+     .kind = ValueKind::line,
+     .help =
+         "after COMMAND, keep the permit until this shell command succeeds; it is tried every 2 s"},
+    kTtlFlag,
+    {.name = "timeout",
+     .kind = ValueKind::duration,
+     .help = "how long to wait for a permit; 0 means do not wait (default: no limit)"},
+    kConflictFlag,
+    kQuietFlag,
+    {.name = "label",
+     .kind = ValueKind::text,
+     .help = "what you hold the permit for; waiters see this text"},
+    kMaxRuntimeFlag,
+    kLeaveRunningFlag,
+    {.name = "status",
+     .help = "show the limit, the holders, the waiters and the unfinished runs",
+     .acts_on_existing = true,
+     .excludes = "set-limit release freeze unfreeze forget"},
+    {.name = "watch",
+     .help = "keep running, and show the status again whenever it changes",
+     .acts_on_existing = true,
+     .excludes = "set-limit release freeze unfreeze forget"},
+    {.name = "set-limit",
+     .kind = ValueKind::word,
+     .help = "change the limit; you may also give a new --zone-limit, --fleet or --failure-budget",
+     .acts_on_existing = true,
+     .excludes = "release freeze unfreeze forget"},
+    {.name = "release",
+     .kind = ValueKind::key_part,
+     .help = "take the permit from the holder with this id (see --status); its COMMAND is killed",
+     .acts_on_existing = true,
+     .excludes = "freeze unfreeze forget"},
+    {.name = "freeze",
+     .help = "give no new permits until --unfreeze; present holders keep theirs",
+     .acts_on_existing = true,
+     .excludes = "unfreeze forget"},
+    {.name = "reason",
+     .kind = ValueKind::text,
+     .help = "your reason for --freeze; waiters see this text",
+     .needs = "freeze"},
+    {.name = "unfreeze",
+     .help = "give permits again, and set the number of failed runs to 0",
+     .acts_on_existing = true,
+     .excludes = "forget"},
+    {.name = "forget",
+     .kind = ValueKind::key_part,
+     .help = "remove the unfinished run with this id, and its checkpoint",
+     .acts_on_existing = true},
+};
+
+constexpr std::string_view kSemaphoreDetails =
+    "Waits for a permit of the semaphore NAME, runs COMMAND, and releases the permit. Permits "
+    "are given in the order of the requests, but a full zone does not delay other zones. "
+    "COMMAND is supervised in the same way as under conclave lock.\n"
+    "\n"
+    "The first run with --limit stores the limit in the cluster. Later runs may leave --limit "
+    "out, and are refused if they give another limit. If you expect to change the limit with "
+    "--set-limit, leave --limit out of your scripts.\n"
+    "\n"
+    "A run has failed if COMMAND fails or its machine dies. The next run with the same --id "
+    "can continue the work from a checkpoint (see conclave checkpoint put --help).\n"
+    "\n"
+    "A --durable permit is released only when COMMAND exits by itself. It stays held after a "
+    "reboot, a signal, an outage or --max-runtime, and if COMMAND cannot be started. To "
+    "continue the work, run the same command again; at boot, add --resume. Another machine "
+    "with the same --id can also take the permit over. To give up the work, use --release.\n"
+    "\n"
+    "With --pinned, COMMAND keeps running while the cluster is unreachable, and even if the "
+    "store is wiped or restored. Afterwards conclave waits until it can record the result. "
+    "Another machine gets a pinned permit only with --take-over. Before you use that flag, "
+    "make sure that COMMAND has stopped on the first machine. The default --state-dir is "
+    "/var/lib/conclave-pinned for root, and ~/.local/state/conclave-pinned for other users.\n"
+    "\n"
+    "--release kills the holder's COMMAND. If the holder is cut off from the cluster, its "
+    "COMMAND may still be running when the next holder starts.\n"
+    "\n"
+    "COMMAND gets these environment variables:\n"
+    "  CONCLAVE_SLOT            a number, counted from 0, that no other current holder has\n"
+    "  CONCLAVE_SEMAPHORE_NAME  NAME\n"
+    "  CONCLAVE_RUN_ID          the value of --id\n"
+    "\n"
+    "COMMAND also gets the variables that conclave checkpoint needs. If COMMAND calls "
+    "conclave checkpoint through sudo, use sudo -E to keep them.";
+
+constexpr Verb kSemaphoreVerbs[] = {
+    {.name = "semaphore",
+     .operands = "NAME",
+     .checks_last_operand = true,
+     .operand_kinds = {ValueKind::exclusive_name},
+     .takes_command = true,
+     .holds_turn = true,
+     .summary = "run a command on a limited number of machines at once",
+     .details = kSemaphoreDetails,
+     .example = "  conclave semaphore backups --limit 3 -- ./backup.sh\n"
+                "  conclave semaphore upgrades --limit 10% --fleet 60 --zone-limit 1 \\\n"
+                "    --zone rack-7 --id $(hostname) --durable --pinned --deadline 1h \\\n"
+                "    --until './healthy.sh' -- ./upgrade.sh\n"
+                "  conclave semaphore --status\n"
+                "  conclave semaphore upgrades --status --watch\n"
+                "  conclave semaphore upgrades --set-limit 3\n"
+                "  conclave semaphore upgrades --freeze --reason 'new kernel hangs'",
+     .flags = kSemaphoreFlags,
+     .recipe = &kSemaphoreRecipe,
+     .run = run_semaphore},
+};
 
 }  // namespace
 
-Result<SemaphoreFlags> semaphore_flags(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+Result<SemaphoreFlags> semaphore_flags(const Arguments& arguments) {
   const auto [action, flag] = action_of(arguments);
   SemaphoreFlags flags{.action = action};
   if (arguments.operands.empty()) {
     if (action != SemaphoreAction::status || !arguments.command.empty()) {
-      return wrong("conclave semaphore needs a NAME; --status without one shows all semaphores");
+      return usage_error(
+          "conclave semaphore needs a NAME; --status without one shows all semaphores");
     }
     flags.action = SemaphoreAction::list;
   } else {
@@ -140,10 +294,14 @@ Result<SemaphoreFlags> semaphore_flags(const Invocation& invocation) {
     flags.options.limit = *limit;
   }
   const Result<void> taken = action == SemaphoreAction::run
-                                 ? take_run_flags(invocation, flags.options)
+                                 ? take_run_flags(arguments, flags.options)
                                  : take_operator_flags(arguments, flag, flags);
   if (!taken) return taken.error();
   return flags;
+}
+
+std::span<const Verb> semaphore_verbs() {
+  return kSemaphoreVerbs;
 }
 
 }  // namespace conclave::cli

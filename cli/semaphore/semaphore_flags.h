@@ -29,6 +29,8 @@ struct SemaphoreFlags {
 };
 
 // Errors: invalid_argument, naming the flag.
-Result<SemaphoreFlags> semaphore_flags(const Invocation& invocation);
+Result<SemaphoreFlags> semaphore_flags(const Arguments& arguments);
+
+int run_semaphore(const Arguments& arguments);
 
 }  // namespace conclave::cli

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "conclave/cli/status/status_text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/status_flags.h"
-#include "conclave/cli/verbs/verb_table.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::cli {
@@ -30,7 +30,7 @@ struct StatusFlags {
 Result<StatusFlags> status_flags(const Arguments& arguments) {
   const std::string format = arguments.text("write-out");
   if (format != "simple" && format != "json") {
-    return Error{Errc::invalid_argument, "status goes with --write-out simple or json"};
+    return usage_error("status goes with --write-out simple or json");
   }
   Result<console::InformerOptions> source = informer_options(arguments);
   if (!source) return source.error();
@@ -70,12 +70,11 @@ int print_status_changes(const StatusFlags& flags, Client& client, const std::st
   return watched ? status : fail(watched.error());
 }
 
-int run_status(const Invocation& invocation) {
-  const Result<StatusFlags> flags = status_flags(invocation.arguments);
+int run_status(const Arguments& arguments) {
+  const Result<StatusFlags> flags = status_flags(arguments);
   if (!flags) return fail(flags.error());
-  if (flags->watches)
-    return run_serving(invocation.arguments, std::bind_front(print_status_changes, *flags));
-  auto client = connect(invocation.arguments);
+  if (flags->watches) return run_serving(arguments, std::bind_front(print_status_changes, *flags));
+  auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto read = console::read_status(*client, flags->source);
   if (!read) return fail(read.error());
@@ -115,19 +114,19 @@ constexpr std::string_view kOverallStatusDetails =
     "purpose. To make its absence a problem, name it in --expect-elections or "
     "--expect-services.";
 
-constexpr VerbRow kOverallStatusRows[] = {
-    {{.name = "status",
-      .summary = "show on one screen what is going on, and what needs attention",
-      .details = kOverallStatusDetails,
-      .example = "  conclave status\n"
-                 "  conclave status --expect-services web,db -w json",
-      .flags = kOverallStatusFlags},
-     run_status},
+constexpr Verb kOverallStatusRows[] = {
+    {.name = "status",
+     .summary = "show on one screen what is going on, and what needs attention",
+     .details = kOverallStatusDetails,
+     .example = "  conclave status\n"
+                "  conclave status --expect-services web,db -w json",
+     .flags = kOverallStatusFlags,
+     .run = run_status},
 };
 
 }  // namespace
 
-std::span<const VerbRow> status_verbs() {
+std::span<const Verb> status_verbs() {
   return kOverallStatusRows;
 }
 

@@ -16,19 +16,16 @@ constexpr std::chrono::hours kLongestTtl(8760);
 
 }  // namespace
 
-Result<runner::SupervisorOptions> supervisor_options(const Invocation& invocation) {
-  const Arguments& arguments = invocation.arguments;
+Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments) {
   const auto given = [&](std::string_view flag) {
-    const auto& flags = arguments.verb->flags;
-    return std::ranges::find(flags, flag, &Flag::name) != flags.end() && arguments.has(flag);
+    return arguments.takes(flag) && arguments.has(flag);
   };
-  const auto wrong = [](const char* why) { return Error{Errc::invalid_argument, why}; };
   const std::chrono::milliseconds ttl = arguments.duration("ttl");
-  if (ttl < std::chrono::seconds(1)) return wrong("--ttl is at least 1 s");
-  if (ttl > kLongestTtl) return wrong("--ttl is at most 8760h (a year)");
+  if (ttl < std::chrono::seconds(1)) return usage_error("--ttl is at least 1 s");
+  if (ttl > kLongestTtl) return usage_error("--ttl is at most 8760h (a year)");
   runner::SupervisorOptions options{
       .client_options = [&arguments] { return client_options(arguments); },
-      .command_line = invocation.command_line,
+      .command_line = arguments.command_line,
       .command = arguments.command,
       .ttl = std::chrono::ceil<std::chrono::seconds>(ttl),
       .request_timeout = arguments.duration("command-timeout"),
@@ -36,14 +33,15 @@ Result<runner::SupervisorOptions> supervisor_options(const Invocation& invocatio
   if (given("timeout")) options.timeout = arguments.duration("timeout");
   if (given("conflict-exit-code")) {
     const std::int64_t status = arguments.number("conflict-exit-code");
-    if (status < 0 || status > 255) return wrong("--conflict-exit-code is a number from 0 to 255");
+    if (status < 0 || status > 255)
+      return usage_error("--conflict-exit-code is a number from 0 to 255");
     options.timeout_status = static_cast<int>(status);
   }
   options.guard.leave_running = given("leave-running") && arguments.is_set("leave-running");
   if (given("max-runtime")) {
     const std::chrono::milliseconds most = arguments.duration("max-runtime");
-    if (arguments.command.empty()) return wrong("--max-runtime needs a COMMAND");
-    if (most.count() <= 0) return wrong("--max-runtime must be longer than 0");
+    if (arguments.command.empty()) return usage_error("--max-runtime needs a COMMAND");
+    if (most.count() <= 0) return usage_error("--max-runtime must be longer than 0");
     options.guard.max_runtime = std::min<std::chrono::milliseconds>(most, 100 * kLongestTtl);
   }
   return options;

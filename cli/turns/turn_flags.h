@@ -7,14 +7,14 @@ namespace conclave::cli {
 // The flags that the verbs share which wait for a turn and run a command under it.
 inline constexpr Flag kTtlFlag{
     .name = "ttl",
-    .kind = FlagKind::duration,
+    .kind = ValueKind::duration,
     .fallback = "10",
     .help =
         "how long it takes until another machine can take over if this one dies; at most 8760h"};
 inline constexpr Flag kConflictFlag{
     .name = "conflict-exit-code",
     .letter = 'E',
-    .kind = FlagKind::number,
+    .kind = ValueKind::number,
     .help = "exit with this status instead of 120 if --timeout passes"};
 inline constexpr Flag kQuietFlag{
     .name = "quiet", .letter = 'q', .help = "print no messages about waiting or about --timeout"};
@@ -23,11 +23,11 @@ inline constexpr Flag kLeaveRunningFlag{
     .help = "let processes that COMMAND leaves behind keep running after the release"};
 inline constexpr Flag kBreakFlag{
     .name = "break",
-    .kind = FlagKind::number,
+    .kind = ValueKind::number,
     .help = "remove the holder whose fence is N; --list shows the fence",
     .acts_on_existing = true};
 inline constexpr Flag kMaxRuntimeFlag{.name = "max-runtime",
-                                      .kind = FlagKind::duration,
+                                      .kind = ValueKind::duration,
                                       .help =
                                           "terminate COMMAND after this time (SIGTERM, then "
                                           "SIGKILL 2 s later), and exit with status 124"};

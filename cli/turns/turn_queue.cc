@@ -26,7 +26,7 @@ Error not_the_holder(const std::string& name, std::int64_t fence, const QueueSta
 Result<bool> wants_json(const Arguments& arguments, const std::string& action) {
   const std::string format = arguments.text("write-out");
   if (format == "simple" || format == "json") return format == "json";
-  return Error{Errc::invalid_argument, action + " goes with --write-out simple or json"};
+  return usage_error(action + " goes with --write-out simple or json");
 }
 
 Result<etcdserverpb::RangeResponse> read_key(Client& client, const Arguments& arguments,

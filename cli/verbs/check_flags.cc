@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
-#include "conclave/cli/args/repeated_flag.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/health/probe.h"
 
@@ -20,7 +19,7 @@ namespace {
 constexpr std::int64_t kInARowMax = 1000;
 
 Error wrong_check_flag(std::string_view flag, const std::string& why) {
-  return {Errc::invalid_argument, "--" + std::string(flag) + why};
+  return usage_error("--" + std::string(flag) + why);
 }
 
 Result<runner::CheckOptions::Pace> check_pace_of(const Arguments& arguments) {
@@ -70,7 +69,7 @@ Result<ProbeTarget> with_probe_flags(const Arguments& arguments, ProbeTarget tar
   if (const auto set = target.set_statuses(arguments.text("check-status")); !set) {
     return wrong_check_flag("check-status", ": " + set.error().message);
   }
-  for (const std::string& line : values_of(arguments, "check-header")) {
+  for (const std::string& line : arguments.values("check-header")) {
     if (const auto added = target.add_header(line); !added) {
       return wrong_check_flag("check-header", ": " + added.error().message);
     }
@@ -104,7 +103,8 @@ bool is_check_address(std::string_view text) {
 }
 
 // `what` is one value of --check.
-Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const std::string& what) {
+Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const std::string& what,
+                                            bool allows_blank) {
   if (is_check_address(what)) {
     Result<ProbeTarget> target = ProbeTarget::parse(what);
     if (!target) return wrong_check_flag("check", ": " + target.error().message);
@@ -112,9 +112,8 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
     if (!target) return target.error();
     return runner::CheckTarget(*std::move(target));
   }
-  // Blanks, as of "$PROGRAM $FLAGS", are a shell line; but they must not make a leader.
   const bool is_blank = trimmed(what).empty();
-  if (what.empty() || (is_blank && arguments.verb->name != "register")) {
+  if (what.empty() || (is_blank && !allows_blank)) {
     return wrong_check_flag("check",
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");
   }
@@ -124,15 +123,15 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
 
 }  // namespace
 
-Result<runner::CheckOptions> check_options(const Arguments& arguments) {
+Result<runner::CheckOptions> check_options(const Arguments& arguments, bool allows_blank) {
   const Result<runner::CheckOptions::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
   runner::CheckOptions options{.pace = *pace, .timeout = arguments.duration("check-timeout")};
-  const std::vector<std::string> values = values_of(arguments, "check");
+  const std::vector<std::string> values = arguments.values("check");
   for (const std::string& what : values) {
     // Releases up to 0.2 look only at the last value, so their users may give an empty one before.
     if (what.empty() && &what != &values.back()) continue;
-    Result<runner::CheckTarget> target = check_target_of(arguments, what);
+    Result<runner::CheckTarget> target = check_target_of(arguments, what, allows_blank);
     if (!target) return target.error();
     options.checks.push_back(*std::move(target));
   }

@@ -112,7 +112,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   ClientOptions options;
   options.endpoints = endpoints_of(arguments);
   if (options.endpoints.empty()) {
-    return Error{Errc::invalid_argument, "--endpoints names no address"};
+    return usage_error("--endpoints names no address");
   }
   options.dial_timeout = arguments.duration("dial-timeout");
   options.request_timeout = arguments.duration("command-timeout");
@@ -123,8 +123,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   const bool has_password = arguments.has("password") || options.user != arguments.text("user");
   if (!options.user.empty() && !has_password) {
     const char* typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): one thread yet
-    if (typed == nullptr)
-      return Error{Errc::invalid_argument, "--user needs --password or --password-file"};
+    if (typed == nullptr) return usage_error("--user needs --password or --password-file");
     // Without a terminal the answer comes from standard input, which may have Windows line ends.
     options.password = password_in(typed);
     options.fallback_password = typed;
@@ -203,7 +202,7 @@ Result<void> read_linearizably(Client& client, const std::string& endpoint,
 Result<std::unique_ptr<Printer>> printer_of(const Arguments& arguments) {
   PrintOptions options;
   options.hex = arguments.is_set("hex");
-  if (arguments.verb->name == "get") {
+  if (arguments.takes("print-value-only")) {
     options.value_only = arguments.is_set("print-value-only");
     options.count_only = arguments.is_set("count-only");
   }

@@ -1,9 +1,7 @@
 #pragma once
 
 #include <memory>
-#include <span>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,12 +13,6 @@
 #include "conclave/client/raw.h"
 
 namespace conclave::cli {
-
-// The parsed command line that a verb carries out.
-struct Invocation {
-  const Arguments& arguments;
-  std::span<char> command_line;  // the bytes of argv
-};
 
 // From now on fail() and say() mention these variables where they may be the cause. To be called
 // before any thread starts.
@@ -51,6 +43,8 @@ void set_login(const Arguments& arguments, const std::string& prefix, ClientOpti
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments);
 // A client with client_options(). It connects at its first call.
 Result<Client> connect(const Arguments& arguments);
+inline constexpr Flag kClusterFlag{.name = "cluster",
+                                   .help = "ask every member of the cluster, not only --endpoints"};
 // The endpoints that a verb with the flag --cluster asks: with the flag the client URLs of all
 // members, without it --endpoints.
 Result<std::vector<std::string>> asked_endpoints(Client& client, const Arguments& arguments);

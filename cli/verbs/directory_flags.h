@@ -9,14 +9,13 @@ namespace conclave::cli {
 // Of every verb that follows a directory of services.
 inline constexpr Flag kCopyFlag{
     .name = "copy",
-    .kind = FlagKind::text,
+    .kind = ValueKind::path,
     .help =
         "file in which to save the registry, so that this command can start while the cluster is "
-        "unreachable",
-    .input = InputKind::path};
+        "unreachable"};
 inline constexpr Flag kKeepMissingFlag{
     .name = "keep-missing",
-    .kind = FlagKind::duration,
+    .kind = ValueKind::duration,
     .fallback = "1m",
     .help =
         "if many instances vanish at once without draining, keep listing them for this long; 0 "

@@ -16,24 +16,18 @@ namespace conclave::cli {
 // Of the verbs that show some of a service's instances.
 inline constexpr Flag kSelectTagFlag{
     .name = "tag",
-    .kind = FlagKind::text,
+    .kind = ValueKind::name,
     .help = "only instances with this tag; if you repeat the flag, they must have all the tags",
     .is_list = true,
-    .items_have_commas = true,
-    .input = InputKind::name};
+    .items_have_commas = true};
 inline constexpr Flag kSelectMetaFlag{.name = "meta",
-                                      .kind = FlagKind::text,
+                                      .kind = ValueKind::named_value,
                                       .help = "only instances with this metadata: NAME=VALUE,…",
-                                      .is_list = true,
-                                      .input = InputKind::named_value};
-inline constexpr Flag kSelectZoneFlag{.name = "zone",
-                                      .kind = FlagKind::text,
-                                      .help = "only instances in this zone",
-                                      .input = InputKind::name};
-inline constexpr Flag kSelectVersionFlag{.name = "version",
-                                         .kind = FlagKind::text,
-                                         .help = "only instances of this version",
-                                         .input = InputKind::name};
+                                      .is_list = true};
+inline constexpr Flag kSelectZoneFlag{
+    .name = "zone", .kind = ValueKind::name, .help = "only instances in this zone"};
+inline constexpr Flag kSelectVersionFlag{
+    .name = "version", .kind = ValueKind::name, .help = "only instances of this version"};
 
 // One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {
@@ -56,7 +50,7 @@ inline Result<InstanceSelector> selector_of(const Arguments& arguments) {
         std::pair("meta", selector.metadata.empty()), std::pair("zone", selector.zone.empty()),
         std::pair("version", selector.version.empty())}) {
     if (!arguments.has(flag) || !is_empty) continue;
-    return Error{Errc::invalid_argument, "--" + std::string(flag) + " must not be empty"};
+    return usage_error("--" + std::string(flag) + " must not be empty");
   }
   return selector;
 }

@@ -13,8 +13,8 @@ Result<Url> listen_url(const Arguments& arguments, std::string_view flag) {
   const std::string text = arguments.text(flag);
   Result<Url> url = parse_url((text.starts_with(':') ? "http://0.0.0.0" : "http://") + text);
   if (url) return url;
-  return Error{Errc::invalid_argument, "--" + std::string(flag) + ": \"" + text +
-                                           "\" is not of the form HOST:PORT, as 127.0.0.1:8080"};
+  return usage_error("--" + std::string(flag) + ": \"" + text +
+                     "\" is not of the form HOST:PORT, as 127.0.0.1:8080");
 }
 
 Result<http::ServerOptions> listener_options(const Arguments& arguments) {
@@ -29,10 +29,10 @@ Result<http::ServerOptions> listener_options(const Arguments& arguments) {
                    .trusted_ca = arguments.text("trusted-ca-file"),
                    .require_client_certificate = arguments.has("trusted-ca-file")};
   if (files.certificate.empty() || files.private_key.empty()) {
-    return Error{Errc::invalid_argument, "TLS needs both --cert-file and --key-file"};
+    return usage_error("TLS needs both --cert-file and --key-file");
   }
   if (files.require_client_certificate && files.trusted_ca.empty()) {
-    return Error{Errc::invalid_argument, "--trusted-ca-file names no file"};
+    return usage_error("--trusted-ca-file names no file");
   }
   files.on_refused = [](const std::string& why) { say(why); };
   return http::ServerOptions{.url = *url, .tls = std::move(files)};

@@ -18,23 +18,18 @@ namespace conclave::cli {
 // --cacert are for the connection to the store.
 inline constexpr Flag kCertFileFlag{
     .name = "cert-file",
-    .kind = FlagKind::text,
-    .help = "PEM file: serve with TLS and this certificate; read again when it changes",
-    .input = InputKind::path};
-inline constexpr Flag kKeyFileFlag{.name = "key-file",
-                                   .kind = FlagKind::text,
-                                   .help = "PEM file: the key of --cert-file",
-                                   .input = InputKind::path};
+    .kind = ValueKind::path,
+    .help = "PEM file: serve with TLS and this certificate; read again when it changes"};
+inline constexpr Flag kKeyFileFlag{
+    .name = "key-file", .kind = ValueKind::path, .help = "PEM file: the key of --cert-file"};
 inline constexpr Flag kTrustedCaFileFlag{
     .name = "trusted-ca-file",
-    .kind = FlagKind::text,
-    .help = "PEM file: serve only clients with a certificate of this authority",
-    .input = InputKind::path};
+    .kind = ValueKind::path,
+    .help = "PEM file: serve only clients with a certificate of this authority"};
 // For a verb whose own protocol is not HTTP.
 inline constexpr Flag kListenMetricsFlag{.name = "listen-metrics",
-                                         .kind = FlagKind::text,
-                                         .help = "HOST:PORT for /health and /metrics",
-                                         .input = InputKind::word};
+                                         .kind = ValueKind::word,
+                                         .help = "HOST:PORT for /health and /metrics"};
 
 // From --listen and the three flags of TLS. ":PORT" means every address; with port 0 the system
 // chooses one. Errors: invalid_argument, naming the flag.

@@ -1,104 +1,71 @@
 #include "conclave/cli/verbs/verb_table.h"
 
-#include <algorithm>
-#include <string>
+#include <initializer_list>
 #include <string_view>
 #include <vector>
 
 namespace conclave::cli {
 
-// Declares a folder's function and adds its rows, so that a new table takes one line here and none
-// in a header that all verbs include.
-#define CONCLAVE_TABLE(table)              \
-  extern std::span<const VerbRow> table(); \
-  add(table())
-
-// In the order of --help.
-static std::vector<VerbRow> rows_of_all_tables() {
-  std::vector<VerbRow> rows;
-  std::string_view job;
-  const auto add = [&](std::span<const VerbRow> table) {
-    for (const VerbRow& row : table) rows.emplace_back(row).verb.job = job;
-  };
-
-  job = "Locks, elections and scheduled jobs";
-
-  CONCLAVE_TABLE(lock_verbs);
-
-  CONCLAVE_TABLE(election_verbs);
-
-  CONCLAVE_TABLE(once_verbs);
-
-  job = "Upgrades and other work on a few machines at a time";
-
-  CONCLAVE_TABLE(rollout_verbs);
-
-  CONCLAVE_TABLE(semaphore_verbs);
-
-  CONCLAVE_TABLE(checkpoint_verbs);
-
-  CONCLAVE_TABLE(fleetlock_verbs);
-
-  job = "Services and gateways";
-
-  CONCLAVE_TABLE(registry_verbs);
-
-  CONCLAVE_TABLE(catalog_verbs);
-
-  CONCLAVE_TABLE(gateway_verbs);
-
-  CONCLAVE_TABLE(xds_verbs);
-
-  job = "Seeing what is going on";
-
-  CONCLAVE_TABLE(status_verbs);
-
-  CONCLAVE_TABLE(console_verbs);
-
-  job = "Keys and leases";
-
-  CONCLAVE_TABLE(put_get_del_verbs);
-
-  CONCLAVE_TABLE(key_verbs);
-
-  CONCLAVE_TABLE(mirror_verbs);
-
-  job = "The cluster";
-
-  CONCLAVE_TABLE(cluster_verbs);
-
-  job = "Users and rights";
-
-  CONCLAVE_TABLE(account_verbs);
-
-  job = "This program";
-
-  CONCLAVE_TABLE(completion_verbs);
-
-  CONCLAVE_TABLE(program_verbs);
-
-  return rows;
-}
-
-#undef CONCLAVE_TABLE
+// Each of these returns the rows of a table, which stands in one file with the code of its verbs.
+std::span<const Verb> lock_verbs();
+std::span<const Verb> election_verbs();
+std::span<const Verb> once_verbs();
+std::span<const Verb> rollout_start_verbs();
+std::span<const Verb> rollout_run_verbs();
+std::span<const Verb> rollout_status_verbs();
+std::span<const Verb> rollout_set_verbs();
+std::span<const Verb> rollout_order_verbs();
+std::span<const Verb> semaphore_verbs();
+std::span<const Verb> checkpoint_verbs();
+std::span<const Verb> fleetlock_verbs();
+std::span<const Verb> register_verbs();
+std::span<const Verb> discover_verbs();
+std::span<const Verb> override_verbs();
+std::span<const Verb> catalog_verbs();
+std::span<const Verb> render_verbs();
+std::span<const Verb> dns_verbs();
+std::span<const Verb> xds_verbs();
+std::span<const Verb> status_verbs();
+std::span<const Verb> console_verbs();
+std::span<const Verb> kv_and_txn_verbs();
+std::span<const Verb> watch_verbs();
+std::span<const Verb> lease_verbs();
+std::span<const Verb> compaction_verbs();
+std::span<const Verb> mirror_verbs();
+std::span<const Verb> endpoint_verbs();
+std::span<const Verb> member_verbs();
+std::span<const Verb> snapshot_save_verbs();
+std::span<const Verb> snapshot_file_verbs();
+std::span<const Verb> alarm_verbs();
+std::span<const Verb> account_verbs();
+std::span<const Verb> completion_verbs();
+std::span<const Verb> version_verbs();
 
 std::span<const Verb> all_verbs() {
   static const std::vector<Verb> verbs = [] {
-    const std::vector<VerbRow> rows = rows_of_all_tables();
-    std::vector<Verb> all(rows.size());
-    std::ranges::transform(rows, all.begin(), &VerbRow::verb);
+    std::vector<Verb> all;
+    const auto add = [&all](std::string_view job,
+                            std::initializer_list<std::span<const Verb>> tables) {
+      for (const std::span<const Verb> table : tables) {
+        for (const Verb& verb : table) all.emplace_back(verb).job = job;
+      }
+    };
+    add("Locks, elections and scheduled jobs", {lock_verbs(), election_verbs(), once_verbs()});
+    add("Upgrades and other work on a few machines at a time",
+        {rollout_start_verbs(), rollout_run_verbs(), rollout_status_verbs(), rollout_set_verbs(),
+         rollout_order_verbs(), semaphore_verbs(), checkpoint_verbs(), fleetlock_verbs()});
+    add("Services and gateways", {register_verbs(), discover_verbs(), override_verbs(),
+                                  catalog_verbs(), render_verbs(), dns_verbs(), xds_verbs()});
+    add("Seeing what is going on", {status_verbs(), console_verbs()});
+    add("Keys and leases",
+        {kv_and_txn_verbs(), watch_verbs(), lease_verbs(), compaction_verbs(), mirror_verbs()});
+    add("The cluster", {endpoint_verbs(), member_verbs(), snapshot_save_verbs(),
+                        snapshot_file_verbs(), alarm_verbs()});
+    add("Users and rights", {account_verbs()});
+    add("This program", {completion_verbs(), version_verbs()});
     return all;
   }();
   return verbs;
-}
-
-int run_verb(const Invocation& invocation) {
-  for (const std::string& warning : invocation.arguments.warnings) say("warning: " + warning);
-  for (const VerbRow& row : rows_of_all_tables()) {
-    if (row.verb.name == invocation.arguments.verb->name) return row.run(invocation);
-  }
-  CONCLAVE_CHECK(false, "a parsed verb is one of the tables");
-  return 1;
 }
 
 }  // namespace conclave::cli

@@ -1,10 +1,12 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
-#include "conclave/console/reading/section.h"
+#include "conclave/base/check.h"
 #include "conclave/election/summary.h"
 #include "conclave/lock/summary.h"
 #include "conclave/once/summary.h"
@@ -13,6 +15,21 @@
 #include "conclave/semaphore/summary.h"
 
 namespace conclave::console {
+
+// The parts of `conclave status` and of the console. Each but the first and the last is a recipe.
+// An enumerator and a row in kRecipes are all that `status`, the console's overview and metrics,
+// and shell completion need of a new recipe.
+enum class Section : std::uint8_t {
+  cluster,
+  locks,
+  elections,
+  semaphores,
+  rollouts,
+  jobs,
+  services,
+  keys
+};
+inline constexpr std::size_t kSections = static_cast<std::size_t>(Section::keys) + 1;
 
 struct RecipeSection {
   Section section;
@@ -30,6 +47,13 @@ static_assert(kRecipes.size() == kSections - 2);
 // `section` must be a recipe's.
 inline const summary::Recipe& recipe_of(Section section) {
   return kRecipes.at(static_cast<std::size_t>(section) - 1).recipe;
+}
+
+inline Section section_of(const summary::Recipe& recipe) {
+  const auto is_it = [&recipe](const RecipeSection& row) { return &row.recipe == &recipe; };
+  const auto row = std::ranges::find_if(kRecipes, is_it);
+  CONCLAVE_CHECK(row != kRecipes.end(), recipe.plural);
+  return row->section;
 }
 
 inline std::string_view name_of(Section section) {

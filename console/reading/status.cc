@@ -26,9 +26,9 @@ Result<void> load_once(Client& client, const Scope& scope, Model& model) {
   return {};
 }
 
-Result<std::vector<std::string>> item_names(Client& client, Section section) {
-  const summary::Recipe& recipe = recipe_of(section);
+Result<std::vector<std::string>> item_names(Client& client, const summary::Recipe& recipe) {
   if (recipe.names != nullptr) return recipe.names(client);
+  const Section section = section_of(recipe);
   Scope scope;
   // The queues of locks and elections may be anywhere.
   if (section > Section::elections) scope.prefixes = {std::string(recipe.root)};
@@ -76,9 +76,10 @@ Result<void> watch_status(Client& client, const InformerOptions& options,
   return {};
 }
 
-Result<std::vector<std::string>> read_item_names(Client client, Section section, Duration timeout) {
+Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
+                                                 Duration timeout) {
   std::packaged_task<Result<std::vector<std::string>>()> task(
-      [own = std::move(client), section]() mutable { return item_names(own, section); });
+      [own = std::move(client), &recipe]() mutable { return item_names(own, recipe); });
   auto names = task.get_future();
   std::thread reading(std::move(task));
   if (names.wait_for(timeout) == std::future_status::timeout) {

@@ -26,6 +26,7 @@ Result<void> watch_status(Client& client, const InformerOptions& options,
 
 // The names of one recipe's items. After timed_out, the reads go on in a thread that cannot be
 // stopped, so the process must end with std::_Exit(). Errors: also those of a read.
-Result<std::vector<std::string>> read_item_names(Client client, Section section, Duration timeout);
+Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
+                                                 Duration timeout);
 
 }  // namespace conclave::console

@@ -272,10 +272,9 @@ Json content_of(const Model& model, const PageQuery& query) {
       return list_page<ServiceRecord>(model, query, section, &service_summary);
     case Section::keys:
       return keys_page(model, query);
-    case Section::cluster:
-      break;
+    default:  // also for a recipe that has no page of its own
+      return overview_page(model, query);
   }
-  return overview_page(model, query);
 }
 
 // The part of the frame that changes.

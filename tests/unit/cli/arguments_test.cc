@@ -22,16 +22,11 @@ using testing::HasSubstr;
 using testing::Not;
 using namespace std::chrono_literals;
 
-constexpr Flag kRunFlags[] = {{.name = "ttl", .kind = FlagKind::duration, .fallback = "10"},
-                              {.name = "label", .kind = FlagKind::text}};
+constexpr Flag kRunFlags[] = {{.name = "ttl", .kind = ValueKind::duration, .fallback = "10"},
+                              {.name = "label", .kind = ValueKind::text}};
 constexpr Verb kVerbs[] = {
-    {.name = "run",
-     .operands = "NAME",
-     .operands_min = 1,
-     .operands_max = 1,
-     .takes_command = true,
-     .flags = kRunFlags},
-    {.name = "lease grant", .operands = "TTL", .operands_min = 1, .operands_max = 1},
+    {.name = "run", .operands = "NAME", .takes_command = true, .flags = kRunFlags},
+    {.name = "lease grant", .operands = "TTL"},
     {.name = "lease list"},
     {.name = "version"},
 };

@@ -12,6 +12,7 @@
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/cli/verbs/verb_table.h"
 

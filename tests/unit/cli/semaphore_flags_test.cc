@@ -27,7 +27,7 @@ class SemaphoreFlagsTest : public testing::Test {
         words_, all_verbs(), [](const std::string&) -> std::optional<std::string> { return {}; });
     EXPECT_TRUE(parsed) << parsed.error().message;
     arguments_ = *std::move(parsed);
-    return semaphore_flags({arguments_, {}});
+    return semaphore_flags(arguments_);
   }
   runner::LimitFields limit_of(std::vector<std::string> flags) {
     return parse(std::move(flags)).value().options.limit;

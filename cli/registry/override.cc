@@ -1,0 +1,140 @@
+#include <optional>
+#include <span>
+#include <string>
+
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/text.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/machine/actions.h"
+#include "conclave/registry/host_override.h"
+#include "conclave/registry/registry.h"
+#include "conclave/registry/summary.h"
+
+namespace conclave::cli {
+namespace {
+
+// The flags of `override`.
+struct OverrideRequest {
+  std::optional<std::string> host{};  // nullopt: one instance, which the next two fields name
+  std::string service{};
+  std::string id{};
+  std::optional<InstanceOverride> decided{};  // nullopt: --clear
+};
+
+Result<OverrideRequest> override_request(const Arguments& arguments) {
+  const bool has_host = arguments.has("host");
+  if (arguments.operands.size() != (has_host ? 0U : 2U)) {
+    return usage_error("override takes SERVICE and ID, or else --host");
+  }
+  const bool has_decision = arguments.has("status") || arguments.has("weight");
+  const bool clears = arguments.is_set("clear");
+  if (clears ? has_decision : !has_decision && !has_host) {
+    return usage_error("override takes --status or --weight, or else --clear");
+  }
+  OverrideRequest request;
+  if (has_host) {
+    request.host = trimmed(arguments.text("host"));
+  } else {
+    request.service = arguments.operands.at(0);
+    request.id = arguments.operands.at(1);
+  }
+  if (clears) return request;
+  InstanceOverride decided{.reason = arguments.text("reason")};
+  if (!has_decision) decided.status = InstanceStatus::draining;
+  if (arguments.has("status")) {
+    const auto status = parse_status(arguments.text("status"));
+    if (!status) return status.error();
+    decided.status = *status;
+  }
+  if (arguments.has("weight")) decided.weight = arguments.number("weight");
+  request.decided = decided;
+  return request;
+}
+
+int override_host(Client& client, const std::string& host,
+                  const std::optional<InstanceOverride>& decided) {
+  const auto names = decided ? decide_host(client, host, *decided) : undecide_host(client, host);
+  if (!names) {
+    Error error = names.error();
+    if (machine::is_transient(error.code)) error.message += "; some may have changed: run it again";
+    return fail(error);
+  }
+  const auto leaders = leaders_at(client, host);
+  if (!leaders) return fail(leaders.error());
+  for (const InstanceName& name : *leaders) {
+    if (!decided) break;
+    say(printable(name.service) + " still gets requests here, because this machine leads its " +
+        "election; to move them, use conclave elect NAME --hand-over");
+  }
+  if (names->empty() && leaders->empty()) {
+    return fail({Errc::not_found, decided ? "no instance has an address at " + host
+                                          : "nothing was decided about " + host});
+  }
+  std::string lines;
+  for (const InstanceName& name : *names) {
+    lines.append(printable(name.service)).append(" ").append(printable(name.id)).append("\n");
+  }
+  return print(lines);
+}
+
+int run_override(const Arguments& arguments) {
+  const auto request = override_request(arguments);
+  if (!request) return fail(request.error());
+  const auto& [host, service, id, decided] = *request;
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  if (host) return override_host(*client, *host, decided);
+  if (!decided) {
+    const Result<void> done = Registry::undecide(*client, service, id);
+    return done ? 0 : fail(done.error());
+  }
+  const Result<bool> done = Registry::decide(*client, service, id, *decided);
+  if (!done) return fail(done.error());
+  if (!*done) say(service + " has no instance " + id + " now; this counts once it has");
+  return 0;
+}
+
+constexpr Flag kOverrideFlags[] = {
+    {.name = "host",
+     .kind = ValueKind::text,
+     .help = "select all instances whose address has this host, instead of SERVICE and ID"},
+    {.name = "status", .kind = ValueKind::word, .help = "starting, up, draining or down"},
+    {.name = "weight",
+     .kind = ValueKind::number,
+     .help = "the instance's share of the requests, from 0 to 256"},
+    {.name = "reason", .kind = ValueKind::text, .help = "reason that conclave discover shows"},
+    {.name = "clear",
+     .help = "remove the override: the instance's own status and weight apply again"},
+};
+
+constexpr Verb kOverrideVerbs[] = {
+    {.name = "override",
+     .operands = "[SERVICE] [ID]",
+     .operand_kinds = {ValueKind::key_part, ValueKind::key_part},
+     .summary = "take an instance out of service, or change its weight",
+     .details =
+         "An override replaces the status or weight that the instance reports. It stays until "
+         "--clear, even if the instance restarts. Flags that are not given change nothing.\n"
+         "\n"
+         "--host drains the instances that a machine has now, in all services, and prints them. "
+         "With --status or --weight, it sets those values instead. It does not affect a leader "
+         "that conclave elect --register has listed; hand the leadership over instead. --host "
+         "with "
+         "--clear gives each instance its previous override back, even while the machine is off. "
+         "The exit status is 1 if --host finds nothing.",
+     .example = "  conclave override web web-3 --status down --reason hangs\n"
+                "  conclave override web web-4 --weight 10\n"
+                "  conclave override web web-3 --clear\n"
+                "  conclave override --host 10.0.0.7 --reason reboot",
+     .flags = kOverrideFlags,
+     .recipe = &kServiceRecipe,
+     .run = run_override},
+};
+
+}  // namespace
+
+std::span<const Verb> override_verbs() {
+  return kOverrideVerbs;
+}
+
+}  // namespace conclave::cli
