@@ -6,8 +6,7 @@ macro(cli_folder list folder)
 endmacro()
 
 # These use the API's messages by their short names, which collide with the library's types. So they are compiled apart.
-cli_folder(store_sources format account_text.cc endpoint_rows.cc fields.cc json.cc json_text.cc json_value.cc
-  member_text.cc printer.cc simple.cc table.cc text.cc)
+cli_folder(store_sources format account_text.cc cluster_text.cc json_text.cc json_value.cc printer.cc table.cc text.cc)
 cli_folder(store_sources keys kv.cc lease.cc watch.cc)
 cli_folder(store_sources cluster alarm.cc cluster.cc hash_agreement.cc member.cc snapshot.cc
   snapshot_file.cc snapshot_restore.cc progress_bar.cc)

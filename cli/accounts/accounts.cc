@@ -10,39 +10,23 @@
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/account_text.h"
-#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/api_calls.h"
 
 namespace conclave::cli {
 namespace {
 
 using namespace etcdserverpb;  // NOLINT: a file of calls with this package's messages
 
-template <class Reply, class Request>
-Result<Reply> call_auth(Client& client, const Arguments& arguments, const char* method,
-                        const Request& request, CallKind kind) {
-  const std::string path = std::string("/etcdserverpb.Auth/") + method;
-  return call<Reply>(client, arguments, path.c_str(), request, kind);
-}
-
-// Makes one call, and prints `text_of(reply)`, or the reply itself in the format that --write-out
-// names.
-template <class Reply, class Request, class TextOf>
-int ask(const Arguments& arguments, const char* method, const Request& request, CallKind kind,
-        TextOf text_of) {
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto reply = call_auth<Reply>(*client, arguments, method, request, kind);
-  if (!reply) return fail(reply.error());
-  return print((*printer)->account(text_of(*reply), *reply));
-}
-
-template <class Reply, class Request>
-int change(const Arguments& arguments, const char* method, const Request& request,
+// Makes one call that changes an account. The simple format prints `text`.
+template <class Call>
+int change(const Arguments& arguments, const typename Call::Request& request,
            const std::string& text) {
-  return ask<Reply>(arguments, method, request, CallKind::write,
-                    [&](const Reply&) { return text; });
+  return print_answer(arguments,
+                      [&](Client& client, const PrintOptions& options) -> Result<std::string> {
+                        const auto reply = call<Call>(client, request);
+                        if (!reply) return reply.error();
+                        return options.format == Format::simple ? text : encoded(options, *reply);
+                      });
 }
 
 // A request whose only field is the operand.
@@ -114,12 +98,6 @@ Result<std::string> new_password(const PasswordFlags& flags) {
   return password;
 }
 
-std::string lines(const auto& names) {
-  std::string text;
-  for (const std::string& name : names) text += name + "\n";
-  return text;
-}
-
 int run_user_add(const Arguments& arguments) {
   const PasswordFlags flags = user_add_flags(arguments);
   const Result<std::string> password = new_password(flags);
@@ -128,8 +106,7 @@ int run_user_add(const Arguments& arguments) {
   request.set_name(flags.user);
   request.set_password(*password);
   if (flags.has_no_password) request.mutable_options()->set_no_password(true);
-  return change<AuthUserAddResponse>(arguments, "UserAdd", request,
-                                     "User " + flags.user + " created\n");
+  return change<api::UserAddCall>(arguments, request, "User " + flags.user + " created\n");
 }
 
 int run_user_passwd(const Arguments& arguments) {
@@ -137,136 +114,118 @@ int run_user_passwd(const Arguments& arguments) {
   if (!password) return fail(password.error());
   auto request = named<AuthUserChangePasswordRequest>(arguments);
   request.set_password(*password);
-  return change<AuthUserChangePasswordResponse>(arguments, "UserChangePassword", request,
-                                                "Password updated\n");
+  return change<api::UserChangePasswordCall>(arguments, request, "Password updated\n");
 }
 
 int run_user_delete(const Arguments& arguments) {
   const auto request = named<AuthUserDeleteRequest>(arguments);
-  return change<AuthUserDeleteResponse>(arguments, "UserDelete", request,
-                                        "User " + request.name() + " deleted\n");
+  return change<api::UserDeleteCall>(arguments, request, "User " + request.name() + " deleted\n");
 }
 
 // All calls use one client, so that the password is asked for only once.
 int run_user_get(const Arguments& arguments) {
   const auto request = named<AuthUserGetRequest>(arguments);
   const bool in_detail = arguments.is_set("detail");
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const auto user =
-      call_auth<AuthUserGetResponse>(*client, arguments, "UserGet", request, CallKind::read);
+  const auto user = call<api::UserGetCall>(*client, request);
   if (!user) return fail(user.error());
-  int status = print((*printer)->account(
-      in_detail ? "User: " + request.name() + "\n" : user_text(request.name(), *user), *user));
+  // In the simple format, the roles' own texts take the place of their list.
+  const bool has_paragraphs = in_detail && options->format == Format::simple;
+  int status = print(has_paragraphs ? "User: " + request.name() + "\n"
+                                    : formatted(*options, *user, request.name()));
   for (const std::string& name : user->roles()) {
     if (status != 0 || !in_detail) break;
     AuthRoleGetRequest detail;
     detail.set_role(name);
-    const auto role =
-        call_auth<AuthRoleGetResponse>(*client, arguments, "RoleGet", detail, CallKind::read);
-    status = role ? print((*printer)->account("\n" + role_text(name, *role), *role))
-                  : fail(role.error());
+    const auto role = call<api::RoleGetCall>(*client, detail);
+    Result<std::string> text = role ? formatted(*options, *role, name) : role.error();
+    if (text && has_paragraphs) text->insert(0, "\n");
+    status = print(text);
   }
   return status;
 }
 
 int run_user_list(const Arguments& arguments) {
-  return ask<AuthUserListResponse>(
-      arguments, "UserList", AuthUserListRequest(), CallKind::read,
-      [](const AuthUserListResponse& reply) { return lines(reply.users()); });
+  return call_and_print<api::UserListCall>(arguments, AuthUserListRequest());
 }
 
 int run_user_grant_role(const Arguments& arguments) {
   AuthUserGrantRoleRequest request;
   request.set_user(arguments.operands.at(0));
   request.set_role(arguments.operands.at(1));
-  return change<AuthUserGrantRoleResponse>(
-      arguments, "UserGrantRole", request,
+  return change<api::UserGrantRoleCall>(
+      arguments, request,
       "Role " + request.role() + " is granted to user " + request.user() + "\n");
 }
 
 int run_user_revoke_role(const Arguments& arguments) {
   auto request = named<AuthUserRevokeRoleRequest>(arguments);
   request.set_role(arguments.operands.at(1));
-  return change<AuthUserRevokeRoleResponse>(
-      arguments, "UserRevokeRole", request,
+  return change<api::UserRevokeRoleCall>(
+      arguments, request,
       "Role " + request.role() + " is revoked from user " + request.name() + "\n");
 }
 
 int run_role_add(const Arguments& arguments) {
   const auto request = named<AuthRoleAddRequest>(arguments);
-  return change<AuthRoleAddResponse>(arguments, "RoleAdd", request,
-                                     "Role " + request.name() + " created\n");
+  return change<api::RoleAddCall>(arguments, request, "Role " + request.name() + " created\n");
 }
 
 int run_role_delete(const Arguments& arguments) {
   const auto request = named<AuthRoleDeleteRequest>(arguments);
-  return change<AuthRoleDeleteResponse>(arguments, "RoleDelete", request,
-                                        "Role " + request.role() + " deleted\n");
+  return change<api::RoleDeleteCall>(arguments, request, "Role " + request.role() + " deleted\n");
 }
 
 int run_role_get(const Arguments& arguments) {
   const auto request = named<AuthRoleGetRequest>(arguments);
-  return ask<AuthRoleGetResponse>(
-      arguments, "RoleGet", request, CallKind::read,
-      [&](const AuthRoleGetResponse& reply) { return role_text(request.role(), reply); });
+  return call_and_print<api::RoleGetCall>(arguments, request, request.role());
 }
 
 int run_role_list(const Arguments& arguments) {
-  return ask<AuthRoleListResponse>(
-      arguments, "RoleList", AuthRoleListRequest(), CallKind::read,
-      [](const AuthRoleListResponse& reply) { return lines(reply.roles()); });
+  return call_and_print<api::RoleListCall>(arguments, AuthRoleListRequest());
 }
 
 int run_role_grant_permission(const Arguments& arguments) {
   const auto request = grant_permission_request(arguments);
   if (!request) return fail(request.error());
-  return change<AuthRoleGrantPermissionResponse>(arguments, "RoleGrantPermission", *request,
-                                                 "Role " + request->name() + " updated\n");
+  return change<api::RoleGrantPermissionCall>(arguments, *request,
+                                              "Role " + request->name() + " updated\n");
 }
 
 int run_role_revoke_permission(const Arguments& arguments) {
   const auto request = revoke_permission_request(arguments);
   if (!request) return fail(request.error());
-  return change<AuthRoleRevokePermissionResponse>(arguments, "RoleRevokePermission", *request,
-                                                  revoked_text(*request));
+  return change<api::RoleRevokePermissionCall>(arguments, *request, revoked_text(*request));
 }
 
 // As etcdctl does, first makes the role root and gives it to the user root, if they lack it.
 int run_auth_enable(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const auto ask_for = [&]<class Request>(const char* method, const Request& request) {
-    return call_auth<AuthEnableResponse>(*client, arguments, method, request, CallKind::write);
-  };
-  auto enabled = ask_for("AuthEnable", AuthEnableRequest());
+  auto enabled = call<api::AuthEnableCall>(*client);
   if (!enabled && enabled.error().reason == ErrorReason::root_role_missing) {
     AuthRoleAddRequest role;
     role.set_name("root");
-    static_cast<void>(ask_for("RoleAdd", role));  // it may exist
+    static_cast<void>(call<api::RoleAddCall>(*client, role));  // it may exist
     AuthUserGrantRoleRequest grant;
     grant.set_user("root");
     grant.set_role("root");
-    enabled = ask_for("UserGrantRole", grant);
-    if (enabled) enabled = ask_for("AuthEnable", AuthEnableRequest());
+    const auto granted = call<api::UserGrantRoleCall>(*client, grant);
+    if (!granted) return fail(granted.error());
+    enabled = call<api::AuthEnableCall>(*client);
   }
   return enabled ? print(std::string("Authentication Enabled\n")) : fail(enabled.error());
 }
 
 int run_auth_disable(const Arguments& arguments) {
-  return change<AuthDisableResponse>(arguments, "AuthDisable", AuthDisableRequest(),
-                                     "Authentication Disabled\n");
+  return change<api::AuthDisableCall>(arguments, AuthDisableRequest(), "Authentication Disabled\n");
 }
 
 int run_auth_status(const Arguments& arguments) {
-  return ask<AuthStatusResponse>(
-      arguments, "AuthStatus", AuthStatusRequest(), CallKind::read,
-      [](const AuthStatusResponse& reply) {
-        return std::string("Authentication Status: ") + (reply.enabled() ? "true" : "false") +
-               "\nAuthRevision: " + std::to_string(reply.authrevision()) + "\n";
-      });
+  return call_and_print<api::AuthStatusCall>(arguments, AuthStatusRequest());
 }
 
 constexpr Flag kInteractive{

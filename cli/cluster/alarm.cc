@@ -1,7 +1,7 @@
 #include <span>
 #include <string_view>
 
-#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/api_calls.h"
 
 namespace conclave::cli {
 namespace {
@@ -9,14 +9,8 @@ namespace {
 using etcdserverpb::AlarmRequest;
 using etcdserverpb::AlarmResponse;
 
-Result<AlarmResponse> ask(Client& client, const Arguments& arguments, const AlarmRequest& request) {
-  // A retry is harmless: disarming an alarm twice has the effect of once.
-  return call<AlarmResponse>(client, arguments, "/etcdserverpb.Maintenance/Alarm", request,
-                             CallKind::read);
-}
-
-Result<AlarmResponse> disarm_all(Client& client, const Arguments& arguments) {
-  Result<AlarmResponse> raised = ask(client, arguments, AlarmRequest());
+Result<std::string> disarm_all(Client& client, const PrintOptions& options) {
+  Result<AlarmResponse> raised = call<api::AlarmCall>(client);
   if (!raised) return raised.error();
   AlarmResponse disarmed;
   *disarmed.mutable_header() = raised->header();
@@ -25,31 +19,20 @@ Result<AlarmResponse> disarm_all(Client& client, const Arguments& arguments) {
     request.set_action(AlarmRequest::DEACTIVATE);
     request.set_memberid(alarm.memberid());
     request.set_alarm(alarm.alarm());
-    const Result<AlarmResponse> reply = ask(client, arguments, request);
-    if (!reply) return reply.error();
+    // A retry is harmless: disarming an alarm twice has the effect of once.
+    const auto reply = client::call<api::AlarmCall>(client, request, {}, CallKind::read);
+    if (!reply) return of_store(reply.error());
     disarmed.mutable_alarms()->MergeFrom(reply->alarms());
   }
-  return disarmed;
-}
-
-template <class Ask>
-int run_and_print(const Arguments& arguments, Ask ask_store) {
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const Result<AlarmResponse> reply = ask_store(*client);
-  if (!reply) return fail(reply.error());
-  return print((*printer)->alarms(*reply));
+  return formatted(options, disarmed);
 }
 
 int run_alarm_list(const Arguments& arguments) {
-  return run_and_print(arguments,
-                       [&](Client& client) { return ask(client, arguments, AlarmRequest()); });
+  return call_and_print<api::AlarmCall>(arguments, AlarmRequest());
 }
 
 int run_alarm_disarm(const Arguments& arguments) {
-  return run_and_print(arguments, [&](Client& client) { return disarm_all(client, arguments); });
+  return print_answer(arguments, disarm_all);
 }
 
 constexpr std::string_view kAlarmDetails =

@@ -1,41 +1,26 @@
 #include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <span>
 #include <string_view>
 
 #include "conclave/api/stall.h"
+#include "conclave/cli/cluster/endpoints.h"
 #include "conclave/cli/cluster/hash_agreement.h"
 #include "conclave/cli/exit_status.h"
-#include "conclave/cli/verbs/context.h"
 
 namespace conclave::cli {
 namespace {
 
 using Addresses = std::vector<std::string>;
 
-// Calls `begin` with all endpoints, then `ask` for each, and prints what `show` returns. `ask`
-// reports its own failure as an exit status; the other endpoints are still asked.
-template <class Begin, class Ask, class Show>
-int ask_each(const Arguments& arguments, Begin begin, Ask ask, Show show) {
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+// Connects, and calls `ask` with the endpoints that the flags name. Returns its exit status.
+int ask_endpoints(const Arguments& arguments,
+                  const std::function<int(Client&, const Addresses&)>& ask) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto endpoints = asked_endpoints(*client, arguments);
-  if (!endpoints) return fail(endpoints.error());
-  begin(*client, *endpoints);
-  int last_failure = 0;
-  for (const std::string& endpoint : *endpoints) {
-    if (const int status = ask(*client, endpoint); status != 0) last_failure = status;
-  }
-  const int printed = print(show(**printer));
-  return printed != 0 ? printed : last_failure;
-}
-
-template <class Ask, class Show>
-int ask_each(const Arguments& arguments, Ask ask, Show show) {
-  return ask_each(
-      arguments, [](Client&, const Addresses&) {}, ask, show);
+  return endpoints ? ask(*client, *endpoints) : fail(endpoints.error());
 }
 
 struct Revisions {
@@ -44,14 +29,12 @@ struct Revisions {
   std::int64_t common = 0;
   std::string empty;  // an endpoint that holds nothing, while others do
 };
-Revisions common_revision(Client& client, const Arguments& arguments, const Addresses& endpoints) {
+Revisions common_revision(Client& client, const Addresses& endpoints) {
   constexpr std::int64_t kEmptyStoreRevision = 1;
   Revisions found;
   std::int64_t highest = 0;
   for (const std::string& endpoint : endpoints) {
-    const auto reply = call_at<etcdserverpb::StatusResponse>(
-        client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
-        etcdserverpb::StatusRequest(), CallKind::read);
+    const auto reply = client::call_at<api::StatusCall>(client, endpoint);
     if (!reply) continue;
     const std::int64_t revision = reply->header().revision();
     if (revision == kEmptyStoreRevision) found.empty = endpoint;
@@ -63,11 +46,8 @@ Revisions common_revision(Client& client, const Arguments& arguments, const Addr
 }
 
 // An alarm concerns the whole cluster, whichever member has raised it.
-Result<void> check_no_alarm(Client& client, const Arguments& arguments,
-                            const std::string& endpoint) {
-  const auto reply = call_at<etcdserverpb::AlarmResponse>(
-      client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Alarm",
-      etcdserverpb::AlarmRequest(), CallKind::read);
+Result<void> check_no_alarm(Client& client, const std::string& endpoint) {
+  const auto reply = client::call_at<api::AlarmCall>(client, endpoint);
   if (!reply)
     return Error{reply.error().code, "no list of alarms: " + reply.error().message,
                  reply.error().reason};
@@ -81,11 +61,8 @@ Result<void> check_no_alarm(Client& client, const Arguments& arguments,
 
 // Fails with the member's own words if it is stalled, and also if it does not answer. A member that
 // refuses to tell its status, for example to this user, counts as not stalled.
-Result<void> check_not_stalled(Client& client, const Arguments& arguments,
-                               const std::string& endpoint) {
-  const auto reply = call_at<etcdserverpb::StatusResponse>(
-      client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
-      etcdserverpb::StatusRequest(), CallKind::read);
+Result<void> check_not_stalled(Client& client, const std::string& endpoint) {
+  const auto reply = client::call_at<api::StatusCall>(client, endpoint);
   if (!reply) {
     const Errc code = reply.error().code;
     if (code == Errc::unavailable || code == Errc::timed_out) return reply.error();
@@ -95,105 +72,98 @@ Result<void> check_not_stalled(Client& client, const Arguments& arguments,
   return Error{Errc::unavailable, std::string(api::stall_in(*reply))};
 }
 
-int no_answer(const char* what, const std::string& endpoint, const Error& error) {
-  std::fprintf(stderr, "Failed to get the %s of endpoint %s (%s)\n", what, endpoint.c_str(),
+// Reports one endpoint's failure, and returns its exit status. The other endpoints are still asked.
+int failed_to(const char* what, const std::string& endpoint, const Error& error) {
+  std::fprintf(stderr, "Failed to %s endpoint %s (%s)\n", what, endpoint.c_str(),
                error.message.c_str());
   return static_cast<int>(status_of(error.code));
 }
 
 int run_endpoint_status(const Arguments& arguments) {
-  std::vector<EndpointStatus> all;
-  return ask_each(
-      arguments,
-      [&](Client& client, const std::string& endpoint) {
-        auto reply = call_at<etcdserverpb::StatusResponse>(
-            client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
-            etcdserverpb::StatusRequest(), CallKind::read);
-        if (!reply) return no_answer("status", endpoint, reply.error());
-        all.push_back({endpoint, *reply});
-        return 0;
-      },
-      [&](const Printer& printer) { return printer.endpoint_status(all); });
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
+  return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
+    std::vector<EndpointStatus> all;
+    int last_failure = 0;
+    for (const std::string& endpoint : endpoints) {
+      const auto reply = client::call_at<api::StatusCall>(client, endpoint);
+      if (reply) all.push_back({endpoint, *reply});
+      if (!reply) last_failure = failed_to("get the status of", endpoint, reply.error());
+    }
+    const int printed = print(formatted(*options, all));
+    return printed != 0 ? printed : last_failure;
+  });
 }
 
 int run_endpoint_health(const Arguments& arguments) {
-  std::vector<EndpointHealth> all;
-  const int status = ask_each(
-      arguments,
-      [&](Client& client, const std::string& endpoint) {
-        const Instant begin = BootClock::now();
-        auto healthy = check_not_stalled(client, arguments, endpoint);
-        if (healthy) healthy = read_linearizably(client, endpoint, call_options(arguments));
-        const Duration took = BootClock::now() - begin;
-        if (healthy) healthy = check_no_alarm(client, arguments, endpoint);
-        all.push_back(
-            {endpoint, healthy.has_value(), took, healthy ? "" : healthy.error().message});
-        return healthy ? 0 : static_cast<int>(status_of(healthy.error().code));
-      },
-      [&](const Printer& printer) { return printer.endpoint_health(all); });
-  if (std::any_of(all.begin(), all.end(), [](const auto& health) { return !health.healthy; })) {
-    static_cast<void>(fail({Errc::refused, "unhealthy cluster"}));
-  }
-  return status;
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
+  return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
+    std::vector<EndpointHealth> all;
+    int last_failure = 0;
+    for (const std::string& endpoint : endpoints) {
+      const Instant begin = BootClock::now();
+      auto healthy = check_not_stalled(client, endpoint);
+      if (healthy) healthy = read_linearizably(client, endpoint);
+      const Duration took = BootClock::now() - begin;
+      if (healthy) healthy = check_no_alarm(client, endpoint);
+      all.push_back({endpoint, healthy.has_value(), took, healthy ? "" : healthy.error().message});
+      if (!healthy) last_failure = static_cast<int>(status_of(healthy.error().code));
+    }
+    const int printed = print(formatted(*options, all));
+    if (last_failure != 0) fail({Errc::refused, "unhealthy cluster"});
+    return printed != 0 ? printed : last_failure;
+  });
 }
 
 int run_endpoint_hashkv(const Arguments& arguments) {
-  std::vector<EndpointHash> all;
-  Revisions revisions;
-  etcdserverpb::HashKVRequest request;
-  const int status = ask_each(
-      arguments,
-      [&](Client& client, const Addresses& endpoints) {
-        const std::int64_t asked = arguments.number("rev");
-        if (asked <= 0) revisions = common_revision(client, arguments, endpoints);
-        request.set_revision(asked > 0 ? asked : revisions.common);
-      },
-      [&](Client& client, const std::string& endpoint) {
-        auto reply = call_at<etcdserverpb::HashKVResponse>(
-            client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/HashKV", request,
-            CallKind::read);
-        if (!reply) return no_answer("hash", endpoint, reply.error());
-        all.push_back({endpoint, *reply});
-        return 0;
-      },
-      [&](const Printer& printer) { return printer.endpoint_hash(all); });
-  if (const auto differ = disagreement(all)) return fail(*differ);
-  if (revisions.empty.empty()) return status;
-  return fail({Errc::refused, revisions.empty +
-                                  " is empty and the others are not, so their data could "
-                                  "not be compared"});
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
+  const std::int64_t asked = arguments.number("rev");
+  return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
+    const Revisions revisions =
+        asked > 0 ? Revisions{asked, ""} : common_revision(client, endpoints);
+    etcdserverpb::HashKVRequest request;
+    request.set_revision(revisions.common);
+    std::vector<EndpointHash> all;
+    int last_failure = 0;
+    for (const std::string& endpoint : endpoints) {
+      const auto reply = client::call_at<api::HashKvCall>(client, endpoint, request);
+      if (reply) all.push_back({endpoint, *reply});
+      if (!reply) last_failure = failed_to("get the hash of", endpoint, reply.error());
+    }
+    const int printed = print(formatted(*options, all));
+    if (const auto differ = disagreement(all)) return fail(*differ);
+    if (revisions.empty.empty()) return printed != 0 ? printed : last_failure;
+    return fail({Errc::refused,
+                 revisions.empty +
+                     " is empty and the others are not, so their data could not be compared"});
+  });
 }
 
 int run_defrag(const Arguments& arguments) {
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto endpoints = asked_endpoints(*client, arguments);
-  if (!endpoints) return fail(endpoints.error());
-  int last_failure = 0;
-  for (const std::string& endpoint : *endpoints) {
-    auto reply = call_at<etcdserverpb::DefragmentResponse>(
-        *client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Defragment",
-        etcdserverpb::DefragmentRequest(), CallKind::write);
-    if (!reply) {
-      std::fprintf(stderr, "Failed to defragment endpoint %s (%s)\n", endpoint.c_str(),
-                   reply.error().message.c_str());
-      last_failure = static_cast<int>(status_of(reply.error().code));
-      continue;
+  return ask_endpoints(arguments, [](Client& client, const Addresses& endpoints) {
+    int last_failure = 0;
+    for (const std::string& endpoint : endpoints) {
+      const auto reply =
+          client::call_at<api::DefragmentCall>(client, endpoint, {}, {}, CallKind::write);
+      if (!reply) {
+        last_failure = failed_to("defragment", endpoint, reply.error());
+      } else if (const int printed = print("Defragmented endpoint " + endpoint + "\n");
+                 printed != 0) {
+        return printed;
+      }
     }
-    const int printed = print("Defragmented endpoint " + endpoint + "\n");
-    if (printed != 0) return printed;
-  }
-  return last_failure;
+    return last_failure;
+  });
 }
 
 int run_version(const Arguments&) {
   return print(std::string("conclave " CONCLAVE_VERSION "\nAPI: etcd v3\n"));
 }
 
-constexpr Flag kEndpointFlags[] = {kClusterFlag};
-
 constexpr Flag kHashFlags[] = {
-    kClusterFlag,
+    kClusterFlags[0],
     {.name = "rev",
      .kind = ValueKind::number,
      .help = "compare at this revision (default: the newest that all members have)"}};
@@ -211,13 +181,13 @@ constexpr Verb kEndpointVerbs[] = {
     {.name = "endpoint status",
      .summary = "show version, size, leader and errors of each endpoint",
      .example = "  conclave endpoint status -w table",
-     .flags = kEndpointFlags,
+     .flags = kClusterFlags,
      .run = run_endpoint_status},
     {.name = "endpoint health",
      .summary = "check that each endpoint answers a read",
      .details = kHealthDetails,
      .example = "  conclave endpoint health --cluster",
-     .flags = kEndpointFlags,
+     .flags = kClusterFlags,
      .run = run_endpoint_health},
     {.name = "endpoint hashkv",
      .summary = "check that all endpoints hold the same data",
@@ -228,7 +198,7 @@ constexpr Verb kEndpointVerbs[] = {
     {.name = "defrag",
      .summary = "shrink the store's file at each endpoint",
      .example = "  conclave defrag --cluster --command-timeout 60s",
-     .flags = kEndpointFlags,
+     .flags = kClusterFlags,
      .run = run_defrag},
 };
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "conclave/base/error.h"
-#include "conclave/cli/format/printer.h"
+#include "conclave/cli/format/cluster_text.h"
 
 namespace conclave::cli {
 

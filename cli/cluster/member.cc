@@ -5,8 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/cli/args/member_requests.h"
-#include "conclave/cli/format/member_text.h"
-#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/cluster/endpoints.h"
 
 namespace conclave::cli {
 namespace {
@@ -32,20 +31,19 @@ Error with_advice(Error error) {
 }
 
 // Makes one call and prints the member that it has changed.
-template <class Reply, class Request>
-int change(const Arguments& arguments, const char* method, const Result<Request>& request,
-           MemberChange::Kind kind) {
+template <class Call>
+int change_member(const Arguments& arguments, const Result<typename Call::Request>& request,
+                  std::string_view what) {
   if (!request) return fail(request.error());
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  auto reply = call<Reply>(*client, arguments, method, *request, CallKind::write);
-  if (!reply) return fail(with_advice(reply.error()));
-  MemberChange made{.kind = kind, .member = request->id()};
-  *made.reply.mutable_header() = reply->header();
-  *made.reply.mutable_members() = reply->members();
-  return print((*printer)->member_changed(made));
+  return print_answer(arguments,
+                      [&](Client& client, const PrintOptions& options) -> Result<std::string> {
+                        const auto reply = call<Call>(client, *request);
+                        if (!reply) return with_advice(reply.error());
+                        MemberChange made{.what = what, .member = request->id()};
+                        *made.reply.mutable_header() = reply->header();
+                        *made.reply.mutable_members() = reply->members();
+                        return formatted(options, made);
+                      });
 }
 
 template <class Request>
@@ -58,31 +56,21 @@ Result<Request> request_for_operand(const Arguments& arguments) {
 }
 
 int run_member_list(const Arguments& arguments) {
-  const auto request = member_list_request(arguments);
-  if (!request) return fail(request.error());
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  auto reply = call<MemberListResponse>(*client, arguments, "/etcdserverpb.Cluster/MemberList",
-                                        *request, CallKind::read);
-  if (!reply) return fail(reply.error());
-  return print((*printer)->members(*reply));
+  return call_and_print<api::MemberListCall>(arguments, member_list_request(arguments));
 }
 
 int run_member_add(const Arguments& arguments) {
   const auto request = member_add_request(arguments);
   if (!request) return fail(request.error());
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  auto reply = call<MemberAddResponse>(*client, arguments, "/etcdserverpb.Cluster/MemberAdd",
-                                       *request, CallKind::write);
+  const auto reply = call<api::MemberAddCall>(*client, *request);
   if (!reply) return fail(with_advice(reply.error()));
   const std::string& name = arguments.operands.at(0);
-  const int printed = print((*printer)->member_added(name, *reply));
-  if (printed != 0 || arguments.text("write-out") != "simple") return printed;
+  const int printed = print(formatted(*options, *reply, name));
+  if (printed != 0 || options->format != Format::simple) return printed;
   // On stderr: scripts read standard output, which has the same text as etcdctl's.
   std::fprintf(stderr,
                "\nStart it with these flags and addresses and a data directory of its own:\n%s\n",
@@ -94,21 +82,18 @@ int run_member_add(const Arguments& arguments) {
 }
 
 int run_member_remove(const Arguments& arguments) {
-  return change<MemberRemoveResponse>(arguments, "/etcdserverpb.Cluster/MemberRemove",
-                                      request_for_operand<MemberRemoveRequest>(arguments),
-                                      MemberChange::Kind::removed);
+  return change_member<api::MemberRemoveCall>(
+      arguments, request_for_operand<MemberRemoveRequest>(arguments), "removed from");
 }
 
 int run_member_update(const Arguments& arguments) {
-  return change<MemberUpdateResponse>(arguments, "/etcdserverpb.Cluster/MemberUpdate",
-                                      member_update_request(arguments),
-                                      MemberChange::Kind::updated);
+  return change_member<api::MemberUpdateCall>(arguments, member_update_request(arguments),
+                                              "updated in");
 }
 
 int run_member_promote(const Arguments& arguments) {
-  return change<MemberPromoteResponse>(arguments, "/etcdserverpb.Cluster/MemberPromote",
-                                       request_for_operand<MemberPromoteRequest>(arguments),
-                                       MemberChange::Kind::promoted);
+  return change_member<api::MemberPromoteCall>(
+      arguments, request_for_operand<MemberPromoteRequest>(arguments), "promoted in");
 }
 
 struct LeadingMember {
@@ -123,9 +108,7 @@ Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
   std::optional<Error> silence;
   std::uint64_t elsewhere = 0;
   for (const std::string& endpoint : *endpoints) {
-    auto reply = call_at<etcdserverpb::StatusResponse>(
-        client, call_options(arguments), endpoint, "/etcdserverpb.Maintenance/Status",
-        etcdserverpb::StatusRequest(), CallKind::read);
+    auto reply = client::call_at<api::StatusCall>(client, endpoint);
     if (!reply) {
       silence = reply.error();
       continue;
@@ -145,17 +128,16 @@ Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
 int run_move_leader(const Arguments& arguments) {
   const auto target = member_operand(arguments);
   if (!target) return fail(target.error());
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto leader = find_leader(*client, arguments);
   if (!leader) return fail(leader.error());
   etcdserverpb::MoveLeaderRequest request;
   request.set_targetid(*target);
-  auto reply = call_at<etcdserverpb::MoveLeaderResponse>(
-      *client, call_options(arguments), leader->endpoint, "/etcdserverpb.Maintenance/MoveLeader",
-      request, CallKind::write);
+  const auto reply =
+      client::call_at<api::MoveLeaderCall>(*client, leader->endpoint, request, {}, CallKind::write);
   if (!reply) {
     Error error = of_store(reply.error());
     if (error.reason == ErrorReason::not_a_voter) {
@@ -166,7 +148,7 @@ int run_move_leader(const Arguments& arguments) {
     }
     return fail(error);
   }
-  return print((*printer)->leader_moved({leader->member, *target, *reply}));
+  return print(formatted(*options, LeaderMove{leader->member, *target, *reply}));
 }
 
 constexpr Flag kPeerUrlsFlag{
@@ -176,8 +158,6 @@ constexpr Flag kPeerUrlsFlag{
     .is_list = true};
 
 constexpr Flag kPeerUrlFlags[] = {kPeerUrlsFlag};
-
-constexpr Flag kMoveLeaderFlags[] = {kClusterFlag};
 
 constexpr Flag kMemberAddFlags[] = {
     kPeerUrlsFlag,
@@ -247,7 +227,7 @@ constexpr Verb kMemberVerbs[] = {
      .summary = "make another member the Raft leader",
      .details = kMoveLeaderDetails,
      .example = "  conclave move-leader --cluster 8211f1d0f64f3269",
-     .flags = kMoveLeaderFlags,
+     .flags = kClusterFlags,
      .run = run_move_leader},
 };
 

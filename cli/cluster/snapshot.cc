@@ -7,25 +7,12 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/cli/cluster/endpoints.h"
 #include "conclave/cli/cluster/snapshot_file.h"
-#include "conclave/cli/verbs/context.h"
 #include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
 namespace {
-
-struct SaveFlags {
-  std::string path;
-  ClientOptions store;
-  CallOptions call;
-};
-
-// This may ask for a password.
-Result<SaveFlags> save_flags(const Arguments& arguments) {
-  Result<ClientOptions> store = client_options(arguments);
-  if (!store) return store.error();
-  return SaveFlags{arguments.operands.at(0), *std::move(store), call_options(arguments)};
-}
 
 // Chooses the endpoint to save from. A single one is taken even without a quorum: it may be all
 // that is left of the cluster. Of several, the first that answers a linearizable read is taken: its
@@ -85,16 +72,15 @@ struct Saved {
   bool fills_standard_output = false;
 };
 
-Result<Saved> save(const SaveFlags& flags, std::stop_token stop) {
-  auto client = Client::connect(flags.store);
+Result<Saved> save(const std::string& path, const ClientOptions& store, std::stop_token stop) {
+  auto client = Client::connect(store);
   if (!client) return client.error();
   // A file that grows beyond `ulimit -f` is then an error like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
-  auto file = SnapshotFile::create(flags.path);
+  auto file = SnapshotFile::create(path);
   if (!file) return file.error();
-  CallOptions options = flags.call;
-  options.stop = std::move(stop);
-  const auto endpoint = source(*client, flags.store.endpoints, options);
+  const CallOptions options{store.request_timeout, std::move(stop)};
+  const auto endpoint = source(*client, store.endpoints, options);
   if (!endpoint) return endpoint.error();
   auto stream =
       RawClient(*client).open_at(*endpoint, "/etcdserverpb.Maintenance/Snapshot", options);
@@ -105,25 +91,26 @@ Result<Saved> save(const SaveFlags& flags, std::stop_token stop) {
   const bool fills_standard_output = file->is_standard_output();
   if (auto committed = file->commit(); !committed) return committed.error();
   return Saved{
-      {.path = flags.path, .endpoint = *endpoint, .size = file->size(), .sha256 = file->sha256()},
+      {.path = path, .endpoint = *endpoint, .size = file->size(), .sha256 = file->sha256()},
       fills_standard_output};
 }
 
 int run_snapshot_save(const Arguments& arguments) {
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
-  if (const auto shown = (*printer)->snapshot_saved({}); !shown) return fail(shown.error());
+  if (const auto shown = formatted(*options, SavedSnapshot()); !shown) return fail(shown.error());
   // This comes before signals are taken, so that Ctrl-C ends a prompt for the password at once.
-  const Result<SaveFlags> flags = save_flags(arguments);
-  if (!flags) return fail(flags.error());
+  const Result<ClientOptions> store = client_options(arguments);
+  if (!store) return fail(store.error());
+  const std::string& path = arguments.operands.at(0);
   // A signal makes the work fail, so that it removes its file, and then ends the process.
   const Signals signals(false);
-  StopOnSignal stop(signals, SnapshotFile::patience_for(flags->path));
-  const auto saved = save(*flags, stop.token());
+  StopOnSignal stop(signals, SnapshotFile::patience_for(path));
+  const auto saved = save(path, *store, stop.token());
   if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());
-  const auto text = (*printer)->snapshot_saved(saved->snapshot);
+  const auto text = formatted(*options, saved->snapshot);
   if (!saved->fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;

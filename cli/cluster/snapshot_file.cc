@@ -13,6 +13,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/write_all.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
@@ -133,14 +134,7 @@ bool SnapshotFile::is_standard_output() const {
 }
 
 std::string SnapshotFile::sha256() {
-  std::string out;
-  for (const char byte : hash_.end()) {
-    constexpr char digits[] = "0123456789abcdef";
-    const auto value = static_cast<unsigned char>(byte);
-    out += digits[value >> 4];
-    out += digits[value & 0xf];
-  }
-  return out;
+  return hex_encoded(hash_.end());
 }
 
 }  // namespace conclave::cli

@@ -14,6 +14,7 @@
 #include "conclave/base/text/url.h"
 #include "conclave/cli/cluster/progress_bar.h"
 #include "conclave/cli/cluster/snapshot_file.h"
+#include "conclave/cli/format/fields.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
@@ -57,10 +58,9 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
     return out.add("totalSize", summary.database_bytes).add("version", summary.etcd_version).line();
   }
   if (format == "fields" && flags.is_status) {
-    return "\"Hash\" : " + number(summary.checksum) +
-           "\n\"Revision\" : " + number(summary.revision) + "\n\"Keys\" : " + number(summary.keys) +
-           "\n\"Size\" : " + number(summary.database_bytes) +
-           "\n\"Version\" : " + summary.etcd_version + "\n";
+    return field("Hash", summary.checksum) + field("Revision", summary.revision) +
+           field("Keys", summary.keys) + field("Size", summary.database_bytes) +
+           unquoted_field("Version", summary.etcd_version);
   }
   if (format == "table") {
     return draw_table({"HASH", "REVISION", "RECORDS", "LEASES", "SIZE"},

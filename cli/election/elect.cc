@@ -195,11 +195,10 @@ Result<ElectFlags> elect_flags(const Arguments& arguments) {
 
 // The leader's key as the store has it at a revision (0: the newest). If the key cannot be read, or
 // the format shows only key and value, makes the reply from `leader`.
-etcdserverpb::RangeResponse leader_reply(Client& client, const Arguments& arguments,
-                                         const ElectFlags& flags, const Leader& leader,
-                                         std::int64_t revision) {
+etcdserverpb::RangeResponse leader_reply(Client& client, const ElectFlags& flags,
+                                         const Leader& leader, std::int64_t revision) {
   if (flags.format != "simple") {
-    const auto reply = read_key(client, arguments, leader.key, revision);
+    const auto reply = read_key(client, leader.key, revision);
     if (reply && reply->kvs_size() > 0) return *reply;
   }
   etcdserverpb::RangeResponse known;
@@ -214,19 +213,19 @@ etcdserverpb::RangeResponse leader_reply(Client& client, const Arguments& argume
 }
 
 int campaign(const Arguments& arguments, const ElectFlags& flags) {
-  const auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto printing = print_options(arguments);
+  if (!printing) return fail(printing.error());
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   const auto print_leader = [&](Client& client, const Leader& leader) {
-    return print((*printer)->get(leader_reply(client, arguments, flags, leader, 0)));
+    return print(formatted(*printing, leader_reply(client, flags, leader, 0)));
   };
   return finish(arguments, runner::run_candidate(*options, flags.request, print_leader));
 }
 
 int listen(Client& client, const Arguments& arguments, const ElectFlags& flags) {
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  auto printing = print_options(arguments);
+  if (!printing) return fail(printing.error());
   const bool simple = flags.format == "simple";
   // The observer would wait for ever for an unreachable store. This read comes first, so that a
   // wrong endpoint gives an error.
@@ -242,14 +241,13 @@ int listen(Client& client, const Arguments& arguments, const ElectFlags& flags) 
       // A reply without a key; as text, two empty lines in the place of key and value.
       etcdserverpb::RangeResponse nobody;
       nobody.mutable_header()->set_revision(change->revision);
-      const int status = simple ? print(std::string("\n\n")) : print((*printer)->get(nobody));
+      const int status = simple ? print(std::string("\n\n")) : print(formatted(*printing, nobody));
       if (status != 0) return status;
       continue;
     }
-    auto reply =
-        leader_reply(client, arguments, flags, *change->leader, change->leader->mod_revision);
+    auto reply = leader_reply(client, flags, *change->leader, change->leader->mod_revision);
     reply.clear_count();
-    if (const int status = print((*printer)->get(reply)); status != 0) return status;
+    if (const int status = print(formatted(*printing, reply)); status != 0) return status;
   }
 }
 

@@ -1,6 +1,7 @@
 #include "conclave/cli/format/account_text.h"
 
 #include "conclave/base/bytes.h"
+#include "conclave/cli/format/fields.h"
 
 namespace conclave::cli {
 namespace {
@@ -26,17 +27,63 @@ std::string permissions_text(const etcdserverpb::AuthRoleGetResponse& reply,
   return text;
 }
 
-}  // namespace
-
-std::string role_text(const std::string& role, const etcdserverpb::AuthRoleGetResponse& reply) {
-  return "Role " + role + "\nKV Read:\n" + permissions_text(reply, authpb::Permission::READ) +
-         "KV Write:\n" + permissions_text(reply, authpb::Permission::WRITE);
+template <class Reply>
+Result<std::string> list_of_names(const PrintOptions& options, const Reply& reply,
+                                  std::string_view field_name,
+                                  const google::protobuf::RepeatedPtrField<std::string>& names) {
+  if (options.format == Format::simple)
+    return names.empty() ? std::string() : joined(names, "\n") + "\n";
+  if (options.format != Format::fields) return encoded(options, reply);
+  return header_fields(reply.header()) + repeated_field(field_name, names);
 }
 
-std::string user_text(const std::string& user, const etcdserverpb::AuthUserGetResponse& reply) {
+}  // namespace
+
+Result<std::string> formatted(const PrintOptions& options,
+                              const etcdserverpb::AuthStatusResponse& reply) {
+  if (options.format == Format::simple) {
+    return std::string("Authentication Status: ") + (reply.enabled() ? "true" : "false") +
+           "\nAuthRevision: " + std::to_string(reply.authrevision()) + "\n";
+  }
+  if (options.format != Format::fields) return encoded(options, reply);
+  return header_fields(reply.header()) + bool_field("Enabled", reply.enabled()) +
+         field("AuthRevision", reply.authrevision());
+}
+
+Result<std::string> formatted(const PrintOptions& options,
+                              const etcdserverpb::AuthUserListResponse& reply) {
+  return list_of_names(options, reply, "Users", reply.users());
+}
+
+Result<std::string> formatted(const PrintOptions& options,
+                              const etcdserverpb::AuthRoleListResponse& reply) {
+  return list_of_names(options, reply, "Roles", reply.roles());
+}
+
+Result<std::string> formatted(const PrintOptions& options,
+                              const etcdserverpb::AuthUserGetResponse& reply,
+                              const std::string& user) {
+  if (options.format != Format::simple)
+    return list_of_names(options, reply, "Roles", reply.roles());
   std::string text = "User: " + user + "\nRoles:";
   for (const std::string& role : reply.roles()) text += " " + role;
   return text + "\n";
+}
+
+Result<std::string> formatted(const PrintOptions& options,
+                              const etcdserverpb::AuthRoleGetResponse& reply,
+                              const std::string& role) {
+  if (options.format == Format::simple) {
+    return "Role " + role + "\nKV Read:\n" + permissions_text(reply, authpb::Permission::READ) +
+           "KV Write:\n" + permissions_text(reply, authpb::Permission::WRITE);
+  }
+  if (options.format != Format::fields) return encoded(options, reply);
+  std::string out = header_fields(reply.header());
+  for (const authpb::Permission& permission : reply.perm()) {
+    out += unquoted_field("PermType", " " + authpb::Permission::Type_Name(permission.permtype()));
+    out += field("Key", permission.key()) + field("RangeEnd", permission.range_end());
+  }
+  return out;
 }
 
 std::string revoked_text(const etcdserverpb::AuthRoleRevokePermissionRequest& request) {

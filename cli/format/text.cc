@@ -6,25 +6,15 @@
 #include <cstdio>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::cli {
 namespace {
 
-constexpr char kDigits[] = "0123456789abcdef";
-
-std::string formatted(const char* format, double value) {
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), format, value);
-  return text.data();
-}
-
-void append_hex_byte(std::string& out, char byte) {
-  const auto value = static_cast<unsigned char>(byte);
-  out += "\\x";
-  out += kDigits[value >> 4];
-  out += kDigits[value & 0xf];
-}
+// The characters that Go writes as a backslash and a letter, and those letters.
+constexpr std::string_view kEscaped = "\"\\\a\b\f\n\r\t\v";
+constexpr std::string_view kEscapeLetters = "\"\\abfnrtv";
 
 }  // namespace
 
@@ -33,54 +23,21 @@ std::string go_quoted(std::string_view text) {
   for (std::size_t at = 0; at < text.size();) {
     const char letter = text[at];
     const std::size_t length = utf8_character_bytes(text.substr(at));
-    if (length > 1) {
-      out.append(text.substr(at, length));
-      at += length;
-      continue;
+    if (const std::size_t escape = kEscaped.find(letter); escape != std::string_view::npos) {
+      out += {'\\', kEscapeLetters[escape]};
+    } else if (length == 0 || (length == 1 && (letter < 0x20 || letter == 0x7f))) {
+      out += hex_bytes(text.substr(at, 1));
+    } else {
+      out += text.substr(at, length);
     }
-    switch (letter) {
-      case '"':
-        out += "\\\"";
-        break;
-      case '\\':
-        out += "\\\\";
-        break;
-      case '\a':
-        out += "\\a";
-        break;
-      case '\b':
-        out += "\\b";
-        break;
-      case '\f':
-        out += "\\f";
-        break;
-      case '\n':
-        out += "\\n";
-        break;
-      case '\r':
-        out += "\\r";
-        break;
-      case '\t':
-        out += "\\t";
-        break;
-      case '\v':
-        out += "\\v";
-        break;
-      default:
-        if (length == 0 || letter < 0x20 || letter == 0x7f) {
-          append_hex_byte(out, letter);
-        } else {
-          out += letter;
-        }
-    }
-    ++at;
+    at += std::max<std::size_t>(length, 1);
   }
   return out + '"';
 }
 
 std::string hex_bytes(std::string_view bytes) {
   std::string out;
-  for (const char byte : bytes) append_hex_byte(out, byte);
+  for (const char& byte : bytes) out.append("\\x").append(hex_encoded({&byte, 1}));
   return out;
 }
 
@@ -99,7 +56,9 @@ std::string human_size(std::uint64_t bytes) {
     ++unit;
   }
   value = std::floor(value * 10 + 0.5) / 10;
-  return formatted(value < 10 ? "%.1f " : "%.0f ", value) + units[unit];
+  std::array<char, 64> text{};
+  std::snprintf(text.data(), text.size(), "%.*f %s", value < 10 ? 1 : 0, value, units[unit]);
+  return text.data();
 }
 
 }  // namespace conclave::cli

@@ -1,66 +1,31 @@
 #include <algorithm>
 #include <iostream>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/txn_script.h"
-#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/api_calls.h"
 
 namespace conclave::cli {
 namespace {
 
-// Connects and makes one call; `show` turns the reply into text.
-template <class Reply, class Request, class Show>
-int call_and_print(const Arguments& arguments, const char* method, const Result<Request>& request,
-                   CallKind kind, Show show) {
-  if (!request) return fail(request.error());
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  auto reply = call<Reply>(*client, arguments, method, *request, kind);
-  if (!reply) return fail(reply.error());
-  return print(show(**printer, *reply));
-}
-
-bool writes(const etcdserverpb::TxnRequest& request) {
-  for (const auto* branch : {&request.success(), &request.failure()}) {
-    for (const auto& operation : *branch) {
-      if (!operation.has_request_range()) return true;
-    }
-  }
-  return false;
-}
-
 int run_put(const Arguments& arguments) {
-  return call_and_print<etcdserverpb::PutResponse>(
-      arguments, "/etcdserverpb.KV/Put", put_request(arguments, all_of_standard_input),
-      CallKind::write,
-      [](const Printer& printer, const auto& reply) { return printer.put(reply); });
+  return call_and_print<api::PutCall>(arguments, put_request(arguments, all_of_standard_input));
 }
 
 int run_get(const Arguments& arguments) {
-  return call_and_print<etcdserverpb::RangeResponse>(
-      arguments, "/etcdserverpb.KV/Range", range_request(arguments), CallKind::read,
-      [](const Printer& printer, const auto& reply) { return printer.get(reply); });
+  return call_and_print<api::RangeCall>(arguments, range_request(arguments));
 }
 
 int run_del(const Arguments& arguments) {
-  return call_and_print<etcdserverpb::DeleteRangeResponse>(
-      arguments, "/etcdserverpb.KV/DeleteRange", delete_request(arguments), CallKind::write,
-      [](const Printer& printer, const auto& reply) { return printer.del(reply); });
+  return call_and_print<api::DeleteRangeCall>(arguments, delete_request(arguments));
 }
 
 int run_txn(const Arguments& arguments) {
-  const bool interactive = arguments.is_set("interactive");
-  const auto request = read_txn(std::cin, interactive ? &std::cout : nullptr);
-  return call_and_print<etcdserverpb::TxnResponse>(
-      arguments, "/etcdserverpb.KV/Txn", request,
-      request && writes(*request) ? CallKind::write : CallKind::read,
-      [](const Printer& printer, const auto& reply) { return printer.txn(reply); });
+  std::ostream* const prompts = arguments.is_set("interactive") ? &std::cout : nullptr;
+  return call_and_print<api::TxnCall>(arguments, read_txn(std::cin, prompts));
 }
 
 int run_compaction(const Arguments& arguments) {
@@ -72,11 +37,10 @@ int run_compaction(const Arguments& arguments) {
   etcdserverpb::CompactionRequest request;
   request.set_revision(*revision);
   request.set_physical(arguments.is_set("physical"));
-  return call_and_print<etcdserverpb::CompactionResponse>(
-      arguments, "/etcdserverpb.KV/Compact", Result<etcdserverpb::CompactionRequest>(request),
-      CallKind::write, [&](const Printer&, const auto&) {
-        return Result<std::string>("compacted revision " + std::to_string(*revision) + "\n");
-      });
+  return print_answer(arguments, [&](Client& client, const PrintOptions&) -> Result<std::string> {
+    if (const auto reply = call<api::CompactCall>(client, request); !reply) return reply.error();
+    return "compacted revision " + std::to_string(*revision) + "\n";
+  });
 }
 
 constexpr Flag kTxnFlags[] = {

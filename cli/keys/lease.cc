@@ -1,11 +1,10 @@
-#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <optional>
 #include <span>
 
 #include "conclave/cli/exit_status.h"
-#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/api_calls.h"
 #include "conclave/client/keep_alive.h"
 
 namespace conclave::cli {
@@ -16,18 +15,6 @@ Result<std::int64_t> lease_operand(const Arguments& arguments) {
   const auto lease = parse_lease(text);
   if (lease) return *lease;
   return usage_error("LEASE is a hexadecimal lease id, not \"" + text + "\"");
-}
-
-struct Tools {
-  Client client;
-  std::unique_ptr<Printer> printer;
-};
-Result<Tools> tools_of(const Arguments& arguments) {
-  auto printer = printer_of(arguments);
-  if (!printer) return printer.error();
-  auto client = connect(arguments);
-  if (!client) return client.error();
-  return Tools{std::move(*client), std::move(*printer)};
 }
 
 etcdserverpb::LeaseKeepAliveResponse reply_of(std::int64_t lease, const Renewal& renewal) {
@@ -44,63 +31,44 @@ int run_lease_grant(const Arguments& arguments) {
   if (!ttl_s) {
     return fail(usage_error("TTL is a number of seconds, not \"" + text + "\""));
   }
-  auto tools = tools_of(arguments);
-  if (!tools) return fail(tools.error());
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(*ttl_s);
-  auto reply = call<etcdserverpb::LeaseGrantResponse>(
-      tools->client, arguments, "/etcdserverpb.Lease/LeaseGrant", request, CallKind::write);
-  if (!reply) return fail(reply.error());
-  return print(tools->printer->grant(*reply));
+  return call_and_print<api::LeaseGrantCall>(arguments, request);
 }
 
 int run_lease_revoke(const Arguments& arguments) {
   const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
-  auto tools = tools_of(arguments);
-  if (!tools) return fail(tools.error());
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(*lease);
-  auto reply = call<etcdserverpb::LeaseRevokeResponse>(
-      tools->client, arguments, "/etcdserverpb.Lease/LeaseRevoke", request, CallKind::write);
-  if (!reply) return fail(reply.error());
-  return print(tools->printer->revoke(*lease, *reply));
+  return call_and_print<api::LeaseRevokeCall>(arguments, request, *lease);
 }
 
 int run_lease_timetolive(const Arguments& arguments) {
   const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
-  auto tools = tools_of(arguments);
-  if (!tools) return fail(tools.error());
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(*lease);
   request.set_keys(arguments.is_set("keys"));
-  auto reply = call<etcdserverpb::LeaseTimeToLiveResponse>(
-      tools->client, arguments, "/etcdserverpb.Lease/LeaseTimeToLive", request, CallKind::read);
-  if (!reply) return fail(reply.error());
-  return print(tools->printer->time_to_live(*reply, request.keys()));
+  return call_and_print<api::LeaseTimeToLiveCall>(arguments, request, request.keys());
 }
 
 int run_lease_list(const Arguments& arguments) {
-  auto tools = tools_of(arguments);
-  if (!tools) return fail(tools.error());
-  auto reply = call<etcdserverpb::LeaseLeasesResponse>(
-      tools->client, arguments, "/etcdserverpb.Lease/LeaseLeases",
-      etcdserverpb::LeaseLeasesRequest(), CallKind::read);
-  if (!reply) return fail(reply.error());
-  return print(tools->printer->leases(*reply));
+  return call_and_print<api::LeaseLeasesCall>(arguments, etcdserverpb::LeaseLeasesRequest());
 }
 
 int run_lease_keep_alive(const Arguments& arguments) {
   const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
-  auto tools = tools_of(arguments);
-  if (!tools) return fail(tools.error());
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
   const bool once = arguments.is_set("once");
   std::optional<int> status;  // of printing the last renewal
   const Result<void> kept = client::keep_alive(
-      tools->client, *lease, arguments.duration("command-timeout"), [&](const Renewal& renewal) {
-        status = print(tools->printer->keep_alive(reply_of(*lease, renewal)));
+      *client, *lease, arguments.duration("command-timeout"), [&](const Renewal& renewal) {
+        status = print(formatted(*options, reply_of(*lease, renewal)));
         return status == 0 && !once;
       });
   if (kept) return status.value_or(0);

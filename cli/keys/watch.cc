@@ -61,7 +61,7 @@ void set_key_value(mvccpb::KeyValue& out, const KeyValue& kv) {
   out.set_lease(kv.lease);
 }
 
-// Composes the store's reply from the notice, because the printers take replies.
+// Composes the store's reply from the notice, because formatted() takes replies.
 WatchResponse reply_of(const WatchNotice& notice) {
   WatchResponse reply;
   fill(*reply.mutable_header(), notice.header);
@@ -91,8 +91,8 @@ Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const WatchF
 
 // Prints the events and runs the handler, if not null, for each. Returns the exit status if the
 // watch is over, else nullopt.
-std::optional<int> take(const WatchNotice& notice, const Printer& printer, WatchHandler* handler,
-                        const std::stop_token& stop) {
+std::optional<int> take(const WatchNotice& notice, const PrintOptions& printing,
+                        WatchHandler* handler, const std::stop_token& stop) {
   if (notice.kind == WatchNotice::Kind::compacted) {
     return fail({Errc::compacted, "the watch has ended: " + notice.error.message +
                                       "; ask from revision " +
@@ -101,7 +101,7 @@ std::optional<int> take(const WatchNotice& notice, const Printer& printer, Watch
   }
   if (notice.events.empty()) return std::nullopt;
   const WatchResponse reply = reply_of(notice);
-  if (const int status = print(printer.watch(reply)); status != 0) return status;
+  if (const int status = print(formatted(printing, reply)); status != 0) return status;
   if (handler == nullptr) return std::nullopt;
   for (const auto& event : reply.events()) {
     const auto ran = handler->run(notice.header.revision, event, stop);
@@ -112,8 +112,8 @@ std::optional<int> take(const WatchNotice& notice, const Printer& printer, Watch
 }
 
 // Returns the exit status, which means nothing if `stop` was requested.
-int watch(Client& client, const WatchFlags& flags, const Printer& printer, WatchHandler* handler,
-          const std::stop_token& stop) {
+int watch(Client& client, const WatchFlags& flags, const PrintOptions& printing,
+          WatchHandler* handler, const std::stop_token& stop) {
   Watcher watcher = client.watch(flags.request);
   const auto confirmed = wait_until_confirmed(client, watcher, flags, stop);
   if (!confirmed) return stop.stop_requested() ? 0 : fail(of_store(confirmed.error()));
@@ -121,25 +121,25 @@ int watch(Client& client, const WatchFlags& flags, const Printer& printer, Watch
     const auto notice = watcher.next(stop);
     if (stop.stop_requested()) return 0;
     if (!notice) return fail(of_store(notice.error()));
-    if (const auto ended = take(*notice, printer, handler, stop)) return *ended;
+    if (const auto ended = take(*notice, printing, handler, stop)) return *ended;
   }
 }
 
 int run_watch(const Arguments& arguments) {
   const WatchFlags flags = watch_flags(arguments);
-  auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto printing = print_options(arguments);
+  if (!printing) return fail(printing.error());
   if (arguments.command.empty()) {
     auto client = connect(arguments);
     if (!client) return fail(client.error());
-    return watch(*client, flags, **printer, nullptr, {});
+    return watch(*client, flags, *printing, nullptr, {});
   }
   auto command = prepare_repeated(arguments.command, arguments.command_line);
   if (!command) return fail(command.error());
   WatchHandler handler{std::move(*command), arguments.command.front()};
   int watched = 0;
   const int status = run_until_signal(arguments, [&](Client& client, const std::stop_token& stop) {
-    watched = watch(client, flags, **printer, &handler, stop);
+    watched = watch(client, flags, *printing, &handler, stop);
     return Result<void>();
   });
   return status != 0 ? status : watched;

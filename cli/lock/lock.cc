@@ -95,13 +95,13 @@ int take_lock(const Arguments& arguments, const LockFlags& flags) {
     };
     return finish(arguments, runner::take_detached_lock(*options, flags.request, print_token));
   }
-  const auto printer = printer_of(arguments);
-  if (!printer) return fail(printer.error());
+  const auto printing = print_options(arguments);
+  if (!printing) return fail(printing.error());
   // The simple format has only the key; the others have the store's whole record of it.
   const auto print_key = [&](Client& client, const std::string& key) {
     if (flags.format == "simple") return print(key + "\n");
-    const auto reply = read_key(client, arguments, key);
-    return reply ? print((*printer)->get(*reply)) : fail(reply.error());
+    const auto reply = read_key(client, key);
+    return reply ? print(formatted(*printing, *reply)) : fail(reply.error());
   };
   return finish(arguments, runner::hold_lock(*options, flags.request, print_key));
 }

@@ -77,33 +77,13 @@ Rows rows_of(const ServiceView& service, const registry::MissingAddresses& missi
   return rows;
 }
 
-// Columns as wide as their longest text, without boxes.
-std::string columns(const Rows& rows) {
-  std::vector<std::size_t> widths;
-  for (const auto& row : rows) {
-    widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  std::string out;
-  for (const auto& row : rows) {
-    std::string line;
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      if (widths[i] == 0) continue;
-      line += row[i] + std::string(widths[i] - row[i].size() + 2, ' ');
-    }
-    line.erase(line.find_last_not_of(' ') + 1);
-    out += line + "\n";
-  }
-  return out;
-}
-
 }  // namespace
 
 Result<std::string> instances_text(const std::string& format, const std::string& service,
                                    const DirectoryView& view, const DirectoryStatus& status,
                                    const registry::MissingAddresses& missing) {
   const auto shown = view.service(service);
-  if (format == "simple") return columns(rows_of(*shown, missing));
+  if (format == "simple") return aligned(rows_of(*shown, missing));
   if (format == "table") {
     return draw_table({"ID", "ADDRESS", "STATUS", "WEIGHT", "ZONE", "VERSION", "NOTE"},
                       rows_of(*shown, missing));
@@ -148,7 +128,7 @@ Result<std::string> services_text(const std::string& format, const DirectoryView
   if (format == "table") return draw_table({"SERVICE", "AVAILABLE", "INSTANCES"}, rows);
   if (format != "simple") return no_format(format, "simple, table or json");
   for (auto& row : rows) row = {row[0], row[1] + " of " + row[2] + " get requests"};
-  return columns(rows);
+  return aligned(rows);
 }
 
 }  // namespace conclave::cli

@@ -29,7 +29,7 @@ struct OrderFlags {
 };
 
 Result<OrderFlags> order_flags(const Arguments& arguments, OrderedKind kind) {
-  if (auto printer = printer_of(arguments); !printer) return printer.error();
+  if (auto printing = print_options(arguments); !printing) return printing.error();
   OrderFlags flags{.order = {.kind = kind}, .json = arguments.text("write-out") == "json"};
   RolloutOrder& order = flags.order;
   if (arguments.operands.size() > 1) order.host = arguments.operands[1];

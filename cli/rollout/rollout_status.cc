@@ -40,7 +40,7 @@ Result<RolloutQuery> rollout_query(const Arguments& arguments) {
   if (query.watches && !query.name) {
     return usage_error("--watch needs the NAME of a rollout");
   }
-  if (const auto printer = printer_of(arguments); !printer) return printer.error();
+  if (const auto printing = print_options(arguments); !printing) return printing.error();
   return query;
 }
 
@@ -98,7 +98,7 @@ int list_rollouts(Client& client, bool json) {
 }
 
 Result<runner::RolloutWatchOptions> rollout_watch_options(const Arguments& arguments) {
-  if (const auto printer = printer_of(arguments); !printer) return printer.error();
+  if (const auto printing = print_options(arguments); !printing) return printing.error();
   const std::string& name = arguments.operands.front();
   runner::RolloutWatchOptions options{
       .supervisor = {.client_options = [&arguments] { return client_options(arguments); },

@@ -80,7 +80,7 @@ Result<void> take_run_flags(const Arguments& arguments, runner::SemaphoreRunOpti
   if (arguments.has("state-dir") && !options.pinned)
     return usage_error("--state-dir needs --pinned");
   if (Result<void> taken = take_permit_flags(arguments, options); !taken) return taken;
-  if (const auto printer = printer_of(arguments); !printer) return printer.error();
+  if (const auto printing = print_options(arguments); !printing) return printing.error();
   options.label = arguments.text("label");
   if (options.label.empty()) options.label = arguments.command.front();
   options.permit = *permit;
@@ -119,9 +119,10 @@ Result<void> take_operator_flags(const Arguments& arguments, const std::string& 
   }
   flags.value = arguments.has("reason") ? arguments.text("reason") : "by an operator";
   if (flags.action > SemaphoreAction::watch) return {};
-  flags.json = arguments.text("write-out") == "json";
-  if (flags.json || arguments.text("write-out") == "simple") return {};
-  return usage_error("--status goes with --write-out simple or json");
+  const Result<bool> json = wants_json(arguments, "--status");
+  if (!json) return json.error();
+  flags.json = *json;
+  return {};
 }
 
 constexpr Flag kSemaphoreFlags[] = {

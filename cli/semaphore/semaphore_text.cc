@@ -1,11 +1,10 @@
 #include "conclave/cli/semaphore/semaphore_text.h"
 
-#include <algorithm>
-#include <array>
 #include <cstdint>
 #include <vector>
 
 #include "conclave/cli/format/json_value.h"
+#include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 
@@ -32,25 +31,6 @@ std::string counts_text(const SemaphoreState& state,
   }
   if (state.frozen) text += "; frozen: " + printable(state.frozen_reason);
   return text;
-}
-
-using Row = std::array<std::string, 4>;
-
-// In columns, each as wide as its longest text.
-std::string aligned(const std::vector<Row>& rows) {
-  std::array<std::size_t, 4> widths{};
-  for (const Row& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  std::string out;
-  for (const Row& row : rows) {
-    std::string line;
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      line += "  " + row[i] + std::string(widths[i] - row[i].size(), ' ');
-    }
-    out += line.substr(0, line.find_last_not_of(' ') + 1) + "\n";
-  }
-  return out;
 }
 
 std::string place_text(const std::string& zone, std::int64_t weight) {
@@ -122,7 +102,7 @@ std::string semaphore_line(const std::string& name, const SemaphoreState& state,
 
 std::string semaphore_text(const std::string& name, const SemaphoreState& state,
                            std::optional<std::chrono::milliseconds> last_wait) {
-  std::vector<Row> rows;
+  Rows rows;
   for (const PermitHolder& holder : state.holders) {
     rows.push_back({"holds slot " + std::to_string(holder.slot), process_text(holder.info),
                     age_text(holder.age), holder_notes(holder)});
@@ -136,7 +116,7 @@ std::string semaphore_text(const std::string& name, const SemaphoreState& state,
                     "id " + name_text(run.id) + ": " + printable(run.reason)});
   }
   return name_text(name) + ": " + used_text(state) + ", " + counts_text(state, last_wait) +
-         "\n  limit " + state.limit.text() + "\n" + aligned(rows);
+         "\n  limit " + state.limit.text() + "\n" + aligned(rows, "  ");
 }
 
 std::string semaphore_json(const std::string& name, const SemaphoreState& state) {

@@ -28,14 +28,11 @@ struct StatusFlags {
 };
 
 Result<StatusFlags> status_flags(const Arguments& arguments) {
-  const std::string format = arguments.text("write-out");
-  if (format != "simple" && format != "json") {
-    return usage_error("status goes with --write-out simple or json");
-  }
+  const Result<bool> json = wants_json(arguments, "status");
+  if (!json) return json.error();
   Result<console::InformerOptions> source = informer_options(arguments);
   if (!source) return source.error();
-  return StatusFlags{*std::move(source), arguments.is_set("watch"), arguments.is_set("all"),
-                     format == "json"};
+  return StatusFlags{*std::move(source), arguments.is_set("watch"), arguments.is_set("all"), *json};
 }
 
 std::string status_output(const StatusFlags& flags, const console::Model& model,

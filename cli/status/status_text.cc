@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/base/overloaded.h"
+#include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 
@@ -140,11 +141,6 @@ void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size
   }
 }
 
-std::size_t columns_of(std::string_view text) {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; }));
-}
-
 }  // namespace
 
 std::string status_text(const Model& model, std::int64_t now_ms, std::size_t lines,
@@ -167,14 +163,14 @@ std::string status_text(const Model& model, std::int64_t now_ms, std::size_t lin
     part.rows.resize(part.shown);
     for (auto& [name, text] : part.rows) {
       name = name_text(name);
-      if (columns_of(name) <= kNameColumnMax) width = std::max(width, columns_of(name));
+      if (width_of(name) <= kNameColumnMax) width = std::max(width, width_of(name));
     }
   }
   std::string out;
   for (const StatusPart& part : parts) {
     out.append(part.heading).push_back('\n');
     for (const auto& [name, text] : part.rows) {
-      out.append("  ").append(name).append(2 + width - std::min(width, columns_of(name)), ' ');
+      out.append("  ").append(name).append(2 + width - std::min(width, width_of(name)), ' ');
       out.append(printable(text)).push_back('\n');
     }
   }

@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/cli/verbs/api_calls.h"
 #include "conclave/lock/mutex.h"
 
 namespace conclave::cli {
@@ -23,19 +24,12 @@ Error not_the_holder(const std::string& name, std::int64_t fence, const QueueSta
 
 }  // namespace
 
-Result<bool> wants_json(const Arguments& arguments, const std::string& action) {
-  const std::string format = arguments.text("write-out");
-  if (format == "simple" || format == "json") return format == "json";
-  return usage_error(action + " goes with --write-out simple or json");
-}
-
-Result<etcdserverpb::RangeResponse> read_key(Client& client, const Arguments& arguments,
-                                             const std::string& key, std::int64_t revision) {
+Result<etcdserverpb::RangeResponse> read_key(Client& client, const std::string& key,
+                                             std::int64_t revision) {
   etcdserverpb::RangeRequest request;
   request.set_key(key);
   request.set_revision(revision);
-  return call<etcdserverpb::RangeResponse>(client, arguments, "/etcdserverpb.KV/Range", request,
-                                           CallKind::read);
+  return call<api::RangeCall>(client, request);
 }
 
 int break_holder(Client& client, const std::string& name, std::int64_t fence) {

@@ -91,20 +91,6 @@ std::vector<std::string> endpoints_of(const Arguments& arguments) {
   return arguments.list("endpoints");
 }
 
-Result<std::vector<std::string>> asked_endpoints(Client& client, const Arguments& arguments) {
-  if (!arguments.is_set("cluster")) return endpoints_of(arguments);
-  auto reply =
-      call<etcdserverpb::MemberListResponse>(client, arguments, "/etcdserverpb.Cluster/MemberList",
-                                             etcdserverpb::MemberListRequest(), CallKind::read);
-  if (!reply) return reply.error();
-  std::vector<std::string> endpoints;
-  for (const auto& member : reply->members()) {
-    endpoints.insert(endpoints.end(), member.clienturls().begin(), member.clienturls().end());
-  }
-  if (endpoints.empty()) return Error{Errc::refused, "no member of the cluster has a client URL"};
-  return endpoints;
-}
-
 Result<ClientOptions> client_options(const Arguments& arguments) {
   // gRPC would log a failed handshake to stderr, which our own error message already reports. The
   // guardian was forked before this line, so the command does not inherit the variable.
@@ -189,24 +175,20 @@ Result<Client> connect(const Arguments& arguments) {
   return Client::connect(std::move(*options));
 }
 
-Result<void> read_linearizably(Client& client, const std::string& endpoint,
-                               const CallOptions& options) {
-  etcdserverpb::RangeRequest request;
-  request.set_key("health");
-  const auto reply = call_at<etcdserverpb::RangeResponse>(
-      client, options, endpoint, "/etcdserverpb.KV/Range", request, CallKind::read);
-  if (!reply && reply.error().code != Errc::permission_denied) return reply.error();
-  return {};
-}
-
-Result<std::unique_ptr<Printer>> printer_of(const Arguments& arguments) {
+Result<PrintOptions> print_options(const Arguments& arguments) {
   PrintOptions options;
   options.hex = arguments.is_set("hex");
   if (arguments.takes("print-value-only")) {
     options.value_only = arguments.is_set("print-value-only");
     options.count_only = arguments.is_set("count-only");
   }
-  return make_printer(arguments.text("write-out"), options);
+  return with_format(arguments.text("write-out"), options);
+}
+
+Result<bool> wants_json(const Arguments& arguments, const std::string& action) {
+  const std::string format = arguments.text("write-out");
+  if (format == "simple" || format == "json") return format == "json";
+  return usage_error(action + " goes with --write-out simple or json");
 }
 
 void fill(etcdserverpb::ResponseHeader& out, const ResponseHeader& header) {
@@ -214,10 +196,6 @@ void fill(etcdserverpb::ResponseHeader& out, const ResponseHeader& header) {
   out.set_member_id(header.member_id);
   out.set_revision(header.revision);
   out.set_raft_term(header.raft_term);
-}
-
-CallOptions call_options(const Arguments& arguments) {
-  return {.timeout = arguments.duration("command-timeout")};
 }
 
 }  // namespace conclave::cli

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,7 +9,6 @@
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/printer.h"
 #include "conclave/client/client.h"
-#include "conclave/client/raw.h"
 
 namespace conclave::cli {
 
@@ -43,41 +41,11 @@ void set_login(const Arguments& arguments, const std::string& prefix, ClientOpti
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments);
 // A client with client_options(). It connects at its first call.
 Result<Client> connect(const Arguments& arguments);
-inline constexpr Flag kClusterFlag{.name = "cluster",
-                                   .help = "ask every member of the cluster, not only --endpoints"};
-// The endpoints that a verb with the flag --cluster asks: with the flag the client URLs of all
-// members, without it --endpoints.
-Result<std::vector<std::string>> asked_endpoints(Client& client, const Arguments& arguments);
-// Makes a linearizable read at this endpoint: it succeeds only if the member reaches a quorum and
-// has applied every write acknowledged before. A refusal for lack of permission counts as success,
-// since the member needs the quorum for that too.
-Result<void> read_linearizably(Client& client, const std::string& endpoint,
-                               const CallOptions& options);
-Result<std::unique_ptr<Printer>> printer_of(const Arguments& arguments);
+// From --write-out and --hex, and the flags of `get`. Errors: invalid_argument.
+Result<PrintOptions> print_options(const Arguments& arguments);
+// For an action, such as "--list", that prints only text or JSON. Errors: invalid_argument.
+Result<bool> wants_json(const Arguments& arguments, const std::string& action);
 // Fills the header of a reply that is composed for printing.
 void fill(etcdserverpb::ResponseHeader& out, const ResponseHeader& header);
-CallOptions call_options(const Arguments& arguments);
-
-// Makes one call.
-template <class Reply, class Request>
-Result<Reply> call(Client& client, const Arguments& arguments, const char* method,
-                   const Request& request, CallKind kind) {
-  auto bytes =
-      RawClient(client).call(method, request.SerializeAsString(), kind, call_options(arguments));
-  if (!bytes) return of_store(bytes.error());
-  Reply reply;
-  if (!reply.ParseFromString(*bytes)) return Error{Errc::refused, "the reply cannot be read"};
-  return reply;
-}
-template <class Reply, class Request>
-Result<Reply> call_at(Client& client, const CallOptions& options, const std::string& endpoint,
-                      const char* method, const Request& request, CallKind kind) {
-  auto bytes =
-      RawClient(client).call_at(endpoint, method, request.SerializeAsString(), kind, options);
-  if (!bytes) return bytes.error();
-  Reply reply;
-  if (!reply.ParseFromString(*bytes)) return Error{Errc::refused, "the reply cannot be read"};
-  return reply;
-}
 
 }  // namespace conclave::cli

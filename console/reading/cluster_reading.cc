@@ -5,10 +5,9 @@
 #include <map>
 #include <utility>
 
-#include "conclave/api/rpc.pb.h"
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
-#include "conclave/console/reading/raw_call.h"
+#include "conclave/client/api_call.h"
 
 namespace conclave::console {
 namespace {
@@ -20,15 +19,13 @@ using MemberAnswer = Result<etcdserverpb::StatusResponse>;
 std::future<MemberAnswer> ask_member(Client& client, const std::string& endpoint,
                                      const CallOptions& options) {
   return std::async(std::launch::async, [&client, endpoint, options] {
-    return ask<etcdserverpb::StatusResponse>(client, endpoint, "/etcdserverpb.Maintenance/Status",
-                                             etcdserverpb::StatusRequest(), options);
+    return client::call_at<api::StatusCall>(client, endpoint, {}, options);
   });
 }
 
 std::vector<MemberState> list_members(Client& client, const ClusterState& before,
                                       const CallOptions& options) {
-  const auto list = ask<etcdserverpb::MemberListResponse>(
-      client, "", "/etcdserverpb.Cluster/MemberList", etcdserverpb::MemberListRequest(), options);
+  const auto list = client::call<api::MemberListCall>(client, {}, options);
   std::vector<MemberState> members;
   if (!list) {
     members.reserve(before.members.size());

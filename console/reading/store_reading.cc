@@ -7,9 +7,7 @@
 #include <utility>
 #include <variant>
 
-#include "conclave/api/auth.pb.h"
-#include "conclave/api/rpc.pb.h"
-#include "conclave/console/reading/raw_call.h"
+#include "conclave/client/api_call.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/entries.h"
@@ -32,16 +30,14 @@ bool lacks_right(const Error& error) {
 Result<Rights> rights_by_roles(Client& client, const CallOptions& options) {
   etcdserverpb::AuthUserGetRequest user;
   user.set_name(client.options().user);
-  const auto roles = ask<etcdserverpb::AuthUserGetResponse>(
-      client, "", "/etcdserverpb.Auth/UserGet", user, options);
+  const auto roles = client::call<api::UserGetCall>(client, user, options);
   if (!roles) return roles.error();
   Rights rights;
   for (const std::string& name : roles->roles()) {
     if (name == "root") return Rights{all_keys(), all_keys()};
     etcdserverpb::AuthRoleGetRequest role;
     role.set_role(name);
-    const auto got = ask<etcdserverpb::AuthRoleGetResponse>(
-        client, "", "/etcdserverpb.Auth/RoleGet", role, options);
+    const auto got = client::call<api::RoleGetCall>(client, role, options);
     if (!got) return got.error();
     for (const authpb::Permission& permission : got->perm()) {
       const KeyRange range = KeyRange::of_request(permission.key(), permission.range_end());
@@ -293,8 +289,7 @@ Result<void> check_password(Client& client, const std::string& user, const std::
   etcdserverpb::AuthenticateRequest request;
   request.set_name(user);
   request.set_password(password);
-  const auto reply = ask<etcdserverpb::AuthenticateResponse>(
-      client, "", "/etcdserverpb.Auth/Authenticate", request, {.stop = stop});
+  const auto reply = client::call<api::AuthenticateCall>(client, request, {.stop = stop});
   return reply ? Result<void>() : reply.error();
 }
 

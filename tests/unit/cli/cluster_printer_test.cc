@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/api/server_name.h"
-#include "conclave/cli/format/member_text.h"
+#include "conclave/cli/format/cluster_text.h"
 #include "conclave/cli/format/printer.h"
 #include "conclave/cli/format/text.h"
 
@@ -16,8 +16,8 @@ using testing::HasSubstr;
 
 constexpr std::uint64_t kCluster = 0x8616da91c8d5dece;
 
-std::unique_ptr<Printer> cluster_printer(const std::string& format) {
-  return std::move(make_printer(format, {})).value();
+PrintOptions named_format(const std::string& format) {
+  return with_format(format, {}).value();
 }
 
 Member member(std::uint64_t id, const std::string& name, std::vector<std::string> peer_urls) {
@@ -51,7 +51,7 @@ constexpr const char* kJoinsFields =
     "\"PeerURL\" : \"http://h:32889\"\n\"IsLearner\" : true\n\n";
 
 TEST(ClusterPrinters, AnAddedMember) {
-  EXPECT_EQ(*cluster_printer("simple")->member_added("m3", added()),
+  EXPECT_EQ(*formatted(named_format("simple"), added(), "m3"),
             "Member  74e121918e43835 added to cluster 8616da91c8d5dece\n\n"
             "ETCD_NAME=\"m3\"\n"
             "ETCD_INITIAL_CLUSTER=\"m3=http://h:32888,m3=http://h:32889,m2=http://h:32802,"
@@ -59,7 +59,7 @@ TEST(ClusterPrinters, AnAddedMember) {
             "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"http://h:32888,http://h:32889\"\n"
             "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n");
   EXPECT_EQ(
-      *cluster_printer("json")->member_added("m3", added()),
+      *formatted(named_format("json"), added(), "m3"),
       R"({"header":{"cluster_id":9662150370244550350,"member_id":3304643548008073947,)"
       R"("raft_term":8},"member":{"ID":526378105450018869,"ID_hex":"74e121918e43835","peerURLs":["http://h:32888",)"
       R"("http://h:32889"],"isLearner":true},"members":[{"ID":526378105450018869,"ID_hex":"74e121918e43835",)"
@@ -67,76 +67,74 @@ TEST(ClusterPrinters, AnAddedMember) {
       R"({"ID":3304643548008073947,"ID_hex":"2ddc73cc544ecadb","name":"m2","peerURLs":["http://h:32802"]},)"
       R"({"ID":7215726499255955143,"ID_hex":"6423690540862ec7","name":"m1","peerURLs":["http://h:32801"]}]})"
       "\n");
-  EXPECT_EQ(*cluster_printer("fields")->member_added("m3", added()),
+  EXPECT_EQ(*formatted(named_format("fields"), added(), "m3"),
             std::string(kClusterHeaderFields) + kJoinsFields +
                 "\"InitialCluster\" : \"m3=http://h:32888,m3=http://h:32889,m2=http://h:32802,"
                 "m1=http://h:32801\"\n");
-  EXPECT_THAT(*cluster_printer("table")->member_added("m3", added()),
+  EXPECT_THAT(*formatted(named_format("table"), added(), "m3"),
               HasSubstr("| 74e121918e43835 | unstarted |      | http://h:32888,http://h:32889 |"));
-  EXPECT_EQ(*cluster_printer("protobuf")->member_added("m3", added()), added().SerializeAsString());
+  EXPECT_EQ(*formatted(named_format("protobuf"), added(), "m3"), added().SerializeAsString());
 }
 
 TEST(ClusterPrinters, AChangedMember) {
-  MemberChange change{.kind = MemberChange::Kind::removed, .member = 0x6423690540862ec7};
+  MemberChange change{.what = "removed from", .member = 0x6423690540862ec7};
   *change.reply.mutable_header() = added().header();
   *change.reply.add_members() = added().member();
-  EXPECT_EQ(*cluster_printer("simple")->member_changed(change),
+  EXPECT_EQ(*formatted(named_format("simple"), change),
             "Member 6423690540862ec7 removed from cluster 8616da91c8d5dece\n");
   EXPECT_EQ(
-      *cluster_printer("json")->member_changed(change),
+      *formatted(named_format("json"), change),
       R"({"header":{"cluster_id":9662150370244550350,"member_id":3304643548008073947,)"
       R"("raft_term":8},"members":[{"ID":526378105450018869,"ID_hex":"74e121918e43835","peerURLs":["http://h:32888",)"
       R"("http://h:32889"],"isLearner":true}]})"
       "\n");
-  EXPECT_EQ(*cluster_printer("fields")->member_changed(change),
+  EXPECT_EQ(*formatted(named_format("fields"), change),
             std::string(kClusterHeaderFields) + kJoinsFields);
-  EXPECT_EQ(*cluster_printer("table")->member_changed(change),
-            *cluster_printer("table")->members(change.reply));
-  EXPECT_EQ(*cluster_printer("protobuf")->member_changed(change), change.reply.SerializeAsString());
-  change.kind = MemberChange::Kind::updated;
-  EXPECT_THAT(*cluster_printer("simple")->member_changed(change),
-              HasSubstr("7 updated in cluster 8"));
-  change.kind = MemberChange::Kind::promoted;
-  EXPECT_THAT(*cluster_printer("simple")->member_changed(change),
-              HasSubstr("7 promoted in cluster 8"));
+  EXPECT_EQ(*formatted(named_format("table"), change),
+            *formatted(named_format("table"), change.reply));
+  EXPECT_EQ(*formatted(named_format("protobuf"), change), change.reply.SerializeAsString());
+  change.what = "updated in";
+  EXPECT_THAT(*formatted(named_format("simple"), change), HasSubstr("7 updated in cluster 8"));
+  change.what = "promoted in";
+  EXPECT_THAT(*formatted(named_format("simple"), change), HasSubstr("7 promoted in cluster 8"));
 }
 
 TEST(ClusterPrinters, AMovedLeader) {
   const LeaderMove move{.from = 0x2ddc73cc544ecadb, .to = 0x6423690540862ec7};
-  EXPECT_EQ(*cluster_printer("simple")->leader_moved(move),
+  EXPECT_EQ(*formatted(named_format("simple"), move),
             "Leadership transferred from 2ddc73cc544ecadb to 6423690540862ec7\n");
-  EXPECT_EQ(*cluster_printer("json")->leader_moved(move), "{}\n");
-  EXPECT_EQ(*cluster_printer("fields")->leader_moved(move),
+  EXPECT_EQ(*formatted(named_format("json"), move), "{}\n");
+  EXPECT_EQ(*formatted(named_format("fields"), move),
             "\"FormerLeader\" : 3304643548008073947\n\"Leader\" : 7215726499255955143\n");
-  EXPECT_THAT(*cluster_printer("table")->leader_moved(move),
+  EXPECT_THAT(*formatted(named_format("table"), move),
               HasSubstr("| 2ddc73cc544ecadb | 6423690540862ec7 |"));
 }
 
 TEST(ClusterPrinters, ASavedSnapshot) {
   const SavedSnapshot saved{
       .path = "b.db", .endpoint = "http://h:1", .size = 20512, .sha256 = "0a1b"};
-  EXPECT_EQ(*cluster_printer("simple")->snapshot_saved(saved),
+  EXPECT_EQ(*formatted(named_format("simple"), saved),
             "Snapshot saved at b.db\n20512 bytes from http://h:1, sha256 0a1b\n");
-  EXPECT_EQ(*cluster_printer("json")->snapshot_saved(saved),
+  EXPECT_EQ(*formatted(named_format("json"), saved),
             R"({"file":"b.db","endpoint":"http://h:1","size":20512,"sha256":"0a1b"})"
             "\n");
-  EXPECT_EQ(*cluster_printer("fields")->snapshot_saved(saved),
+  EXPECT_EQ(*formatted(named_format("fields"), saved),
             "\"File\" : \"b.db\"\n\"Endpoint\" : \"http://h:1\"\n\"Size\" : 20512\n"
             "\"SHA256\" : \"0a1b\"\n");
-  EXPECT_THAT(*cluster_printer("table")->snapshot_saved(saved),
+  EXPECT_THAT(*formatted(named_format("table"), saved),
               HasSubstr("| b.db | http://h:1 | 20 kB |   0a1b |"));
-  EXPECT_FALSE(cluster_printer("protobuf")->snapshot_saved(saved));
+  EXPECT_FALSE(formatted(named_format("protobuf"), saved));
 }
 
 TEST(ClusterPrinters, TheBytesInUseOfAnEndpoint) {
   EndpointStatus status{.endpoint = "h:1", .status = {}};
   status.status.set_dbsize(20480);
   status.status.set_dbsizeinuse(16384);
-  EXPECT_THAT(*cluster_printer("table")->endpoint_status({status}),
+  EXPECT_THAT(*formatted(named_format("table"), std::vector{status}),
               HasSubstr("|   20 kB |  16 kB |"));
-  EXPECT_THAT(*cluster_printer("fields")->endpoint_status({status}),
+  EXPECT_THAT(*formatted(named_format("fields"), std::vector{status}),
               HasSubstr("\"DBSize\" : 20480\n\"DBSizeInUse\" : 16384\n"));
-  EXPECT_EQ(*cluster_printer("simple")->endpoint_status({status}),
+  EXPECT_EQ(*formatted(named_format("simple"), std::vector{status}),
             "h:1, 0, , 20 kB, true, false, 0, 0, 0, \n");
 }
 
@@ -146,19 +144,17 @@ TEST(ClusterPrinters, TheLevelsOfAHalfUpgradedCluster) {
     all[i].status.mutable_header()->set_member_id(i + 1);
   api::set_server_name(all[0].status);
   api::set_server_name(all[1].status);
-  const std::string without_levels = *cluster_printer("simple")->endpoint_status(all);
+  const std::string without_levels = *formatted(named_format("simple"), all);
   api::set_levels({.cluster = 1, .members = {{1, 3}, {3, 1}}}, all[0].status);
-  EXPECT_EQ(*cluster_printer("simple")->endpoint_status(all), without_levels)
-      << "scripts count its columns";
-  const std::string json = *cluster_printer("json")->endpoint_status(all);
+  EXPECT_EQ(*formatted(named_format("simple"), all), without_levels) << "scripts count its columns";
+  const std::string json = *formatted(named_format("json"), all);
   EXPECT_THAT(json,
               testing::ContainsRegex(R"("Level":3,"ClusterLevel":1\}.*"Level":2\}.*"Level":1\})"));
-  EXPECT_THAT(*cluster_printer("fields")->endpoint_status(all),
+  EXPECT_THAT(*formatted(named_format("fields"), all),
               HasSubstr("\"Level\" : 3\n\"ClusterLevel\" : 1\n"));
-  EXPECT_THAT(*cluster_printer("table")->endpoint_status(all),
+  EXPECT_THAT(*formatted(named_format("table"), all),
               HasSubstr("| ERRORS | LEVEL | CLUSTER LEVEL |"));
-  EXPECT_THAT(*cluster_printer("table")->endpoint_status(all),
-              HasSubstr("|     3 |             1 |"));
+  EXPECT_THAT(*formatted(named_format("table"), all), HasSubstr("|     3 |             1 |"));
 }
 
 TEST(MemberText, FlagsAreReadyForAShell) {

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "conclave/cli/format/account_text.h"
+#include "conclave/cli/format/cluster_text.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/client/api_call.h"
+
+namespace conclave::cli {
+
+// For the verbs that print the store's replies as etcdctl does.
+
+// Checks --write-out, connects, and prints the text that `ask` returns.  Returns the exit status.
+inline int print_answer(
+    const Arguments& arguments,
+    const std::function<Result<std::string>(Client&, const PrintOptions&)>& ask) {
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  return print(ask(*client, *options));
+}
+
+// Makes one call, whose error counts as the store's answer.
+template <class Call>
+Result<typename Call::Response> call(Client& client, const typename Call::Request& request = {}) {
+  auto reply = client::call<Call>(client, request);
+  if (!reply) return of_store(reply.error());
+  return reply;
+}
+
+// The whole of a verb that makes one call. `more`: what formatted() needs beside the reply.
+template <class Call, class... More>
+int call_and_print(const Arguments& arguments, const Result<typename Call::Request>& request,
+                   const More&... more) {
+  if (!request) return fail(request.error());
+  return print_answer(arguments, [&](Client& client, const PrintOptions& options) {
+    const auto reply = call<Call>(client, *request);
+    return reply ? formatted(options, *reply, more...) : reply.error();
+  });
+}
+
+}  // namespace conclave::cli

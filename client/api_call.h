@@ -1,0 +1,41 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "conclave/api/calls.h"
+#include "conclave/client/raw.h"
+
+// The calls of api/calls.h with their whole messages, for the programs that print replies, and for
+// the calls that Client has no function for. They block, and have the errors of RawClient.
+//
+//   const auto reply = call<api::MemberListCall>(client);
+namespace conclave::client {
+
+// Asks only `endpoint`, and only once; if it is empty, any endpoint. Give `kind` if the call's need
+// for an entry in the log does not tell whether it may be repeated.
+template <class Call>
+Result<typename Call::Response> call_at(Client& client, const std::string& endpoint,
+                                        const typename Call::Request& request = {},
+                                        const CallOptions& options = {},
+                                        std::optional<CallKind> kind = std::nullopt) {
+  const CallKind its_kind = kind.value_or(Call::writes(request) ? CallKind::write : CallKind::read);
+  RawClient raw(client);
+  const Result<std::string> bytes =
+      endpoint.empty()
+          ? raw.call(Call::kPath, request.SerializeAsString(), its_kind, options)
+          : raw.call_at(endpoint, Call::kPath, request.SerializeAsString(), its_kind, options);
+  if (!bytes) return bytes.error();
+  typename Call::Response reply;
+  if (!reply.ParseFromString(*bytes)) return Error{Errc::refused, "the reply cannot be read"};
+  return reply;
+}
+
+template <class Call>
+Result<typename Call::Response> call(Client& client, const typename Call::Request& request = {},
+                                     const CallOptions& options = {},
+                                     std::optional<CallKind> kind = std::nullopt) {
+  return call_at<Call>(client, "", request, options, kind);
+}
+
+}  // namespace conclave::client
