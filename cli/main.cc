@@ -55,7 +55,7 @@ int main(int argc, char** argv) {
     return fail(read.error());
   }
   explain_failures_with(unread_variables(*arguments, variable));
-  conclave::explain_remarks_with(explanation_of);
+  conclave::explain_remarks_with(take_explanation);
   for (const std::string& warning : arguments->warnings) say("warning: " + warning);
   arguments->command_line = command_line(argc, argv);
   return arguments->verb->run(*arguments);

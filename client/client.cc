@@ -60,7 +60,8 @@ Result<client::Credentials> credentials_of(const ClientOptions& options,
                                            client::LoopExecutor& loop) {
   client::Credentials credentials{.user = options.user,
                                   .password = options.password,
-                                  .fallback_password = options.fallback_password};
+                                  .fallback_password = options.fallback_password,
+                                  .on_failed = options.on_request_failed};
   // The API carries them as text: no store could read a login with other bytes.
   if (!is_utf8(options.user)) return Error{Errc::invalid_argument, "the user must be UTF-8"};
   if (options.user.empty()) return credentials;

@@ -43,6 +43,9 @@ struct ClientOptions {
   // Called when the store begins to refuse the login of a client that has logged in before. It runs
   // on the loop thread, and must be quick. Calls then fail with ErrorReason::login_refused.
   std::function<void(const Error&)> on_login_refused{};
+  // Called when a request has failed, before its caller learns of that. It may run on any
+  // thread, must be quick, and must not use the client. Watches and renewals do not call it.
+  std::function<void(const Error&)> on_request_failed{};
 };
 
 struct CallOptions {

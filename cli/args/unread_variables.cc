@@ -1,20 +1,10 @@
 #include "conclave/cli/args/unread_variables.h"
 
-#include <algorithm>
-
 #include "conclave/base/text/text.h"
 
 namespace conclave::cli {
 
-bool UnreadVariables::may_explain(std::string_view message) const {
-  const auto is_there = [message](std::string_view part) {
-    return message.find(part) != std::string_view::npos;
-  };
-  return is_there("the store") || message == "unhealthy cluster" ||
-         std::ranges::any_of(endpoints, is_there);
-}
-
-UnreadVariables unread_variables(const Arguments& arguments, const Environment& environment) {
+std::string unread_variables(const Arguments& arguments, const Environment& environment) {
   std::string theirs;
   std::string ours;
   int count = 0;
@@ -35,8 +25,7 @@ UnreadVariables unread_variables(const Arguments& arguments, const Environment& 
     count = 1;
   }
   if (count == 0) return {};
-  return {theirs + (count == 1 ? " is" : " are") + " set but ignored: conclave reads " + ours,
-          arguments.list("endpoints")};
+  return theirs + (count == 1 ? " is" : " are") + " set but ignored: conclave reads " + ours;
 }
 
 }  // namespace conclave::cli

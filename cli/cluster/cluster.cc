@@ -111,7 +111,8 @@ int run_endpoint_health(const Arguments& arguments) {
       if (!healthy) last_failure = static_cast<int>(status_of(healthy.error().code));
     }
     const int printed = print(formatted(*options, all));
-    if (last_failure != 0) fail({Errc::refused, "unhealthy cluster"});
+    if (last_failure != 0)
+      fail({Errc::refused, "unhealthy cluster", ErrorReason::cluster_unhealthy});
     return printed != 0 ? printed : last_failure;
   });
 }

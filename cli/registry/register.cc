@@ -9,21 +9,19 @@
 #include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/registry/summary.h"
 #include "conclave/runner/policies/registration.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::cli {
 namespace {
 
-// Errors of the library begin with the option's field, for which this puts the user's flag.
+// The errors of OtherForms::check() name its fields, and not the user's flags.
 Result<void> check_forms(const OtherForms& forms) {
-  const auto check = [](const OtherForms& one, const std::string& flag) -> Result<void> {
-    const Result<void> good = one.check();
-    if (good) return {};
-    Error error = good.error();
-    error.message.replace(0, error.message.find(' '), flag);
-    return error;
-  };
-  const Result<void> good = check({forms.go_naming_prefix, ""}, "--go-naming");
-  return good ? check({"", forms.skydns_domain}, "--skydns") : good;
+  if (!forms.go_naming_prefix.empty()) {
+    if (auto good = session::check_part("--go-naming", forms.go_naming_prefix); !good) return good;
+  }
+  if (forms.check()) return {};
+  return usage_error("--skydns must be a name such as example.internal, not " +
+                     forms.skydns_domain);
 }
 
 Result<Instance> instance_of(const Arguments& arguments) {

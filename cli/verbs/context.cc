@@ -15,14 +15,40 @@
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/client/core/verdict.h"
 
 namespace conclave::cli {
 namespace {
 
-UnreadVariables& unread() {
-  static UnreadVariables variables;
-  return variables;
+constexpr const char* kLoginAdvice = "; authentication is on, so log in (--user)";
+
+// Recipes and bridges report their trouble as lines for people, which have no reason any more. So
+// the client tells us why its requests fail, and the next line gets the advice.
+struct Advice {
+  std::string unread_variables;
+  std::atomic<bool> may_be_wrong_store = false;
+  std::atomic<bool> lacks_login = false;
+  std::atomic<bool> has_said_line = false;  // since the client was set up
+};
+Advice& advice() {
+  static Advice all;
+  return all;
+}
+
+bool points_to_wrong_store(const Error& error) {
+  return status_of(error.code) == ExitStatus::unreachable ||
+         error.reason == ErrorReason::login_required ||
+         error.reason == ErrorReason::cluster_unhealthy;
+}
+
+void say_explanation() {
+  if (const std::string more = take_explanation(); !more.empty()) say(more);
+}
+
+void note_failed_request(const Error& error) {
+  if (points_to_wrong_store(error)) advice().may_be_wrong_store = true;
+  // A recipe may have given up on the request sooner, and have reported that in its only line.
+  if (advice().has_said_line) say_explanation();
+  advice().lacks_login = error.reason == ErrorReason::login_required;
 }
 
 bool can_be_read_again(const std::string& path) {
@@ -30,27 +56,17 @@ bool can_be_read_again(const std::string& path) {
   return path != "-" && place && !place->in_place;
 }
 
-// A line for the user may end with the store's answer, whose words sound like a wrong argument.
-bool asks_for_login(const std::string& line) {
-  return client::judge_text(line).reason == ErrorReason::login_required;
-}
-constexpr const char* kLoginAdvice = "; authentication is on, so log in (--user)";
-
 }  // namespace
 
-void explain_failures_with(UnreadVariables variables) {
-  unread() = std::move(variables);
+void explain_failures_with(std::string unread_variables) {
+  advice().unread_variables = std::move(unread_variables);
 }
 
 int fail(const Error& error) {
-  const bool needs_login =
-      error.reason == ErrorReason::login_required || asks_for_login(error.message);
-  std::string text = error.message + (needs_login ? kLoginAdvice : "");
-  const bool is_unreachable = status_of(error.code) == ExitStatus::unreachable;
-  const bool is_usage = error.code == Errc::invalid_argument;
-  if (!unread().sentence.empty() && !is_usage &&
-      (is_unreachable || needs_login || unread().may_explain(text))) {
-    text += " (" + unread().sentence + ")";
+  std::string text = error.message;
+  if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
+  if (points_to_wrong_store(error) && !advice().unread_variables.empty()) {
+    text += " (" + advice().unread_variables + ")";
   }
   std::fprintf(stderr, "Error: %s\n", text.c_str());
   return static_cast<int>(status_of(error.code));
@@ -61,15 +77,16 @@ Error of_store(Error error) {
   return error;
 }
 
-std::string explanation_of(const std::string& line) {
-  static std::atomic<bool> is_explained = false;
-  const bool may_explain = asks_for_login(line) || unread().may_explain(line);
-  return may_explain && !is_explained.exchange(true) ? unread().sentence : "";
+std::string take_explanation() {
+  static std::atomic<bool> is_taken = false;
+  return advice().may_be_wrong_store && !is_taken.exchange(true) ? advice().unread_variables : "";
 }
 
 void say(const std::string& text) {
-  std::fprintf(stderr, "conclave: %s%s\n", text.c_str(), asks_for_login(text) ? kLoginAdvice : "");
-  if (const std::string more = explanation_of(text); !more.empty()) say(more);
+  std::fprintf(stderr, "conclave: %s%s\n", text.c_str(),
+               advice().lacks_login.exchange(false) ? kLoginAdvice : "");
+  advice().has_said_line = true;
+  say_explanation();
 }
 
 Result<std::string> all_of_standard_input() {
@@ -106,6 +123,8 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   options.tls.cert_file = arguments.text("cert");
   options.tls.key_file = arguments.text("key");
   set_login(arguments, "", options);
+  options.on_request_failed = note_failed_request;
+  advice().has_said_line = false;
   const bool has_password = arguments.has("password") || options.user != arguments.text("user");
   if (!options.user.empty() && !has_password) {
     const char* typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): one thread yet
@@ -132,11 +151,11 @@ void set_login(const Arguments& arguments, const std::string& prefix, ClientOpti
   if (arguments.has(file) && can_be_read_again(arguments.text(file))) {
     options.password_file = arguments.text(file);
   }
-  const std::string advice = options.password_file.empty()
+  const std::string remedy = options.password_file.empty()
                                  ? "restart with the current password"
                                  : "write the current password into " + options.password_file;
-  options.on_login_refused = [user = printable(options.user), advice](const Error& error) {
-    say("the store refuses the login of " + user + " (" + error.message + "); " + advice);
+  options.on_login_refused = [user = printable(options.user), remedy](const Error& error) {
+    say("the store refuses the login of " + user + " (" + error.message + "); " + remedy);
   };
 }
 

@@ -6,15 +6,14 @@
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
-#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/printer.h"
 #include "conclave/client/client.h"
 
 namespace conclave::cli {
 
-// From now on fail() and say() mention these variables where they may be the cause. To be called
+// From now on fail() and say() add this sentence of unread_variables() where they may be the cause. To be called
 // before any thread starts.
-void explain_failures_with(UnreadVariables variables);
+void explain_failures_with(std::string unread_variables);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
 // Marks an error as the store's answer: its "invalid argument" is a refusal (exit status 1), not a
@@ -22,8 +21,8 @@ int fail(const Error& error);
 Error of_store(Error error);
 // Writes a line to stderr that begins with the name of this program.
 void say(const std::string& text);
-// What to add to such a line about the variables that are not read; empty after the first time.
-std::string explanation_of(const std::string& line);
+// That sentence, once a request has failed for a reason that it may explain; it is returned only once.
+std::string take_explanation();
 // All of standard input. Errc::io if it cannot be read, for example because it is closed.
 Result<std::string> all_of_standard_input();
 // Writes to standard output and flushes it. Returns the exit status; a closed pipe is a failure.

@@ -280,6 +280,7 @@ void Caller::finish(CallId id, Result<std::string> result) {
   Call call = std::move(found->second);
   calls_.erase(found);
   cancel_waits(call);
+  if (!result && credentials_.on_failed) credentials_.on_failed(result.error());
   call.done(std::move(result));
 }
 

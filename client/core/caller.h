@@ -29,6 +29,8 @@ struct Credentials {
   std::function<std::vector<std::string>()> read_passwords{};
   // May be empty. Called for the first refused login after one that succeeded.
   std::function<void(const Error&)> on_refused{};
+  // May be empty. Called for each call that fails, before its callback.
+  std::function<void(const Error&)> on_failed{};
 };
 
 // Makes unary calls, and is the only place that decides whether to retry a request. The table in

@@ -42,26 +42,6 @@ std::vector<MemberState> list_members(Client& client, const ClusterState& before
   return members;
 }
 
-// etcd gives the alarms of all members in each status: "memberID:4711 alarm:NOSPACE ".
-std::vector<std::string> alarms_of(std::uint64_t id, const etcdserverpb::StatusResponse& status) {
-  std::vector<std::string> alarms;
-  for (const std::string& error : status.errors()) {
-    if (error.ends_with("no leader")) continue;
-    if (error.find("memberID") != std::string::npos &&
-        error.find(std::to_string(id)) == std::string::npos) {
-      continue;
-    }
-    if (error.find("NOSPACE") != std::string::npos) {
-      alarms.emplace_back("is full (NOSPACE): the store takes no puts");
-    } else if (error.find("CORRUPT") != std::string::npos) {
-      alarms.emplace_back("has other data than the majority (CORRUPT)");
-    } else {
-      alarms.push_back(error);
-    }
-  }
-  return alarms;
-}
-
 void describe_member(MemberState& member, const etcdserverpb::StatusResponse& status,
                      std::uint64_t newest_index) {
   using Role = MemberState::Role;
@@ -75,7 +55,7 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.size_bytes = status.dbsize();
   member.used_bytes = status.dbsizeinuse();
   member.quota_bytes = status.dbsizequota();
-  member.errors = alarms_of(member.id, status);
+  member.errors = client::own_errors(status);
   member.warnings = api::warnings_of(status);
 }
 

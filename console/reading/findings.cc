@@ -18,9 +18,12 @@ std::vector<summary::Finding> member_findings(const MemberState& member) {
     return {{true, "unreachable", "does not answer"}};
   }
   summary::Summary found;
-  for (const std::string& error : member.errors) {
-    const bool is_stalled = error.starts_with("stalled: ");
-    found.problem(is_stalled ? "stalled" : "alarm", is_stalled ? "is " + error : error);
+  for (const auto& [kind, text] : member.errors) {
+    using enum client::MemberError::Kind;
+    if (kind == no_space) found.problem("alarm", "is full (NOSPACE): the store takes no puts");
+    if (kind == corrupt) found.problem("alarm", "has other data than the majority (CORRUPT)");
+    if (kind == stalled) found.problem("stalled", "is " + text);
+    if (kind == other) found.problem("alarm", text);
   }
   for (const std::string& warning : member.warnings)
     found.problem("warning", "warns that " + warning);

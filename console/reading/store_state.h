@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "conclave/base/error.h"
+#include "conclave/client/member_errors.h"
 #include "conclave/console/reading/recipes.h"
 #include "conclave/registry/following/missing_report.h"
 
@@ -29,9 +30,9 @@ struct MemberState {
   std::uint64_t lag = 0;  // entries of the log that it has not applied
   std::int64_t size_bytes = 0;
   std::int64_t used_bytes = 0;
-  std::int64_t quota_bytes = 0;         // 0: it does not say
-  std::vector<std::string> errors{};    // its alarms, and whether its disk hangs
-  std::vector<std::string> warnings{};  // such as a certificate that expires soon
+  std::int64_t quota_bytes = 0;               // 0: it does not say
+  std::vector<client::MemberError> errors{};  // its alarms, and whether its disk hangs
+  std::vector<std::string> warnings{};        // such as a certificate that expires soon
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };

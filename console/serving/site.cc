@@ -166,6 +166,7 @@ Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::st
   store.fallback_password.clear();
   store.password_file.clear();
   store.on_login_refused = nullptr;
+  store.on_request_failed = nullptr;
   Result<Client> client = Client::connect(std::move(store));
   if (!client) return client.error();
   InformerOptions source = options_.source;

@@ -60,6 +60,16 @@ TEST_F(SemaphoreTest, AWaitForTheStoreNamesAnIgnoredVariable) {
   EXPECT_TRUE(says(waiter, "ETCDCTL_ENDPOINTS is set but ignored"));
 }
 
+// The directory gives up before its request does.
+TEST_F(SemaphoreTest, AnIgnoredVariableIsAlsoNamedIfTheRequestFailsAfterTheLine) {
+  Process& waiter = processes_.emplace_back(
+      Words{"/usr/bin/env", "ETCDCTL_ENDPOINTS=elsewhere:1", CONCLAVE_COMMAND, "services",
+            "--watch", "--endpoints=127.0.0.1:" + std::to_string(test::free_port()),
+            "--command-timeout=100ms"},
+      file("waiter"));
+  EXPECT_TRUE(says(waiter, "ETCDCTL_ENDPOINTS is set but ignored"));
+}
+
 TEST_F(SemaphoreTest, AWaitThatAFullStoreOutlastsSaysSoIfTheLastRequestGetsNoAnswer) {
   test::StoreServer full("1");
   const std::string there = "--endpoints=" + full.endpoint();

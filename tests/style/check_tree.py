@@ -2,8 +2,8 @@
 """Holds the tree against what ARCHITECTURE.md promises of it.
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
-what those may include), and the top-level folders stand in floors. cli/ only parses and prints. Files stay short
-enough to be one concept. The project speaks of itself alone.
+what those may include), and the top-level folders stand in floors. cli/ only parses and prints. Nothing decides
+by an error's text. Files stay short enough to be one concept. The project speaks of itself alone.
 Documents name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
@@ -35,6 +35,13 @@ NOT_IN_CLI = {
     "a fork": r"\b(v?fork|posix_spawnp?|popen)\(|::system\(|GuardedCommand::prepare",
     "a pause, as of a retry loop": r"\b(sleep_for|sleep_until|u?sleep|nanosleep)\(|\bBackoff\b",
 }
+
+# Reading an error's message, which is for people and may change.
+DECIDES_BY_MESSAGE = r'\b(message|what\(\))(\.(r?find|starts_with|ends_with|contains)\(| [!=]= ")|\bjudge_text\('
+# The client turns the server's texts into reasons. The proxy passes those texts on, and asks the client what they mean.
+# The benchmark is a client of its own.
+# A Store that a user wrote for release 0.1 sets no reasons, so has_reason() falls back on etcd's text.
+MAY_READ_MESSAGES = ("client/", "proxy/", "bench/", "recipes/machine/actions.h")
 
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
@@ -120,6 +127,18 @@ def check_command(findings: list[str]) -> None:
                 findings.append(f"{where}: a retry loop belongs below cli/")
 
 
+def check_errors(findings: list[str]) -> None:
+    """Errors are told apart by their code and reason."""
+    for folder in ROOM_FOLDERS:
+        for path in sorted((ROOT / folder).rglob("*")):
+            name = str(path.relative_to(ROOT))
+            if path.suffix not in {".h", ".cc"} or name.startswith(MAY_READ_MESSAGES):
+                continue
+            for number, line in enumerate(path.read_text().splitlines(), 1):
+                if re.search(DECIDES_BY_MESSAGE, line.split("//")[0]):
+                    findings.append(f"{name}:{number}: decide by Error::reason, not by the text of a message")
+
+
 def check_sizes(findings, files):
     for folder, count in collections.Counter(path.parent for path in files).items():
         # The README sorts the manual's pages by topic, and users' links to them must keep working.
@@ -169,6 +188,7 @@ def main():
     check_includes(findings)
     check_floors(findings)
     check_command(findings)
+    check_errors(findings)
     check_sizes(findings, files)
     check_words(findings, files)
     check_version(findings, files)

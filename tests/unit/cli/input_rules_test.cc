@@ -329,7 +329,7 @@ TEST_F(InputRulesTest, ACommandGetsThePasswordFileAndNotThePassword) {
 
 TEST_F(InputRulesTest, EtcdctlsVariablesAreNamedIfTheyDiffer) {
   const auto sentence = [this](const Line& words) {
-    return unread_variables(parse(words).value(), environment()).sentence;
+    return unread_variables(parse(words).value(), environment());
   };
   EXPECT_EQ(sentence({"services"}), "");
   variables_ = {{"ETCDCTL_ENDPOINTS", "h:1"}};

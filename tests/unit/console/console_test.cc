@@ -32,6 +32,10 @@ std::vector<std::string> briefly(const std::vector<Finding>& findings) {
 
 TEST(Findings, OfMembers) {
   using Role = MemberState::Role;
+  etcdserverpb::StatusResponse stalled;
+  for (const char* error :
+       {"stalled: its disk hangs", "etcdserver: no leader", "memberID:7 alarm:NOSPACE "})
+    stalled.add_errors(error);
   StoreState now;
   now.cluster.members = {
       {.name = "a", .role = Role::follower, .lag = 9'000},
@@ -39,13 +43,13 @@ TEST(Findings, OfMembers) {
       {.name = "c", .role = Role::unknown},
       {.name = "d", .role = Role::follower, .size_bytes = 80, .quota_bytes = 100},
       {.name = "e", .role = Role::follower, .size_bytes = 95, .quota_bytes = 100},
-      {.name = "f", .role = Role::learner, .size_bytes = 1, .errors = {"full"}}};
+      {.name = "f", .role = Role::learner, .size_bytes = 1, .errors = {{.text = "full"}}}};
   EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! no_leader", "!b unreachable", "!e space",
                                                      "!f alarm", "a lagging", "d space"));
   now.cluster = {.members = {{.name = "c", .role = Role::unknown}}};
   EXPECT_THAT(findings_of(now), IsEmpty());
   now.cluster = {
-      .members = {{.name = "a", .role = Role::leader, .errors = {"stalled: its disk hangs"}},
+      .members = {{.name = "a", .role = Role::leader, .errors = client::own_errors(stalled)},
                   {.name = "b", .role = Role::follower, .warnings = {"it expires"}}},
       .has_leader = true};
   now.error = Error{Errc::unavailable, "no answer"};
