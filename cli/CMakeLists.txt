@@ -9,7 +9,7 @@ endmacro()
 cli_folder(store_sources format account_text.cc cluster_text.cc json_text.cc json_value.cc printer.cc table.cc text.cc)
 cli_folder(store_sources keys kv.cc lease.cc watch.cc)
 cli_folder(store_sources cluster alarm.cc cluster.cc hash_agreement.cc member.cc snapshot.cc
-  snapshot_file.cc snapshot_restore.cc progress_bar.cc)
+  snapshot_file.cc snapshot_restore.cc)
 cli_folder(store_sources accounts accounts.cc)
 conclave_batch(store_verbs conclave_cli_store ${store_sources})
 

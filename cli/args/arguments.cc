@@ -1,3 +1,4 @@
+#include "conclave/base/text/split.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/parse.h"
 
@@ -50,7 +51,7 @@ std::vector<std::string> Arguments::list(std::string_view flag) const {
 
 std::vector<std::string> Arguments::values(std::string_view flag) const {
   if (!has(flag)) return {};
-  const std::vector<std::string_view> parts = parts_of(value(flag).text, '\0');
+  const std::vector<std::string_view> parts = split_at(value(flag).text, '\0');
   return {parts.begin(), parts.end()};
 }
 

@@ -5,6 +5,7 @@
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/cli/args/parse.h"
@@ -42,16 +43,8 @@ std::string in_seconds(std::string_view text) {
 
 }  // namespace
 
-std::vector<std::string_view> parts_of(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  for (std::size_t from = 0; from <= text.size(); from += parts.back().size() + 1) {
-    parts.push_back(text.substr(from, text.find(separator, from) - from));
-  }
-  return parts;
-}
-
 std::vector<std::string_view> items_of(std::string_view text, char separator) {
-  std::vector<std::string_view> items = parts_of(text, separator);
+  std::vector<std::string_view> items = split_at(text, separator);
   for (std::string_view& item : items) item = trimmed(item);
   return items;
 }

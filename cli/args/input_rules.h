@@ -19,9 +19,8 @@ std::string cleaned_input(ValueKind kind, std::string_view text);
 Result<std::string> warning_about(ValueKind kind, std::string_view text,
                                   const std::string& subject);
 
-// The parts of a text between the separators, empty ones too.
-std::vector<std::string_view> parts_of(std::string_view text, char separator);
-// The same, without the blanks and line ends around them.
+// The parts of a text between the separators, empty ones too, without the blanks and line ends
+// around them.
 std::vector<std::string_view> items_of(std::string_view text, char separator);
 
 // The API carries passwords as UTF-8, so the store could not read a request with other bytes.

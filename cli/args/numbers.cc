@@ -1,11 +1,13 @@
+#include "conclave/base/text/numbers.h"
+
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <string>
 #include <system_error>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
 
@@ -32,9 +34,7 @@ constexpr TimeUnit kTimeUnits[] = {{" ns ", 1e-6},
 // 0: there is no such unit. Capitals are taken, but "M" is a month to many.
 double milliseconds_of(std::string_view unit) {
   if (unit == "M") return 0;
-  std::string word = " ";
-  for (const unsigned char letter : unit) word += static_cast<char>(std::tolower(letter));
-  word += " ";
+  const std::string word = " " + lower_cased(unit) + " ";
   for (const TimeUnit& known : kTimeUnits) {
     if (known.names.find(word) != std::string_view::npos) return known.milliseconds;
   }
@@ -44,17 +44,11 @@ double milliseconds_of(std::string_view unit) {
 }  // namespace
 
 std::optional<std::int64_t> parse_number(std::string_view text) {
-  std::int64_t value = 0;
-  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return parse_integer<std::int64_t>(text);
 }
 
 std::optional<std::uint64_t> parse_member(std::string_view text) {
-  std::uint64_t value = 0;
-  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
-  if (failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return parse_integer<std::uint64_t>(text, 16);
 }
 
 std::optional<std::int64_t> parse_lease(std::string_view text) {

@@ -8,6 +8,8 @@
 
 #include <boost/program_options.hpp>
 
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/split.h"
 #include "conclave/cli/args/flag_words.h"
 #include "conclave/cli/args/help.h"
 #include "conclave/cli/args/input_rules.h"
@@ -86,11 +88,7 @@ std::string_view operand_word(const Verb& verb, std::size_t index) {
 // For messages: "the name", "the service".
 std::string subject_of(const Verb& verb, std::size_t index) {
   const std::string_view word = operand_word(verb, index);
-  std::string subject = "the ";
-  for (const unsigned char letter : word.substr(0, word.find('['))) {
-    subject += static_cast<char>(std::tolower(letter));
-  }
-  return subject;
+  return "the " + lower_cased(word.substr(0, word.find('[')));
 }
 
 // The name of a flag with its dashes, or the word of an operand, which is in capitals.
@@ -104,7 +102,7 @@ std::string as_typed(std::string_view word) {
 std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view text,
                                              char separator) {
   if (!flag.is_list) return {text};
-  return flag.kind == ValueKind::exclusive_name ? parts_of(text, separator)
+  return flag.kind == ValueKind::exclusive_name ? split_at(text, separator)
                                                 : items_of(text, separator);
 }
 

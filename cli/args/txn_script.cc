@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/requests.h"
@@ -21,13 +22,6 @@ Error malformed(const std::string& what, std::string_view line) {
 
 bool is_blank(char letter) {
   return letter == ' ' || letter == '\t' || letter == '\r';
-}
-
-std::optional<int> hex_digit(char letter) {
-  if (letter >= '0' && letter <= '9') return letter - '0';
-  if (letter >= 'a' && letter <= 'f') return letter - 'a' + 10;
-  if (letter >= 'A' && letter <= 'F') return letter - 'A' + 10;
-  return std::nullopt;
 }
 
 // Reads the escape whose backslash is at `at`, and moves `at` to the last letter of the escape.
@@ -52,11 +46,10 @@ std::optional<char> unescape(std::string_view line, std::size_t& at) {
       return std::nullopt;
   }
   if (at + 2 >= line.size()) return std::nullopt;
-  const auto high = hex_digit(line[at + 1]);
-  const auto low = hex_digit(line[at + 2]);
-  if (!high || !low) return std::nullopt;
+  const auto byte = parse_integer<unsigned char>(line.substr(at + 1, 2), 16);
+  if (!byte) return std::nullopt;
   at += 2;
-  return static_cast<char>(*high * 16 + *low);
+  return static_cast<char>(*byte);
 }
 
 // Reads the text between two quotes. `at` is where the opening quote is, and moves to the character
@@ -189,7 +182,7 @@ Result<RequestOp> parse_operation(std::string_view line) {
       *words, kv_verbs(), [](const std::string&) { return std::optional<std::string>(); });
   if (!arguments) return malformed("invalid operation (" + arguments.error().message + ")", line);
   RequestOp operation;
-  Result<void> built;
+
   const std::string_view verb = arguments->verb == nullptr ? "" : arguments->verb->name;
   if (verb == "put") {
     if (arguments->operands.size() < 2 && !arguments->is_set("ignore-value")) {
@@ -229,17 +222,14 @@ Result<TxnRequest> read_txn(std::istream& input, std::ostream* prompts) {
     if (!compare) return compare.error();
     *request.add_compare() = std::move(*compare);
   }
-  prompt("success requests (get, put, del):");
-  while (next()) {
-    auto operation = parse_operation(trimmed(line));
-    if (!operation) return operation.error();
-    *request.add_success() = std::move(*operation);
-  }
-  prompt("failure requests (get, put, del):");
-  while (next()) {
-    auto operation = parse_operation(trimmed(line));
-    if (!operation) return operation.error();
-    *request.add_failure() = std::move(*operation);
+  for (const auto& [name, operations] : {std::pair("success", request.mutable_success()),
+                                         std::pair("failure", request.mutable_failure())}) {
+    prompt(std::string(name) + " requests (get, put, del):");
+    while (next()) {
+      auto operation = parse_operation(trimmed(line));
+      if (!operation) return operation.error();
+      *operations->Add() = std::move(*operation);
+    }
   }
   // Refuses an incomplete transaction, since it might lack some of its conditions.
   if (!complete) {

@@ -26,10 +26,7 @@ int run_catalog(const Arguments& arguments) {
 }
 
 constexpr Flag kCatalogFlags[] = {
-    {.name = "listen",
-     .kind = ValueKind::word,
-     .fallback = "127.0.0.1:8500",
-     .help = "HOST:PORT to serve on"},
+    listen_flag("127.0.0.1:8500"),
     {.name = "datacenter",
      .kind = ValueKind::name,
      .fallback = "dc1",

@@ -36,10 +36,7 @@ int run_fleetlock(const Arguments& arguments) {
 }
 
 constexpr Flag kFleetLockFlags[] = {
-    {.name = "listen",
-     .kind = ValueKind::word,
-     .fallback = "127.0.0.1:3333",
-     .help = "HOST:PORT to serve on"},
+    listen_flag("127.0.0.1:3333"),
     {.name = "groups",
      .kind = ValueKind::key_part,
      .help = "groups to serve, separated by commas (default: all rollouts that have no version)",

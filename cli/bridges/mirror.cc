@@ -51,7 +51,7 @@ int run_mirror(const Arguments& arguments) {
   const auto options = mirror_flags(arguments);
   if (!options) return fail(options.error());
   return run_until_signal(arguments, [&options](Client& source, const std::stop_token& stop) {
-    return mirror::run_job(*options, source, say, stop);
+    return exit_status_of(mirror::run_job(*options, source, say, stop), stop);
   });
 }
 

@@ -59,7 +59,10 @@ int run_render(const Arguments& arguments) {
   auto options = render_flags(arguments);
   if (!options) return fail(options.error());
   auto job = render::prepare_job(std::move(*options), arguments.command_line, say);
-  return job ? run_until_signal(arguments, *job) : fail(job.error());
+  if (!job) return fail(job.error());
+  return run_until_signal(arguments, [&job](Client& client, const std::stop_token& stop) {
+    return exit_status_of((*job)(client, stop), stop);
+  });
 }
 
 constexpr Flag kRenderFlags[] = {

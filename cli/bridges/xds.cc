@@ -1,16 +1,13 @@
 #include <algorithm>
-#include <array>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include <unistd.h>
-
-#include "conclave/base/text/text.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
+#include "conclave/session/queue.h"
 #include "conclave/xds/bootstrap.h"
 #include "conclave/xds/server.h"
 
@@ -80,11 +77,8 @@ struct BootstrapFlags {
 };
 
 Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
-  const std::string list = arguments.text("listen");
   std::vector<HostPort> bridges;
-  for (const std::string_view item : items_of(list, ',')) {
-    const std::string address(trimmed(item));
-    if (address.empty()) continue;
+  for (const std::string& address : arguments.list("listen")) {
     const Result<Url> url = parse_url("http://" + address);
     if (!url || url->port == 0 || is_wildcard_host(url->host)) {
       return usage_error(
@@ -123,12 +117,11 @@ Result<BootstrapFlags> xds_bootstrap_flags(const Arguments& arguments) {
   if (arguments.has("trusted-ca-file") && !arguments.has("client-cert")) {
     return usage_error("with --trusted-ca-file, a client needs --client-cert and --client-key");
   }
-  std::array<char, 256> host{};
-  ::gethostname(host.data(), host.size() - 1);
   const xds::BootstrapOptions options{
       .bridges = *bridges,
       .listener = *listener,
-      .node = arguments.text("id").empty() ? host.data() : arguments.text("id"),
+      .node = arguments.text("id").empty() ? HolderInfo::of_this_process("").host
+                                           : arguments.text("id"),
       .zone = arguments.text("zone"),
       .has_tls = arguments.has("cert-file") || arguments.has("client-cacert") ||
                  arguments.has("client-cert"),

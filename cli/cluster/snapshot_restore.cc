@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <cstdint>
@@ -10,9 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include <unistd.h>
+
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/url.h"
-#include "conclave/cli/cluster/progress_bar.h"
 #include "conclave/cli/cluster/snapshot_file.h"
 #include "conclave/cli/format/fields.h"
 #include "conclave/cli/format/json_value.h"
@@ -146,6 +148,44 @@ Result<ExportFlags> export_flags(const Arguments& arguments) {
   if (flags.target.empty()) return wrong_flag("to-etcd", "must name the file to write");
   return flags;
 }
+
+// One line on standard error that shows how far a long pass over a file has come. Nothing is shown
+// unless that is a terminal, so logs and mails from cron stay clean.
+class ProgressBar {
+ public:
+  // Cheap enough for every page. `total_bytes` is 0 if unknown.
+  void show(std::string_view step, std::uint64_t bytes, std::uint64_t total_bytes) {
+    if (!is_terminal_) return;
+    const auto now = std::chrono::steady_clock::now();
+    if (step == step_ && now - drawn_ < kRedrawInterval) return;
+    step_ = step;
+    drawn_ = now;
+    std::string line = kEraseLine + step_ + " ";
+    if (total_bytes == 0) {
+      line += human_size(bytes);
+    } else {
+      const std::uint64_t percent = std::min(bytes, total_bytes) * 100 / total_bytes;
+      const std::uint64_t filled = percent * kBarColumns / 100;
+      line += "[" + std::string(filled, '#') + std::string(kBarColumns - filled, ' ') + "] " +
+              std::to_string(percent) + "% of " + human_size(total_bytes);
+    }
+    std::fputs(line.c_str(), stderr);
+  }
+
+  // Takes the line off, before something else is printed.
+  void clear() const {
+    if (!step_.empty()) std::fputs(kEraseLine, stderr);
+  }
+
+ private:
+  static constexpr std::chrono::milliseconds kRedrawInterval{100};
+  static constexpr std::uint64_t kBarColumns = 25;
+  static constexpr char kEraseLine[] = "\r\033[K";
+
+  const bool is_terminal_ = ::isatty(STDERR_FILENO) == 1;
+  std::string step_;  // empty: no line is shown
+  std::chrono::steady_clock::time_point drawn_;
+};
 
 using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& file,
                                                            const server::ReadOptions& reading)>;

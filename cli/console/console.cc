@@ -3,14 +3,13 @@
 #include <functional>
 #include <utility>
 
-#include <unistd.h>
-
 #include "conclave/base/text/utf8.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/status_flags.h"
 #include "conclave/console/serving/site.h"
+#include "conclave/session/queue.h"
 
 namespace conclave::cli {
 namespace {
@@ -45,10 +44,7 @@ Result<console::AccessRules> console_access(const Arguments& arguments, const st
                              .listens_on_loopback = console::is_loopback(host),
                              .read_only = arguments.is_set("read-only"),
                              .allows_anonymous = arguments.is_set("allow-actions")};
-  std::array<char, 256> host_name{};
-  if (!rules.listens_on_loopback && ::gethostname(host_name.data(), host_name.size() - 1) == 0) {
-    rules.hosts.emplace_back(host_name.data());
-  }
+  if (!rules.listens_on_loopback) rules.hosts.push_back(HolderInfo::of_this_process("").host);
   for (const std::string& given : arguments.list("origin")) {
     Result<std::string> origin = console::normal_origin(given);
     if (!origin) return usage_error("--origin: " + origin.error().message);
@@ -134,10 +130,7 @@ int run_console(const Arguments& arguments) {
 }
 
 constexpr Flag kConsoleFlags[] = {
-    {.name = "listen",
-     .kind = ValueKind::word,
-     .fallback = "127.0.0.1:2390",
-     .help = "HOST:PORT to serve on"},
+    listen_flag("127.0.0.1:2390"),
     {.name = "read-only",
      .help = "let visitors look, but not change anything",
      .excludes = "allow-actions"},

@@ -137,12 +137,9 @@ int run_watch(const Arguments& arguments) {
   auto command = prepare_repeated(arguments.command, arguments.command_line);
   if (!command) return fail(command.error());
   WatchHandler handler{std::move(*command), arguments.command.front()};
-  int watched = 0;
-  const int status = run_until_signal(arguments, [&](Client& client, const std::stop_token& stop) {
-    watched = watch(client, flags, *printing, &handler, stop);
-    return Result<void>();
+  return run_until_signal(arguments, [&](Client& client, const std::stop_token& stop) {
+    return watch(client, flags, *printing, &handler, stop);
   });
-  return status != 0 ? status : watched;
 }
 
 constexpr Flag kWatchFlags[] = {

@@ -8,34 +8,21 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
+#include "conclave/once/summary.h"
 #include "conclave/runner/policies/once_text.h"
 
 namespace conclave::cli {
 namespace {
 
-std::string_view state_name(JobRun::State state) {
-  switch (state) {
-    case JobRun::State::running:
-      return "running";
-    case JobRun::State::succeeded:
-      return "succeeded";
-    case JobRun::State::failed:
-      return "failed";
-    case JobRun::State::died:
-      return "died";
-  }
-  return "";
-}
-
 std::string end_text(const JobRun& run) {
-  std::string text(state_name(run.state));
+  std::string text(JobRecord::state_of(run));
   if (run.state == JobRun::State::failed) text += " (" + std::to_string(run.status) + ")";
   return text;
 }
 
 Json run_json(const JobRun& run) {
   Json out = Json::object().add("number", run.number).add("tick_ms", run.tick_ms);
-  out.add("attempt", run.attempt).add("state", state_name(run.state));
+  out.add("attempt", run.attempt).add("state", JobRecord::state_of(run));
   const bool ended = run.state == JobRun::State::succeeded || run.state == JobRun::State::failed;
   if (ended) out.add("status", run.status);
   out.add("began_ms", run.info.since_ms);

@@ -12,6 +12,7 @@
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
 
@@ -48,12 +49,6 @@ Error wrong_hosts_line(std::size_t line, const std::string& text) {
 
 std::string shown_cell(const std::string& cell) {
   return "'" + printable(as_utf8(cell.substr(0, 80))) + "'";
-}
-
-std::string_view take_hosts_line(std::string_view& text) {
-  const std::string_view line = text.substr(0, text.find('\n'));
-  text.remove_prefix(std::min(line.size() + 1, text.size()));
-  return line;
 }
 
 // Removes a quoted cell from the start of `text`. A doubled quote stands for one quote.
@@ -96,7 +91,7 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
     skip_blanks();
     if (text.substr(0, 1).find_first_of(layout.separators) == 0) text.remove_prefix(1);
   }
-  take_hosts_line(text);
+  take_until(text, '\n');
   while (!cells.empty() && cells.back().empty()) cells.pop_back();
   // A spreadsheet quotes a comment that has a comma.
   if (!cells.empty() && cells.front().starts_with('#')) cells.clear();
@@ -148,7 +143,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
   std::size_t first_name_line = 0;
   std::string_view rest = text;
   for (std::size_t number = 1; !rest.empty(); ++number) {
-    const std::string_view line = take_hosts_line(rest);
+    const std::string_view line = take_until(rest, '\n');
     std::string_view copy = line;
     const HostCells words = take_hosts_row(copy, {}).value_or(HostCells{"\""});
     if (words.empty() || line.starts_with("sep=")) continue;

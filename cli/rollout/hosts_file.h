@@ -5,17 +5,14 @@
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/rollout/plan.h"
 
 namespace conclave::cli {
 
 // What the file of `rollout start --hosts FILE` says.
 struct HostsFile {
-  struct Host {
-    std::string id{};
-    std::string zone{};  // empty if the file gives none
+  using Host = RolloutPlan::Host;  // its zone is empty if the file gives none
 
-    friend bool operator==(const Host&, const Host&) = default;
-  };
   std::vector<Host> hosts{};            // at least one, each id once, in the order of the file
   std::vector<std::string> warnings{};  // each begins with "line N: "
 };

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -181,10 +180,8 @@ Result<void> take_keep_up(const Arguments& arguments, rollout::PlanChange& terms
   std::vector<RolloutPlan::KeepUp> services;
   for (const std::string& item : *items) {
     const std::size_t equals = item.rfind('=');
-    const char* const end = item.data() + item.size();
-    std::int64_t instances = 0;
-    if (equals == std::string::npos || equals == 0 ||
-        std::from_chars(item.data() + equals + 1, end, instances).ptr != end || instances < 1) {
+    const std::int64_t instances = parse_number(item.substr(equals + 1)).value_or(0);
+    if (equals == std::string::npos || equals == 0 || instances < 1) {
       return usage_error("--keep-up takes SERVICE=N with an N of at least 1, such as web=3, not " +
                          go_quoted(item));
     }
@@ -205,7 +202,7 @@ Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& terms,
     if (!bytes) return usage_error("--hosts: " + bytes.error().message);
     const Result<HostsFile> file = parse_hosts_file(*bytes);
     if (!file) return usage_error(path + ": " + file.error().message);
-    for (const HostsFile::Host& host : file->hosts) hosts.push_back({host.id, host.zone});
+    hosts = file->hosts;
     for (const std::string& warning : file->warnings)
       warnings.push_back(std::string(path).append(": ").append(warning));
   }

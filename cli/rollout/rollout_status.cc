@@ -6,9 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include <sys/ioctl.h>
-#include <unistd.h>
-
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
@@ -66,10 +63,10 @@ int follow_rollout(const Arguments& arguments, const Rollout& rollout,
 
 // On a terminal the text replaces the last one, as far as there is room.
 std::string as_screen(std::string text) {
-  winsize size{};
-  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0) return text;
+  const std::optional<std::size_t> rows = terminal_rows();
+  if (!rows) return text;
   std::size_t end = 0;
-  for (int line = 2; line < size.ws_row && end < text.size(); ++line) {
+  for (std::size_t line = 2; line < *rows && end < text.size(); ++line) {
     end = text.find('\n', end) + 1;
   }
   if (end != 0 && end < text.size()) text.replace(end, std::string::npos, "  …\n");

@@ -6,9 +6,6 @@
 #include <set>
 #include <utility>
 
-#include <sys/ioctl.h>
-#include <unistd.h>
-
 #include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/cli/semaphore/semaphore_text.h"
 #include "conclave/cli/verbs/context.h"
@@ -19,10 +16,10 @@ namespace {
 
 // As many of the text's lines as the terminal has room for.
 std::string cut_to_terminal(const std::string& text) {
-  winsize size{};
-  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row < 3) return text;
+  const std::size_t rows = terminal_rows().value_or(0);
+  if (rows < 3) return text;
   const auto lines = std::ranges::count(text, '\n');
-  const auto most = static_cast<std::ptrdiff_t>(size.ws_row) - 1;  // one line for the cursor
+  const auto most = static_cast<std::ptrdiff_t>(rows) - 1;  // one line for the cursor
   if (lines <= most) return text;
   std::size_t end = 0;
   for (std::ptrdiff_t line = 0; line < most - 1; ++line) end = text.find('\n', end) + 1;
@@ -48,7 +45,7 @@ std::set<std::string> tickets(const SemaphoreState& state) {
 }  // namespace
 
 int watch_semaphore(Store& store, const std::string& name, bool json) {
-  const bool redraws = !json && ::isatty(STDOUT_FILENO) == 1;
+  const bool redraws = !json && terminal_rows().has_value();
   QueuePace pace;
   std::string shown;
   const auto show = [&](const SemaphoreState& state) {

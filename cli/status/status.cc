@@ -4,9 +4,6 @@
 #include <string>
 #include <utility>
 
-#include <sys/ioctl.h>
-#include <unistd.h>
-
 #include "conclave/cli/status/status_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
@@ -38,15 +35,14 @@ Result<StatusFlags> status_flags(const Arguments& arguments) {
 std::string status_output(const StatusFlags& flags, const console::Model& model,
                           std::int64_t now_ms) {
   if (flags.is_json) return status_json(model);
-  winsize size{};
-  const bool is_known = ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 2;
-  const std::size_t lines = is_known ? size.ws_row - std::size_t{2} : kLinesWithoutTerminal;
+  const std::size_t rows = terminal_rows().value_or(0);
+  const std::size_t lines = rows > 2 ? rows - 2 : kLinesWithoutTerminal;
   return status_text(model, now_ms, flags.shows_all ? 0 : lines,
                      !flags.source.scope.prefixes.empty());
 }
 
 int print_status_changes(const StatusFlags& flags, Client& client, const std::stop_token& stop) {
-  const bool redraws = !flags.is_json && ::isatty(STDOUT_FILENO) == 1;
+  const bool redraws = !flags.is_json && terminal_rows().has_value();
   std::string shown;
   const auto format = [&](const console::Model& model) -> std::string {
     // Ages count as a change only on a terminal. At the time 0 they are all the same.

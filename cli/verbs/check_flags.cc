@@ -1,5 +1,6 @@
 #include "conclave/cli/verbs/check_flags.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -9,6 +10,7 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/health/probe.h"
@@ -86,8 +88,7 @@ bool names_a_program(const std::string& word) {
   if (word.find('/') != word.npos) return ::access(word.c_str(), X_OK) == 0;
   const char* const path = ::secure_getenv("PATH");
   for (std::string_view rest = path != nullptr ? path : ""; !rest.empty();) {
-    std::string file(rest.substr(0, rest.find(':')));
-    rest.remove_prefix(std::min(file.size() + 1, rest.size()));
+    std::string file(take_until(rest, ':'));
     if (::access(file.append("/").append(word).c_str(), X_OK) == 0) return true;
   }
   return false;

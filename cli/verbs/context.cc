@@ -8,6 +8,7 @@
 #include <iterator>
 #include <system_error>
 
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
@@ -65,7 +66,8 @@ void explain_failures_with(std::string unread_variables) {
 int fail(const Error& error) {
   std::string text = error.message;
   if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
-  if (points_to_wrong_store(error) && !advice().unread_variables.empty()) {
+  const bool may_explain = points_to_wrong_store(error) || advice().may_be_wrong_store;
+  if (may_explain && !advice().unread_variables.empty()) {
     text += " (" + advice().unread_variables + ")";
   }
   std::fprintf(stderr, "Error: %s\n", text.c_str());
@@ -87,6 +89,12 @@ void say(const std::string& text) {
                advice().lacks_login.exchange(false) ? kLoginAdvice : "");
   advice().has_said_line = true;
   say_explanation();
+}
+
+std::optional<std::size_t> terminal_rows() {
+  winsize size{};
+  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0) return std::nullopt;
+  return size.ws_row;
 }
 
 Result<std::string> all_of_standard_input() {

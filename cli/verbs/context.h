@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstddef>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,8 +13,8 @@
 
 namespace conclave::cli {
 
-// From now on fail() and say() add this sentence of unread_variables() where they may be the cause. To be called
-// before any thread starts.
+// From now on fail() and say() add this sentence of unread_variables() where they may be the cause.
+// To be called before any thread starts.
 void explain_failures_with(std::string unread_variables);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
@@ -21,8 +23,11 @@ int fail(const Error& error);
 Error of_store(Error error);
 // Writes a line to stderr that begins with the name of this program.
 void say(const std::string& text);
-// That sentence, once a request has failed for a reason that it may explain; it is returned only once.
+// That sentence, once a request has failed for a reason that it may explain; it is returned only
+// once.
 std::string take_explanation();
+// The height of the terminal on standard output, which may say 0; nullopt if that is no terminal.
+std::optional<std::size_t> terminal_rows();
 // All of standard input. Errc::io if it cannot be read, for example because it is closed.
 Result<std::string> all_of_standard_input();
 // Writes to standard output and flushes it. Returns the exit status; a closed pipe is a failure.

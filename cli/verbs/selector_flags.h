@@ -2,11 +2,10 @@
 
 #include <algorithm>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "conclave/cli/args/input_rules.h"
+#include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/spec.h"
 #include "conclave/registry/instance.h"
@@ -31,10 +30,8 @@ inline constexpr Flag kSelectVersionFlag{
 
 // One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {
-  std::vector<std::string> tags;
-  if (!arguments.has("tag")) return tags;
-  const std::string all = arguments.text("tag");
-  for (const std::string_view tag : items_of(all, '\0')) tags.emplace_back(tag);
+  std::vector<std::string> tags = arguments.values("tag");
+  for (std::string& tag : tags) tag = std::string(trimmed(tag));
   return tags;
 }
 

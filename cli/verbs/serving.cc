@@ -49,26 +49,15 @@ http::OperatorLog operator_log(const Arguments& arguments) {
   return arguments.is_set("quiet") ? http::OperatorLog{.warn = say} : http::OperatorLog{say, say};
 }
 
-int run_serving(const Arguments& arguments,
-                const std::function<int(Client& client, const std::stop_token& stop)>& serve) {
-  // This may ask for a password, which ^C must be able to end.
-  auto options = client_options(arguments);
-  if (!options) return fail(options.error());
+int run_serving(const Arguments& arguments, const StoppableWork& serve) {
   // Each client has a connection, and one Prometheus with many services needs more than the usual
   // soft limit of 1,024.
   if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
     files.rlim_cur = files.rlim_max;
     ::setrlimit(RLIMIT_NOFILE, &files);
   }
-  const Signals signals(/*with_command=*/false);
   ignore_broken_pipes();
-  StopOnSignal stop(signals);
-  const int status = [&] {
-    auto client = Client::connect(std::move(*options));
-    return client ? serve(*client, stop.token()) : fail(client.error());
-  }();
-  if (const auto signal = stop.finish()) die_by(*signal);
-  return status;
+  return run_until_signal(arguments, serve);
 }
 
 }  // namespace conclave::cli

@@ -1,12 +1,11 @@
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <stop_token>
 #include <string_view>
 
 #include "conclave/cli/args/spec.h"
-#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/until_signal.h"
 #include "conclave/http/monitoring.h"
 #include "conclave/http/server.h"
 
@@ -14,6 +13,12 @@ namespace conclave::cli {
 
 // What the verbs that serve have in common: their flags, and the way they run and end.
 
+constexpr Flag listen_flag(std::string_view fallback) {
+  return {.name = "listen",
+          .kind = ValueKind::word,
+          .fallback = fallback,
+          .help = "HOST:PORT to serve on"};
+}
 // TLS for the verb's own clients, by the names that conclaved has for it. --cert, --key and
 // --cacert are for the connection to the store.
 inline constexpr Flag kCertFileFlag{
@@ -40,11 +45,8 @@ Result<std::optional<Url>> metrics_url(const Arguments& arguments);
 // Writes to stderr; with --quiet, only the warnings.
 http::OperatorLog operator_log(const Arguments& arguments);
 
-// Connects to the store and calls `serve`, which returns the exit status, at the latest once
-// `stop` is requested. A signal does that, and then ends the process. Call it while the process
-// has one thread: start servers inside `serve`, and stop them there.
-int run_serving(const Arguments& arguments,
-                const std::function<int(Client& client, const std::stop_token& stop)>& serve);
+// run_until_signal() for a verb that serves. Start servers inside `serve`, and stop them there.
+int run_serving(const Arguments& arguments, const StoppableWork& serve);
 
 // The whole of a bridge's verb: runs `serve` with the options that were parsed from the flags.
 template <class Options>
@@ -52,8 +54,7 @@ int run_bridge(const Arguments& arguments, const Result<Options>& options,
                Result<void> (*serve)(Store&, const Options&, const std::stop_token&)) {
   if (!options) return fail(options.error());
   return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
-    const Result<void> served = serve(client, *options, stop);
-    return served || stop.stop_requested() ? 0 : fail(served.error());
+    return exit_status_of(serve(client, *options, stop), stop);
   });
 }
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <functional>
 #include <utility>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
@@ -50,12 +50,8 @@ Result<void> check_action_value(const Action& action) {
     if (!limit) return limit.error();
   }
   if (action.kind != ActionKind::set_weight) return {};
-  std::int64_t weight = 0;
-  const char* const end = action.value.data() + action.value.size();
-  const auto read = std::from_chars(action.value.data(), end, weight);
-  if (read.ec != std::errc() || read.ptr != end) {
-    return Error{Errc::invalid_argument, "the weight must be a number from 0 to 256"};
-  }
+  const auto weight = parse_integer<std::int64_t>(action.value);
+  if (!weight) return Error{Errc::invalid_argument, "the weight must be a number from 0 to 256"};
   return InstanceOverride{.weight = weight}.check();
 }
 

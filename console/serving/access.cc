@@ -1,20 +1,14 @@
 #include "conclave/console/serving/access.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/url.h"
 
 namespace conclave::console {
 namespace {
-
-std::string lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return lower;
-}
 
 std::string_view authority_of(std::string_view origin) {
   const std::size_t slashes = origin.find("://");
@@ -27,7 +21,7 @@ std::string host_in(std::string_view authority) {
 }
 
 bool is_own_host(const AccessRules& rules, const std::string& host) {
-  const auto is_it = [&](const std::string& name) { return lower_case(name) == host; };
+  const auto is_it = [&](const std::string& name) { return lower_cased(name) == host; };
   const auto has_it = [&](const std::string& url) { return host_in(authority_of(url)) == host; };
   return !host.empty() && (is_bindable_host(host) || std::ranges::any_of(rules.hosts, is_it) ||
                            std::ranges::any_of(rules.origins, has_it));
@@ -36,7 +30,7 @@ bool is_own_host(const AccessRules& rules, const std::string& host) {
 }  // namespace
 
 Result<std::string> normal_origin(std::string_view url) {
-  const std::string lower = lower_case(trimmed(url));
+  const std::string lower = lower_cased(trimmed(url));
   const bool is_tls = lower.starts_with("https://");
   std::string_view authority = authority_of(lower);
   authority = authority.substr(0, authority.find_first_of("/?#"));
@@ -58,13 +52,13 @@ bool is_loopback(const std::string& host) {
 
 std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
                                                  const http::Request& request) {
-  const std::string authority = lower_case(request.header("host").value_or(""));
+  const std::string authority = lower_cased(request.header("host").value_or(""));
   if (!is_own_host(rules, host_in(authority))) {
     return http::text_response(421, "this console is not known as \"" + authority +
                                         "\"; if it should be, name its URL with --origin");
   }
   if (const auto given = request.header("origin")) {
-    const std::string origin = lower_case(*given);
+    const std::string origin = lower_cased(*given);
     if (authority_of(origin) != authority && std::ranges::count(rules.origins, origin) == 0) {
       return http::text_response(403, "pages of " + origin + " may not use this console; if that" +
                                           " is its own address, name it with --origin");

@@ -1,11 +1,11 @@
 #include "conclave/console/serving/site.h"
 
-#include <charconv>
 #include <sstream>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/console/acting/carry_out.h"
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/console/serving/page_files.h"
@@ -67,9 +67,7 @@ http::Response file_answer(std::string_view name) {
   for (const PageFile& file : page_files()) {
     for (const auto& [ending, type] : kTypes) {
       if (file.name != name || !name.ends_with(ending)) continue;
-      auto body = std::make_shared<http::Body>();
-      body->append(file.bytes);
-      return {200, {{"Content-Type", type}}, std::move(body)};
+      return {200, {{"Content-Type", type}}, http::Body::of(std::string(file.bytes))};
     }
   }
   return http::text_response(404, "there is no such file");
@@ -298,9 +296,7 @@ void Site::answer_later(const ViewerPointer& viewer, const http::Reply& reply,
 
 void Site::serve_key(const ViewerPointer& viewer, const http::Request& request,
                      const http::Reply& reply) {
-  std::int64_t revision = 0;
-  const std::string_view digits = request.parameter("revision").value_or("0");
-  std::from_chars(digits.data(), digits.data() + digits.size(), revision);
+  const auto revision = leading_integer<std::int64_t>(request.parameter("revision").value_or("0"));
   answer_later(viewer, reply,
                [key = bytes_of_page_text(request.parameter("key").value_or("")), revision,
                 stop = stop_.get_token()](Viewer& as) {
