@@ -16,8 +16,8 @@ namespace {
 
 constexpr std::string_view kControl = "contain control characters";
 
-// What is odd about a name, to follow "must not": "end with a blank". Empty: nothing is.
-std::string oddity_of_name(std::string_view text) {
+// What is wrong with a name, to follow "must not": "end with a blank". Empty: nothing is.
+std::string flaw_of_name(std::string_view text) {
   if (printable(std::string(text)) != text) return std::string(kControl);
   for (const InvisibleCharacter& each : kInvisibleCharacters) {
     if (text.starts_with(each.bytes)) return "begin with " + std::string(each.name);
@@ -29,7 +29,7 @@ std::string oddity_of_name(std::string_view text) {
   return {};
 }
 
-std::string oddity_of_prefix(std::string_view text) {
+std::string flaw_of_prefix(std::string_view text) {
   if (text.ends_with('\r')) return "end with a line end";
   return text.starts_with(kByteOrderMark) ? "begin with a byte order mark" : "";
 }
@@ -74,7 +74,7 @@ std::string cleaned_input(ValueKind kind, std::string_view text) {
 
 Result<std::string> warning_about(ValueKind kind, std::string_view text,
                                   const std::string& subject) {
-  std::string oddity;
+  std::string flaw;
   switch (kind) {
     case ValueKind::login:
       return warning_about(ValueKind::account, text.substr(0, text.find(':')), subject);
@@ -87,22 +87,22 @@ Result<std::string> warning_about(ValueKind kind, std::string_view text,
     case ValueKind::name:
     case ValueKind::key_part:
     case ValueKind::exclusive_name:
-      oddity = oddity_of_name(text);
+      flaw = flaw_of_name(text);
       break;
     case ValueKind::prefix:
-      oddity = oddity_of_prefix(text);
+      flaw = flaw_of_prefix(text);
       break;
     default:
       break;
   }
-  if (oddity.empty()) return oddity;
-  oddity += ": " + go_quoted(text);
-  if (text.ends_with('\r')) oddity += " (\\r comes from a file with Windows line ends)";
+  if (flaw.empty()) return flaw;
+  flaw += ": " + go_quoted(text);
+  if (text.ends_with('\r')) flaw += " (\\r comes from a file with Windows line ends)";
   if (kind == ValueKind::exclusive_name ||
-      (kind == ValueKind::key_part && oddity.starts_with(kControl))) {
-    return Error{Errc::invalid_argument, subject + " must not " + oddity};
+      (kind == ValueKind::key_part && flaw.starts_with(kControl))) {
+    return Error{Errc::invalid_argument, subject + " must not " + flaw};
   }
-  return subject + " should not " + oddity + "; it is used as given";
+  return subject + " should not " + flaw + "; it is used as given";
 }
 
 Result<void> check_new_password(std::string_view password) {

@@ -47,7 +47,7 @@ complete -c conclave -f -a '(__conclave_offers)'
 )";
 
 // Nobody waits longer for the Tab key.
-constexpr std::chrono::milliseconds kCompletionPatience{1500};
+constexpr std::chrono::milliseconds kCompletionTimeout{1500};
 
 // A client for the store that the typed line means. It never asks for a password.
 Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> words) {
@@ -71,17 +71,17 @@ int answer_shell(const Arguments& arguments, Shell shell) {
   const auto text = all_of_standard_input();
   if (!text) return fail(text.error());
   const TypedLine line = typed_line(*text);
-  Continuations next = continuations(line, all_verbs());
+  Completions next = completions_of(line, all_verbs());
   if (next.recipe != nullptr) {
     auto client = connect_as_typed(arguments, next.global_flags);
     if (!client) return fail(client.error());
     const auto names =
-        console::read_item_names(*std::move(client), *next.recipe, kCompletionPatience);
+        console::read_item_names(*std::move(client), *next.recipe, kCompletionTimeout);
     if (!names && names.error().code == Errc::timed_out) std::_Exit(fail(names.error()));
     if (!names) return fail(names.error());
-    for (const std::string& name : *names) next.offers.push_back({next.before_name + name});
+    for (const std::string& name : *names) next.completions.push_back({next.before_name + name});
   }
-  return print(answer_for(shell, line, next.offers));
+  return print(answer_for(shell, line, next.completions));
 }
 
 int run_completion(const Arguments& arguments) {

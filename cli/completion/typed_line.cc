@@ -62,28 +62,28 @@ LineSoFar read_so_far(const std::vector<std::string>& words, std::span<const Ver
   return read;
 }
 
-std::vector<Offer> verb_offers(std::span<const Verb> verbs, const std::string& group) {
-  std::vector<Offer> offers;
+std::vector<Completion> verb_completions(std::span<const Verb> verbs, const std::string& group) {
+  std::vector<Completion> completions;
   for (const Verb& verb : verbs) {
     if (!verb.name.starts_with(group)) continue;
     const std::string_view rest = verb.name.substr(group.size());
     const std::string_view word = rest.substr(0, rest.find(' '));
-    if (std::ranges::find(offers, word, &Offer::word) != offers.end()) continue;
-    offers.push_back({std::string(word), std::string(word == rest ? verb.summary : verb.job)});
+    if (std::ranges::find(completions, word, &Completion::word) != completions.end()) continue;
+    completions.push_back({std::string(word), std::string(word == rest ? verb.summary : verb.job)});
   }
-  if (group.empty()) offers.push_back({"help", "say more about a command"});
-  return offers;
+  if (group.empty()) completions.push_back({"help", "say more about a command"});
+  return completions;
 }
 
-std::vector<Offer> flag_offers(const Verb* verb) {
-  std::vector<Offer> offers{{"--help", "say more about this command"}};
+std::vector<Completion> flag_completions(const Verb* verb) {
+  std::vector<Completion> completions{{"--help", "say more about this command"}};
   for (const auto flags :
        {verb == nullptr ? std::span<const Flag>() : verb->flags, global_flags()}) {
     for (const Flag& flag : flags) {
-      offers.push_back({"--" + std::string(flag.name), std::string(flag.help)});
+      completions.push_back({"--" + std::string(flag.name), std::string(flag.help)});
     }
   }
-  return offers;
+  return completions;
 }
 
 // Within quotes some characters cannot be escaped in the same way for both kinds.
@@ -133,14 +133,14 @@ TypedLine typed_line(std::string_view line) {
   return typed;
 }
 
-Continuations continuations(const TypedLine& line, std::span<const Verb> verbs) {
+Completions completions_of(const TypedLine& line, std::span<const Verb> verbs) {
   const LineSoFar read = read_so_far(line.words, verbs);
-  Continuations next{.offers = {}, .global_flags = read.global_words};
+  Completions next{.completions = {}, .global_flags = read.global_words};
   if (read.is_in_command) return next;
   const Flag* flag = read.awaits_value;
   if (flag == nullptr && line.begun.starts_with('-')) {
     const std::size_t equals = line.begun.find('=');
-    if (equals == std::string::npos) return {.offers = flag_offers(read.verb)};
+    if (equals == std::string::npos) return {.completions = flag_completions(read.verb)};
     flag = read.flag(line.begun);
     if (flag == nullptr) return next;
     next.before_name = line.begun.substr(0, equals + 1);
@@ -151,10 +151,10 @@ Continuations continuations(const TypedLine& line, std::span<const Verb> verbs) 
       next.before_name = line.begun.substr(0, comma + 1);
     }
   } else if (read.verb == nullptr) {
-    next.offers = verb_offers(verbs, read.group);
+    next.completions = verb_completions(verbs, read.group);
   } else if (read.operands == 0) {
     next.recipe = read.verb->recipe;
-    if (read.verb->name == "completion") next.offers = {{"bash"}, {"zsh"}, {"fish"}};
+    if (read.verb->name == "completion") next.completions = {{"bash"}, {"zsh"}, {"fish"}};
   }
   return next;
 }
@@ -166,15 +166,17 @@ std::optional<Shell> shell_named(std::string_view name) {
   return std::nullopt;
 }
 
-std::string answer_for(Shell shell, const TypedLine& line, const std::vector<Offer>& offers) {
+std::string answer_for(Shell shell, const TypedLine& line,
+                       const std::vector<Completion>& completions) {
   std::string out;
-  for (const Offer& offer : offers) {
+  for (const Completion& completion : completions) {
     // A name from the store may have line ends, or steer the terminal.
-    if (!offer.word.starts_with(line.begun) || printable(offer.word) != offer.word) continue;
+    if (!completion.word.starts_with(line.begun) || printable(completion.word) != completion.word)
+      continue;
     if (shell != Shell::bash) {
-      out.append(offer.word).append("\t").append(offer.meaning).append("\n");
+      out.append(completion.word).append("\t").append(completion.meaning).append("\n");
     } else if (const auto rest =
-                   for_bash(offer.word.substr(line.begun.size()), line.is_in_quotes)) {
+                   for_bash(completion.word.substr(line.begun.size()), line.is_in_quotes)) {
       out.append(*rest).append("\n");
     }
   }

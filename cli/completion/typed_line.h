@@ -21,24 +21,25 @@ struct TypedLine {
 };
 TypedLine typed_line(std::string_view line);
 
-struct Offer {
+struct Completion {
   std::string word;
   std::string meaning{};
 };
 
-struct Continuations {
-  std::vector<Offer> offers;                // verbs or flags; not all of them fit the begun word
+struct Completions {
+  std::vector<Completion> completions;      // verbs or flags; not all of them fit the begun word
   const summary::Recipe* recipe = nullptr;  // whose items' names may follow
   std::string before_name{};                // "--service=", or a list's earlier items
   std::vector<std::string> global_flags{};  // those on the line, which say how to reach the store
 };
-Continuations continuations(const TypedLine& line, std::span<const Verb> verbs);
+Completions completions_of(const TypedLine& line, std::span<const Verb> verbs);
 
 enum class Shell : std::uint8_t { bash, zsh, fish };
 std::optional<Shell> shell_named(std::string_view name);
 
-// A line for each offer that fits. For bash, which inserts it as it is: what is still to be typed,
-// escaped. For the others, which quote by themselves: the word, a tab and the meaning.
-std::string answer_for(Shell shell, const TypedLine& line, const std::vector<Offer>& offers);
+// A line for each completion that fits. For bash, which inserts it as it is: what is still to be
+// typed, escaped. For the others, which quote by themselves: the word, a tab and the meaning.
+std::string answer_for(Shell shell, const TypedLine& line,
+                       const std::vector<Completion>& completions);
 
 }  // namespace conclave::cli

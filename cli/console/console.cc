@@ -57,7 +57,7 @@ struct ConsoleFlags {
   http::ServerOptions listener;
   console::SiteOptions site;
   bool is_quiet;
-  std::vector<std::string> remarks{};  // for the operator, at the start
+  std::vector<std::string> notices{};  // for the operator, at the start
 };
 
 // Limits what visitors may browse if the console has a certificate, or if the operator asks for it.
@@ -74,7 +74,7 @@ void limit_browsing(const Arguments& arguments, ConsoleFlags& flags) {
   }
   flags.site.source.scope.browsable_prefixes = std::move(prefixes);
   if (has_certificate) {
-    flags.remarks.push_back("visitors who need no login use the certificate of --cert, and see " +
+    flags.notices.push_back("visitors who need no login use the certificate of --cert, and see " +
                             shown);
   }
 }
@@ -103,11 +103,11 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
                       .title = arguments.text("title"),
                       .color = color,
                       .command_line = std::bind_front(console_command_line, connection),
-                      .tell = [inform = operator_log(arguments).inform](
-                                  const std::string& line) { inform(printable(line)); }},
+                      .log = [inform = operator_log(arguments).inform](
+                                 const std::string& line) { inform(printable(line)); }},
                      arguments.is_set("quiet")};
   if (arguments.has("user"))
-    flags.remarks.emplace_back("--user has no effect here: each visitor logs in");
+    flags.notices.emplace_back("--user has no effect here: each visitor logs in");
   limit_browsing(arguments, flags);
   return flags;
 }
@@ -119,7 +119,7 @@ int run_console(const Arguments& arguments) {
     int status = 0;
     const auto announce = [&](const Url& url) {
       if (flags->is_quiet) return true;
-      for (const std::string& remark : flags->remarks) say(remark);
+      for (const std::string& notice : flags->notices) say(notice);
       status = print(advertised_url(url).text() + "/\n");
       return status == 0;
     };

@@ -27,7 +27,7 @@ namespace {
 
 // The flags of `lock` and `unlock`, but for those that supervisor_options() reads.
 struct LockFlags {
-  enum class Action : std::uint8_t { hold, detach, list, take_away, renew, downgrade, unlock };
+  enum class Action : std::uint8_t { hold, detach, list, break_lock, renew, downgrade, unlock };
   Action action = Action::hold;
   std::string name{};  // empty only for --list
   std::string format{};
@@ -52,7 +52,7 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
     const Result<bool> json = wants_json(arguments, flags.action == list ? "--list" : "--detach");
     if (!json) return json.error();
   } else if (arguments.has("break")) {
-    flags.action = take_away;
+    flags.action = break_lock;
     flags.fence = arguments.number("break");
   } else if (arguments.has("renew") || arguments.has("downgrade")) {
     flags.action = arguments.has("renew") ? renew : downgrade;
@@ -158,13 +158,13 @@ int run_lock(const Arguments& arguments) {
   const auto flags = lock_flags(arguments);
   if (!flags) return fail(flags.error());
   if (flags->action == hold || flags->action == detach) return take_lock(arguments, *flags);
-  if (flags->action != list && flags->action != take_away) {
+  if (flags->action != list && flags->action != break_lock) {
     const auto guard = locks::guard_of_token(flags->name, flags->token);
     if (!guard) return fail(guard.error());
   }
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (flags->action == take_away) return break_holder(*client, flags->name, flags->fence);
+  if (flags->action == break_lock) return break_holder(*client, flags->name, flags->fence);
   if (flags->action != list) return use_token(*client, arguments, *flags);
   return flags->name.empty() ? list_all_locks(*client, flags->format == "json")
                              : list_queue(*client, *flags);

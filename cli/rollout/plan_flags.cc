@@ -131,14 +131,14 @@ Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std
   return items;
 }
 
-Result<void> take_plan_lists(const Arguments& arguments, rollout::PlanChange& terms) {
+Result<void> take_plan_lists(const Arguments& arguments, rollout::PlanChange& settings) {
   for (const auto& [flag, list] :
        {std::pair("window", &RolloutPlan::windows), std::pair("blackout", &RolloutPlan::blackouts),
         std::pair("canary", &RolloutPlan::canaries)}) {
     if (!arguments.has(flag)) continue;
     Result<std::vector<std::string>> items = plan_list(arguments, flag);
     if (!items) return items.error();
-    terms.set(list, *std::move(items));
+    settings.set(list, *std::move(items));
   }
   if (!arguments.has("waves")) return {};
   const Result<std::vector<std::string>> waves = plan_list(arguments, "waves");
@@ -150,30 +150,30 @@ Result<void> take_plan_lists(const Arguments& arguments, rollout::PlanChange& te
     if (!wave) return wave.error();
     sizes.push_back(*wave);
   }
-  terms.set(&RolloutPlan::waves, std::move(sizes));
+  settings.set(&RolloutPlan::waves, std::move(sizes));
   return {};
 }
 
-Result<void> take_plan_limits(const Arguments& arguments, rollout::PlanChange& terms) {
-  if (arguments.has("fleet")) terms.set(&RolloutPlan::fleet, arguments.number("fleet"));
+Result<void> take_plan_limits(const Arguments& arguments, rollout::PlanChange& settings) {
+  if (arguments.has("fleet")) settings.set(&RolloutPlan::fleet, arguments.number("fleet"));
   if (arguments.has("failure-budget"))
-    terms.set(&RolloutPlan::failure_budget, arguments.number("failure-budget"));
+    settings.set(&RolloutPlan::failure_budget, arguments.number("failure-budget"));
   if (arguments.has("limit")) {
     const Result<Share> limit = Share::parse("limit", arguments.text("limit"));
     if (!limit) return limit.error();
-    terms.set(&RolloutPlan::limit, *limit);
+    settings.set(&RolloutPlan::limit, *limit);
   }
   if (arguments.text("zone-limit") == "none") {
-    terms.set(&RolloutPlan::zone_limit, std::nullopt);
+    settings.set(&RolloutPlan::zone_limit, std::nullopt);
   } else if (arguments.has("zone-limit")) {
     const Result<Share> limit = Share::parse("zone-limit", arguments.text("zone-limit"));
     if (!limit) return limit.error();
-    terms.set(&RolloutPlan::zone_limit, *limit);
+    settings.set(&RolloutPlan::zone_limit, *limit);
   }
   return {};
 }
 
-Result<void> take_keep_up(const Arguments& arguments, rollout::PlanChange& terms) {
+Result<void> take_keep_up(const Arguments& arguments, rollout::PlanChange& settings) {
   if (!arguments.has("keep-up")) return {};
   const Result<std::vector<std::string>> items = plan_list(arguments, "keep-up");
   if (!items) return items.error();
@@ -187,11 +187,11 @@ Result<void> take_keep_up(const Arguments& arguments, rollout::PlanChange& terms
     }
     services.push_back({std::string(trimmed(std::string_view(item).substr(0, equals))), instances});
   }
-  terms.set(&RolloutPlan::keep_up, std::move(services));
+  settings.set(&RolloutPlan::keep_up, std::move(services));
   return {};
 }
 
-Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& terms,
+Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& settings,
                         std::vector<std::string>& warnings) {
   if (!arguments.has("hosts")) return {};
   const std::string path = arguments.text("hosts");
@@ -206,7 +206,7 @@ Result<void> take_hosts(const Arguments& arguments, rollout::PlanChange& terms,
     for (const std::string& warning : file->warnings)
       warnings.push_back(std::string(path).append(": ").append(warning));
   }
-  terms.set(&RolloutPlan::hosts, std::move(hosts));
+  settings.set(&RolloutPlan::hosts, std::move(hosts));
   return {};
 }
 
@@ -222,28 +222,29 @@ std::span<const Flag> rollout_set_flags() {
 
 Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
                                        std::vector<std::string>& warnings) {
-  rollout::PlanChange terms;
+  rollout::PlanChange settings;
   if (arguments.has("version")) {
     if (arguments.text("version").empty()) {
       return usage_error("--version is empty; leave it out for a standing plan");
     }
-    terms.set(&RolloutPlan::version, arguments.text("version"));
+    settings.set(&RolloutPlan::version, arguments.text("version"));
   }
-  if (arguments.has("soak")) terms.set(&RolloutPlan::soak, arguments.duration("soak"));
-  if (arguments.has("deadline")) terms.set(&RolloutPlan::deadline, arguments.duration("deadline"));
-  if (arguments.has("recheck")) terms.set(&RolloutPlan::recheck, arguments.is_set("recheck"));
+  if (arguments.has("soak")) settings.set(&RolloutPlan::soak, arguments.duration("soak"));
+  if (arguments.has("deadline"))
+    settings.set(&RolloutPlan::deadline, arguments.duration("deadline"));
+  if (arguments.has("recheck")) settings.set(&RolloutPlan::recheck, arguments.is_set("recheck"));
   if (arguments.has("on-overdue")) {
     const std::string choice(trimmed(arguments.text("on-overdue")));
     if (choice != "hold" && choice != "release") {
       return usage_error("--on-overdue is hold or release, not " + go_quoted(choice));
     }
-    terms.set(&RolloutPlan::release_overdue, choice == "release");
+    settings.set(&RolloutPlan::release_overdue, choice == "release");
   }
-  if (Result<void> taken = take_plan_limits(arguments, terms); !taken) return taken.error();
-  if (Result<void> taken = take_plan_lists(arguments, terms); !taken) return taken.error();
-  if (Result<void> taken = take_keep_up(arguments, terms); !taken) return taken.error();
-  if (Result<void> taken = take_hosts(arguments, terms, warnings); !taken) return taken.error();
-  return terms;
+  if (Result<void> taken = take_plan_limits(arguments, settings); !taken) return taken.error();
+  if (Result<void> taken = take_plan_lists(arguments, settings); !taken) return taken.error();
+  if (Result<void> taken = take_keep_up(arguments, settings); !taken) return taken.error();
+  if (Result<void> taken = take_hosts(arguments, settings, warnings); !taken) return taken.error();
+  return settings;
 }
 
 }  // namespace conclave::cli

@@ -19,29 +19,29 @@
 namespace conclave::cli {
 namespace {
 
-using OrderedKind = RolloutOrder::Kind;
+using OrderKind = RolloutOrder::Kind;
 
 struct OrderFlags {
   RolloutOrder order{};
-  rollout::PlanChange terms{};  // for start and set
+  rollout::PlanChange settings{};  // for start and set
   bool json = false;
   std::vector<std::string> warnings{};
 };
 
-Result<OrderFlags> order_flags(const Arguments& arguments, OrderedKind kind) {
+Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
   if (auto printing = print_options(arguments); !printing) return printing.error();
   OrderFlags flags{.order = {.kind = kind}, .json = arguments.text("write-out") == "json"};
   RolloutOrder& order = flags.order;
   if (arguments.operands.size() > 1) order.host = arguments.operands[1];
   if (arguments.takes("reason")) order.reason = arguments.text("reason");
-  if (order.kind == OrderedKind::erase) order.force = arguments.is_set("force");
-  if (order.kind > OrderedKind::set) return flags;
-  Result<rollout::PlanChange> terms = plan_flags(arguments, flags.warnings);
-  if (!terms) return terms.error();
-  flags.terms = *std::move(terms);
-  if (order.kind == OrderedKind::start) {
-    if (arguments.is_set("reset")) flags.terms.reset();
-  } else if (flags.terms.empty()) {
+  if (order.kind == OrderKind::erase) order.force = arguments.is_set("force");
+  if (order.kind > OrderKind::set) return flags;
+  Result<rollout::PlanChange> settings = plan_flags(arguments, flags.warnings);
+  if (!settings) return settings.error();
+  flags.settings = *std::move(settings);
+  if (order.kind == OrderKind::start) {
+    if (arguments.is_set("reset")) flags.settings.reset();
+  } else if (flags.settings.empty()) {
     return usage_error("nothing to set; see conclave rollout set --help");
   }
   return flags;
@@ -111,10 +111,10 @@ void warn_of_shared_services(Store& store, const RolloutState& state) {
         other->outcome == RolloutState::Outcome::aborted) {
       continue;
     }
-    for (const RolloutPlan::KeepUp& term : state.plan.keep_up) {
-      if (std::ranges::count(other->plan.keep_up, term.service, &RolloutPlan::KeepUp::service) == 0)
+    for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {
+      if (std::ranges::count(other->plan.keep_up, kept.service, &RolloutPlan::KeepUp::service) == 0)
         continue;
-      warn_operator("the rollout " + name + " also keeps " + term.service +
+      warn_operator("the rollout " + name + " also keeps " + kept.service +
                     " up; both can admit a host at the same moment and leave too few instances, "
                     "so pause one until the other has ended");
     }
@@ -122,15 +122,15 @@ void warn_of_shared_services(Store& store, const RolloutState& state) {
 }
 
 Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
-  if (flags.order.kind > OrderedKind::set) return rollout.order(flags.order);
-  const auto change = flags.terms.commit(rollout, flags.order.kind);
+  if (flags.order.kind > OrderKind::set) return rollout.order(flags.order);
+  const auto change = flags.settings.commit(rollout, flags.order.kind);
   if (!change) return change.error();
   std::ranges::for_each(flags.warnings, warn_operator);
-  warn_of_change(*change, flags.terms.named());
+  warn_of_change(*change, flags.settings.named());
   return {};
 }
 
-int run_order(const Arguments& arguments, OrderedKind kind) {
+int run_order(const Arguments& arguments, OrderKind kind) {
   const Result<OrderFlags> flags = order_flags(arguments, kind);
   if (!flags) return fail(flags.error());
   const RolloutOrder& order = flags->order;
@@ -140,15 +140,15 @@ int run_order(const Arguments& arguments, OrderedKind kind) {
   if (const Result<void> done = give_order(rollout, *flags); !done) {
     return fail(with_needed_rights(arguments, done.error()));
   }
-  if (order.kind == OrderedKind::erase) return 0;
+  if (order.kind == OrderKind::erase) return 0;
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
   const Result<RolloutState> state = rollout.status();
   if (!state) return 0;
-  if (order.kind <= OrderedKind::set) {
+  if (order.kind <= OrderKind::set) {
     warn_of_few_instances(*state);
     warn_of_shared_services(*client, *state);
   }
-  if (order.kind == OrderedKind::hold || order.kind == OrderedKind::skip)
+  if (order.kind == OrderKind::hold || order.kind == OrderKind::skip)
     warn_unless_listed(state->plan, order.host);
   if (flags->json) return print(rollout_json(*state).line());
   RolloutState brief = *state;
@@ -232,13 +232,13 @@ std::string rights_of_operator(const summary::Recipe& recipe, const std::string&
          grant_command("readwrite", recipe.prefixes_of(name).front());
 }
 
-template <OrderedKind kKind>
+template <OrderKind kKind>
 constexpr Verb order_row(std::string_view name, std::string_view operands, std::string_view summary,
                          std::string_view example, std::span<const Flag> flags = {},
                          std::string_view details = {}) {
   // Only `start` can make a second rollout that looks like the first.
   const ValueKind name_kind =
-      kKind == OrderedKind::start ? ValueKind::exclusive_name : ValueKind::key_part;
+      kKind == OrderKind::start ? ValueKind::exclusive_name : ValueKind::key_part;
   return {.name = name,
           .operands = operands,
           .operand_kinds = {name_kind, ValueKind::key_part},
@@ -252,40 +252,39 @@ constexpr Verb order_row(std::string_view name, std::string_view operands, std::
 }
 
 constexpr Verb kRolloutOrderVerbs[] = {
-    order_row<OrderedKind::pause>(
+    order_row<OrderKind::pause>(
         "rollout pause", "NAME", "let no further host start until you resume",
         "  conclave rollout pause upgrades --reason 'sales week'", kRolloutReasonFlags),
-    order_row<OrderedKind::resume>("rollout resume", "NAME", "continue a paused rollout",
-                                   "  conclave rollout resume upgrades", {}, kRolloutResumeDetails),
-    order_row<OrderedKind::forgive>("rollout forgive", "NAME",
-                                    "continue a rollout that failures have stopped",
-                                    "  conclave rollout forgive upgrades"),
-    order_row<OrderedKind::hold>("rollout hold", "NAME HOST",
-                                 "keep a host out of this and all later versions",
-                                 "  conclave rollout hold upgrades db-1", kRolloutReasonFlags),
-    order_row<OrderedKind::unhold>("rollout unhold", "NAME HOST", "let a held host upgrade again",
-                                   "  conclave rollout unhold upgrades db-1"),
-    order_row<OrderedKind::skip>("rollout skip", "NAME HOST", "finish this version without a host",
-                                 "  conclave rollout skip upgrades db-1", kRolloutReasonFlags,
-                                 kRolloutSkipDetails),
-    order_row<OrderedKind::retry>("rollout retry", "NAME HOST",
-                                  "let a failed, skipped or done host run again",
-                                  "  conclave rollout retry upgrades web-3"),
-    order_row<OrderedKind::release>("rollout release", "NAME HOST",
-                                    "take a host's permit away; the host runs again after retry",
-                                    "  conclave rollout release upgrades web-3",
-                                    kRolloutReasonFlags),
-    order_row<OrderedKind::abort>("rollout abort", "NAME",
-                                  "let no further host start, and make waiting hosts exit",
-                                  "  conclave rollout abort upgrades", kRolloutReasonFlags),
-    order_row<OrderedKind::erase>("rollout delete", "NAME", "remove a rollout with its results",
-                                  "  conclave rollout delete upgrades", kRolloutDeleteFlags),
+    order_row<OrderKind::resume>("rollout resume", "NAME", "continue a paused rollout",
+                                 "  conclave rollout resume upgrades", {}, kRolloutResumeDetails),
+    order_row<OrderKind::forgive>("rollout forgive", "NAME",
+                                  "continue a rollout that failures have stopped",
+                                  "  conclave rollout forgive upgrades"),
+    order_row<OrderKind::hold>("rollout hold", "NAME HOST",
+                               "keep a host out of this and all later versions",
+                               "  conclave rollout hold upgrades db-1", kRolloutReasonFlags),
+    order_row<OrderKind::unhold>("rollout unhold", "NAME HOST", "let a held host upgrade again",
+                                 "  conclave rollout unhold upgrades db-1"),
+    order_row<OrderKind::skip>("rollout skip", "NAME HOST", "finish this version without a host",
+                               "  conclave rollout skip upgrades db-1", kRolloutReasonFlags,
+                               kRolloutSkipDetails),
+    order_row<OrderKind::retry>("rollout retry", "NAME HOST",
+                                "let a failed, skipped or done host run again",
+                                "  conclave rollout retry upgrades web-3"),
+    order_row<OrderKind::release>("rollout release", "NAME HOST",
+                                  "take a host's permit away; the host runs again after retry",
+                                  "  conclave rollout release upgrades web-3", kRolloutReasonFlags),
+    order_row<OrderKind::abort>("rollout abort", "NAME",
+                                "let no further host start, and make waiting hosts exit",
+                                "  conclave rollout abort upgrades", kRolloutReasonFlags),
+    order_row<OrderKind::erase>("rollout delete", "NAME", "remove a rollout with its results",
+                                "  conclave rollout delete upgrades", kRolloutDeleteFlags),
 };
 
 }  // namespace
 
 std::span<const Verb> rollout_start_verbs() {
-  static const Verb verb = order_row<OrderedKind::start>(
+  static const Verb verb = order_row<OrderKind::start>(
       "rollout start", "NAME", "plan an upgrade of a fleet, or its reboots",
       "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
       "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
@@ -296,9 +295,9 @@ std::span<const Verb> rollout_start_verbs() {
 
 std::span<const Verb> rollout_set_verbs() {
   static const Verb verb =
-      order_row<OrderedKind::set>("rollout set", "NAME", "change the settings of a running rollout",
-                                  "  conclave rollout set upgrades --limit 6 --window none",
-                                  rollout_set_flags(), kRolloutSetDetails);
+      order_row<OrderKind::set>("rollout set", "NAME", "change the settings of a running rollout",
+                                "  conclave rollout set upgrades --limit 6 --window none",
+                                rollout_set_flags(), kRolloutSetDetails);
   return {&verb, 1};
 }
 

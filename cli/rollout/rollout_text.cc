@@ -51,7 +51,7 @@ std::string progress_bar(const RolloutState& state) {
   return "[" + bar + "] " + std::to_string((state.done + state.skipped) * 100 / all) + "%";
 }
 
-std::string plan_terms(const RolloutState& state) {
+std::string plan_settings(const RolloutState& state) {
   const RolloutPlan& plan = state.plan;
   std::string text = "limit " + SemaphoreLimit{plan.limit, plan.zone_limit, plan.fleet}.text();
   text += "; failures " + std::to_string(state.failures) + " of " +
@@ -62,7 +62,7 @@ std::string plan_terms(const RolloutState& state) {
   return text;
 }
 
-std::string wave_terms(const RolloutState& state) {
+std::string wave_settings(const RolloutState& state) {
   const RolloutPlan& plan = state.plan;
   std::string text =
       "wave " + std::to_string(state.wave) + " of " + std::to_string(plan.wave_sizes().size());
@@ -96,8 +96,8 @@ std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) 
   return "apart from " + some_host_names(state.admissible) + ", " + line;
 }
 
-Json keep_up_json(const RolloutPlan::KeepUp& term) {
-  return Json::object().add("service", term.service).add("instances", term.instances);
+Json keep_up_json(const RolloutPlan::KeepUp& kept) {
+  return Json::object().add("service", kept.service).add("instances", kept.instances);
 }
 
 Json rollout_plan_json(const RolloutPlan& plan) {
@@ -175,8 +175,8 @@ std::string rollout_text(const RolloutState& state) {
     text.append("  ").append(printable(std::move(line))).append("\n");
   };
   if (!plan.is_standing() && plan.fleet > 0) add(progress_bar(state));
-  if (state.wave != 0) add(wave_terms(state));
-  add(plan_terms(state));
+  if (state.wave != 0) add(wave_settings(state));
+  add(plan_settings(state));
   for (std::size_t i = 0; i < plan.keep_up.size(); ++i) {
     add("keep-up " + plan.keep_up[i].service + "=" + std::to_string(plan.keep_up[i].instances) +
         "; " +

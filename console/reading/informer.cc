@@ -212,7 +212,7 @@ void Informer::change(const std::function<bool(Model&, std::int64_t)>& edit) {
   if (options_.on_change) options_.on_change();
 }
 
-void Informer::note_error(const Error& error) {
+void Informer::record_error(const Error& error) {
   if (error.code == Errc::cancelled) return;
   change([&](Model& model, std::int64_t now_ms) {
     model.cache.set_error(error, now_ms);
@@ -238,8 +238,8 @@ void Informer::run(const std::stop_token& stop) {
       interval += 3 * (BootClock::now() - began);
       follow(stop);
     } else {
-      note_error(loaded.error());
-      if (look([](const Model& model) { return model.needs_login; }))
+      record_error(loaded.error());
+      if (with_model([](const Model& model) { return model.needs_login; }))
         interval = kPauseWhileLockedOut;
     }
     sleep_for(began + interval - BootClock::now(), stop);
@@ -268,8 +268,8 @@ Result<void> Informer::load(const std::stop_token& stop) {
 }
 
 void Informer::follow(const std::stop_token& stop) {
-  const auto [rights, revision] =
-      look([](const Model& model) { return std::pair(model.rights, model.cache.keys().revision); });
+  const auto [rights, revision] = with_model(
+      [](const Model& model) { return std::pair(model.rights, model.cache.keys().revision); });
   RangeFollowers followers(
       client_, rights.reads,
       {.after = revision, .detail = machine::Detail::count, .probe_interval = kPollInterval});
@@ -282,7 +282,7 @@ void Informer::follow(const std::stop_token& stop) {
       } else if (const auto* loaded = std::get_if<machine::Loaded>(&update)) {
         if (!loaded->resumed) return;
       } else if (const auto& problem = std::get<machine::Reachability>(update).problem) {
-        return note_error(*problem);
+        return record_error(*problem);
       }
     }
     const bool has_events = !events.empty();
@@ -304,7 +304,7 @@ void Informer::poll(const std::stop_token& stop) {
     // Renewing a detached lock changes no key. A lock that seems about to expire is asked at once.
     const std::int64_t soon_ms =
         session::wall_clock_ms() + kPollsUntilThorough * kPollInterval.count();
-    const auto [needs_login, before, leases] = look([&](const Model& model) {
+    const auto [needs_login, before, leases] = with_model([&](const Model& model) {
       return std::tuple(model.needs_login, model.cache.state().cluster,
                         model.error()
                             ? std::vector<LeaseId>()
@@ -313,8 +313,8 @@ void Informer::poll(const std::stop_token& stop) {
     if (!needs_login) {
       ClusterState cluster = read_cluster(client_, before, stop);
       const auto expires_ms = read_expiries(client_, leases, stop);
-      const KeyRanges readable =
-          look([](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
+      const KeyRanges readable = with_model(
+          [](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
       auto missing = read_missing_within(client_, readable);
       if (stop.stop_requested()) return;
       change([&](Model& model, std::int64_t now_ms) {
@@ -333,18 +333,18 @@ void Informer::poll(const std::stop_token& stop) {
 }
 
 void Informer::check_rights(const std::stop_token& stop, bool is_thorough) {
-  const auto rights = look([](const Model& model) {
+  const auto rights = with_model([](const Model& model) {
     return model.is_loaded && !model.error() ? std::optional(model.rights) : std::nullopt;
   });
   if (!rights) return;
   if (options_.is_anonymous) {
     const Result<void> open = check_open_to_all(client_, stop);
-    if (!open && open.error().code == Errc::permission_denied) note_error(open.error());
+    if (!open && open.error().code == Errc::permission_denied) record_error(open.error());
     return;
   }
   // In a large range, a follower's probe names only one key, and so does not test the whole right.
   const Result<std::int64_t> probed = probe_ranges(client_, rights->reads, {.stop = stop});
-  if (!probed) return note_error(probed.error());
+  if (!probed) return record_error(probed.error());
   if (!is_thorough) return;
   const Result<Rights> now = read_rights(client_, options_.scope, stop);
   if (now && *now != *rights) must_reload_ = true;

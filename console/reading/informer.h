@@ -36,7 +36,7 @@ class Informer {
 
   // Calls `use` with the model, which does not change meanwhile.
   template <class Use>
-  auto look(const Use& use) const {
+  auto with_model(const Use& use) const {
     const std::lock_guard lock(mutex_);
     return use(model_);
   }
@@ -52,7 +52,7 @@ class Informer {
   void follow(const std::stop_token& stop);
   void poll(const std::stop_token& stop);
   void check_rights(const std::stop_token& stop, bool is_thorough);
-  void note_error(const Error& error);
+  void record_error(const Error& error);
   // Lets `edit` change the model. It returns whether it has changed anything outside the cache.
   void change(const std::function<bool(Model&, std::int64_t now_ms)>& edit);
 

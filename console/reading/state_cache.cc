@@ -184,8 +184,8 @@ void StateCache::decode(Section section, const std::string& name, std::int64_t n
   }
 }
 
-bool StateCache::stays(Section section, const std::string& name, std::int64_t vacant_since_ms,
-                       std::int64_t now_ms) {
+bool StateCache::is_retained(Section section, const std::string& name, std::int64_t vacant_since_ms,
+                             std::int64_t now_ms) {
   const auto& expected = section == Section::services ? expected_.services : expected_.elections;
   if (std::ranges::find(expected, name) != expected.end()) return true;
   if (vacant_since_ms == 0 || now_ms >= vacant_since_ms + kVacancyMs) return false;
@@ -221,11 +221,11 @@ void StateCache::decode_election(const std::string& name, std::int64_t now_ms) {
   if (!status) return;
   const bool has_keys = is_in_use(*status);
   const auto* earlier = state_.find<ElectionRecord>(Section::elections, name);
-  if (!has_keys && earlier == nullptr && !stays(Section::locks, name, 0, now_ms)) return;
+  if (!has_keys && earlier == nullptr && !is_retained(Section::locks, name, 0, now_ms)) return;
   touch(Section::elections);
   ElectionRecord election = earlier == nullptr ? ElectionRecord() : *earlier;
   election.update(*std::move(status), now_ms);
-  if (has_keys || stays(Section::locks, name, election.vacant_since_ms, now_ms)) {
+  if (has_keys || is_retained(Section::locks, name, election.vacant_since_ms, now_ms)) {
     state_[Section::elections][name] = summarize(std::move(election));
   } else {
     state_[Section::elections].erase(name);
@@ -247,7 +247,7 @@ void StateCache::decode_service(const std::string& name, std::int64_t now_ms) {
     service.vacant_since_ms =
         earlier->vacant_since_ms == 0 || has_just_emptied ? now_ms : earlier->vacant_since_ms;
   }
-  if (!is_empty || stays(Section::services, name, service.vacant_since_ms, now_ms)) {
+  if (!is_empty || is_retained(Section::services, name, service.vacant_since_ms, now_ms)) {
     state_[Section::services][name] = summarize(std::move(service));
   } else {
     state_[Section::services].erase(name);

@@ -63,8 +63,8 @@ class StateCache {
   void decode_election(const std::string& name, std::int64_t now_ms);
   void decode_service(const std::string& name, std::int64_t now_ms);
   // Whether an item that has no keys is still shown.
-  bool stays(Section section, const std::string& name, std::int64_t vacant_since_ms,
-             std::int64_t now_ms);
+  bool is_retained(Section section, const std::string& name, std::int64_t vacant_since_ms,
+                   std::int64_t now_ms);
 
   Names expected_;
   KeyCache keys_;

@@ -66,7 +66,7 @@ Result<void> watch_status(Client& client, const InformerOptions& options,
   const Informer informer(client, options);
   informer.wait_for_first_read(stop);
   for (; !stop.stop_requested(); sleep_for(std::chrono::milliseconds(200), stop)) {
-    const auto text = informer.look([&format](const Model& model) -> Result<std::string> {
+    const auto text = informer.with_model([&format](const Model& model) -> Result<std::string> {
       if (const auto& error = model.error(); error && model.needs_login) return *error;
       return format(model);
     });

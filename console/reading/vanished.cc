@@ -59,7 +59,7 @@ std::vector<Op> reads_of_history(const Model& model) {
   return reads;
 }
 
-void note_vanished(Names& names, const std::string& key) {
+void record_vanished(Names& names, const std::string& key) {
   const auto add = [](std::vector<std::string>& all, const std::string& name) {
     if (all.size() < kVanishedMax && std::ranges::count(all, name) == 0) all.push_back(name);
   };
@@ -93,7 +93,7 @@ Names find_vanished(Client& client, const Model& model) {
       continue;
     }
     for (const OpResult& result : answer->results) {
-      for (const KeyValue& kv : std::get<GetResult>(result).kvs) note_vanished(names, kv.key);
+      for (const KeyValue& kv : std::get<GetResult>(result).kvs) record_vanished(names, kv.key);
     }
     next = last;
   }

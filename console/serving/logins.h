@@ -20,7 +20,7 @@ struct Viewer {
 
   const std::string& user() const { return client.options().user; }
   bool needs_login() const {
-    return informer.look([](const Model& model) { return model.needs_login; });
+    return informer.with_model([](const Model& model) { return model.needs_login; });
   }
 
   Client client;

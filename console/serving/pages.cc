@@ -278,7 +278,7 @@ Json content_of(const Model& model, const PageQuery& query) {
 }
 
 // The part of the frame that changes.
-Json condition_json(const Model& model) {
+Json frame_state_json(const Model& model) {
   std::array<int, kSections> problems{};
   for (const Finding& finding : model.cache.findings()) {
     problems.at(static_cast<std::size_t>(finding.section)) += finding.is_problem ? 1 : 0;
@@ -337,7 +337,7 @@ std::optional<PageQuery> PageQuery::of(const http::Request& request) {
   return query;
 }
 
-std::string page_stamp(const Model& model, const PageQuery& query) {
+std::string page_version(const Model& model, const PageQuery& query) {
   const Section section = section_of_view(query.view).value_or(Section::cluster);
   std::uint64_t generation = model.cache.generation(section);
   if (section == Section::keys) generation += model.names_generation;
@@ -350,12 +350,12 @@ std::string page_stamp(const Model& model, const PageQuery& query) {
   const bool shows_key = section == Section::keys && chosen != model.names.mod_revisions.end();
   const bool has_charts = section == Section::cluster && !model.samples.empty();
   return Json::array({generation, shows_key ? chosen->second : 0,
-                      has_charts ? model.samples.back().time_ms : 0, condition_json(model)})
+                      has_charts ? model.samples.back().time_ms : 0, frame_state_json(model)})
       .dump();
 }
 
 std::string page_json(const Model& model, const PageQuery& query, const Frame& frame) {
-  Json out = {{"frame", condition_json(model)}};
+  Json out = {{"frame", frame_state_json(model)}};
   out["frame"].update({{"title", label_text(frame.title)},
                        {"color", frame.color},
                        {"user", label_text(frame.user)},

@@ -36,7 +36,7 @@ struct Frame {
 };
 
 // Cheap. While it is the same, so is the page.
-std::string page_stamp(const Model& model, const PageQuery& query);
+std::string page_version(const Model& model, const PageQuery& query);
 std::string page_json(const Model& model, const PageQuery& query, const Frame& frame);
 
 // Up to ten versions of a key from the store, the newest first, beginning at `revision`. Blocks.

@@ -116,7 +116,7 @@ Error not_shown() {
 Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::stop_token& stop) {
   if (Result<void> open = check_still_open(viewer, stop); !open) return open;
   viewer.informer.wait_for_first_read(stop);
-  return viewer.informer.look([&key](const Model& model) -> Result<void> {
+  return viewer.informer.with_model([&key](const Model& model) -> Result<void> {
     if (!model.is_loaded) return Error{Errc::unavailable, "it has not been read yet"};
     return covers(model.rights.browsable, KeyRange::of_request(key, "")) ? Result<void>()
                                                                          : not_shown();
@@ -131,7 +131,7 @@ Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
   }
   viewer.informer.wait_for_first_read(stop);
   const auto host_guard =
-      viewer.informer.look([&action](const Model& model) -> Result<std::vector<Compare>> {
+      viewer.informer.with_model([&action](const Model& model) -> Result<std::vector<Compare>> {
         if (const auto& error = model.error())
           return Error{Errc::unavailable, error->message, error->reason};
         const KeyCache& keys = model.cache.keys();
@@ -180,7 +180,7 @@ Site::ViewerPointer Site::viewer_of(std::string_view token) {
   return anonymous_->needs_login() ? nullptr : anonymous_;
 }
 
-void Site::tidy_up() {
+void Site::expire_sessions() {
   for (ViewerPointer& viewer : logins_.take_ended(BootClock::now())) {
     std::erase_if(rendered_,
                   [&viewer](const auto& page) { return page.first.first == viewer.get(); });
@@ -194,7 +194,7 @@ http::Response Site::login_request() const {
 
 http::Response Site::health() const {
   // It serves its last view, so a balancer should not take it out while the store is unreachable.
-  const std::string reason = anonymous_->informer.look([](const Model& model) {
+  const std::string reason = anonymous_->informer.with_model([](const Model& model) {
     return model.error() && !model.needs_login ? "the store does not answer" : "";
   });
   return answer_of(200, {{"health", "true"}, {"reason", reason}});
@@ -219,7 +219,7 @@ void Site::handle(const http::Request& request, const http::Reply& reply) {
   if (is("POST", "/api/login")) return serve_login(request, reply);
   if (is("POST", "/api/logout")) {
     logins_.close_session(token_in(request));
-    tidy_up();
+    expire_sessions();
     wake_waiters();
     return send_protected(reply, answer_of(200, Json::object()));
   }
@@ -255,23 +255,23 @@ bool Site::answer_if_changed(Waiter& waiter) {
   }
   const bool lists_keys = waiter.query.view == name_of(Section::keys);
   if (lists_keys) viewer->informer.want_names();
-  return viewer->informer.look([&](const Model& model) {
+  return viewer->informer.with_model([&](const Model& model) {
     const bool awaits_names =
         !model.error() && !model.names.is_loaded() && model.names.error.empty();
     if (lists_keys && awaits_names) return false;
-    std::string stamp = page_stamp(model, waiter.query);
-    if (stamp == waiter.stamp) return false;
+    std::string version = page_version(model, waiter.query);
+    if (version == waiter.version) return false;
     if (rendered_.size() >= kRenderedMax) rendered_.clear();
     Rendered& page = rendered_[{viewer.get(), waiter.query}];
     // A new viewer may have the address of one that is gone.
-    if (page.stamp != stamp || page.viewer.expired()) {
+    if (page.version != version || page.viewer.expired()) {
       const Frame frame{options_.title, options_.color, viewer->user(),
                         action_refusal(options_.access, viewer != anonymous_)};
       std::string json = page_json(model, waiter.query, frame);
       std::string tag = hex(std::hash<std::string>()(json));
-      page = {stamp, std::move(tag), http::Body::of(std::move(json)), viewer};
+      page = {version, std::move(tag), http::Body::of(std::move(json)), viewer};
     }
-    waiter.stamp = std::move(stamp);
+    waiter.version = std::move(version);
     if (page.tag == waiter.tag) return false;
     http::Response response = http::json_response(200, page.body);
     response.headers.emplace_back("X-Conclave-Tag", page.tag);
@@ -314,7 +314,7 @@ void Site::serve_action(const ViewerPointer& viewer, const http::Request& reques
   if (!action) return send_protected(reply, error_answer(action.error()));
   const std::string command = options_.command_line(command_of(*action), viewer->user());
   if (only_shows) {
-    const std::string warning = viewer->informer.look([&action](const Model& model) {
+    const std::string warning = viewer->informer.with_model([&action](const Model& model) {
       return warning_for(model.cache.state(), model.cache.keys(), *action);
     });
     return send_protected(
@@ -324,7 +324,7 @@ void Site::serve_action(const ViewerPointer& viewer, const http::Request& reques
   if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
   answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
     const Result<void> done = act_as(as, options_.source.scope, action, stop_.get_token());
-    options_.tell(command + (done ? ": done" : ": " + done.error().message));
+    options_.log(command + (done ? ": done" : ": " + done.error().message));
     return done ? answer_of(200, Json::object()) : error_answer(done.error());
   });
 }
@@ -346,7 +346,7 @@ void Site::log_in(const std::string& user, const std::string& password, bool is_
     if (viewer) (*viewer)->informer.wait_for_first_read(stop_.get_token());
     server_.post([this, then, is_scrape, viewer = std::move(viewer)] {
       then(viewer ? logins_.add(*viewer, is_scrape, BootClock::now()) : viewer);
-      tidy_up();
+      expire_sessions();
     });
   });
   if (!is_taken) send_protected(reply, busy_answer());
@@ -374,7 +374,8 @@ void Site::serve_metrics(const http::Request& request, const http::Reply& reply)
       return send_protected(reply, std::move(refusal));
     }
     const auto add = [&viewer](MetricsText& text) {
-      (*viewer)->informer.look([&text](const Model& model) { add_recipe_metrics(text, model); });
+      (*viewer)->informer.with_model(
+          [&text](const Model& model) { add_recipe_metrics(text, model); });
     };
     send_protected(reply, http::metrics_page(server_, {.metrics = add}));
   };
@@ -397,7 +398,8 @@ Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
   if (Result<void> opened = site.open(); !opened) return opened;
   Result<void> started = server.start(std::bind_front(&Site::handle, &site));
   if (started && on_start(server.url())) {
-    while (sleep_for(std::chrono::seconds(10), stop)) server.post([&site] { site.tidy_up(); });
+    while (sleep_for(std::chrono::seconds(10), stop))
+      server.post([&site] { site.expire_sessions(); });
   }
   server.stop();
   return started;

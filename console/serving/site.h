@@ -28,7 +28,7 @@ struct SiteOptions {
   // Makes a line for the user's shell from the words after `conclave`.
   std::function<std::string(const std::vector<std::string>& words, const std::string& user)>
       command_line{};
-  std::function<void(const std::string& line)> tell{};  // of each action; on any thread
+  std::function<void(const std::string& line)> log{};  // of each action; on any thread
 };
 
 // Answers the console's requests. Paths count from their end, so any prefix may stand before them.
@@ -52,12 +52,12 @@ class Site {
 
   void handle(const http::Request& request, const http::Reply& reply);
   // Lets go of idle sessions; to be called now and then on the server's thread.
-  void tidy_up();
+  void expire_sessions();
 
  private:
   using ViewerPointer = std::shared_ptr<Viewer>;
   struct Rendered {
-    std::string stamp;
+    std::string version;
     std::string tag;
     std::shared_ptr<const http::Body> body;
     std::weak_ptr<Viewer> viewer;
@@ -67,7 +67,7 @@ class Site {
     PageQuery query;
     std::string tag;
     http::Reply reply;
-    std::string stamp{};
+    std::string version{};
   };
 
   Result<ViewerPointer> connect(const std::string& user, const std::string& password);
