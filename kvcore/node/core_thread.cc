@@ -352,7 +352,7 @@ void CoreThread::check_directory(Instant now) {
   directory_checked_at_ = now;
   store_thread_->run_soon([this] {
     is_checking_directory_ = false;
-    return directory_check_.run();
+    return directory_check_();
   });
 }
 

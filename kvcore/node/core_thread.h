@@ -15,7 +15,6 @@
 #include "conclave/node/core/member_status.h"
 #include "conclave/node/core/watch_sinks.h"
 #include "conclave/node/data_directory.h"
-#include "conclave/node/directory_check.h"
 #include "conclave/node/node.h"
 #include "conclave/node/node_threads.h"
 #include "conclave/node/password_thread.h"
@@ -150,7 +149,7 @@ class CoreThread final : public Node {
   bool knows_removal_ = false;  // the data directory records the removal
 
   const DataDirectory directory_;
-  const DirectoryCheck directory_check_{directory_};
+  const std::function<Result<void>()> directory_check_ = directory_.presence_check();
   Instant directory_checked_at_{};
   std::atomic<bool> is_checking_directory_{false};
   std::shared_ptr<lmdb::Store> store_;

@@ -1,6 +1,7 @@
 #include "conclave/node/data_directory.h"
 
 #include <array>
+#include <cerrno>
 #include <filesystem>
 #include <optional>
 #include <system_error>
@@ -76,6 +77,20 @@ Result<bool> exists(const std::string& path) {
   const bool is_there = fs::exists(path, error);
   if (error) return failed("cannot look at " + path, error);
   return is_there;
+}
+
+bool surely_has_no_segment(const std::string& log) {
+  std::error_code error;
+  fs::directory_iterator file(log, error);
+  for (; !error && file != fs::directory_iterator(); file.increment(error)) {
+    if (file->path().extension() == ".log") return false;
+  }
+  return !error;
+}
+
+Error gone_under_member(const std::string& path) {
+  return {Errc::io, path + " was deleted or moved while this member ran; the member stops, since " +
+                        "what it writes would be lost"};
 }
 
 }  // namespace
@@ -192,6 +207,26 @@ Result<void> DataDirectory::write_member(const std::string& bytes) const {
   if (Result<void> written = write_durably(fresh, with_checksum(bytes)); !written) return written;
   if (Result<void> renamed = rename(fresh, member()); !renamed) return renamed;
   return wal::PosixDisk().sync_directory(path_);
+}
+
+std::function<Result<void>()> DataDirectory::presence_check() const {
+  std::error_code error;
+  const fs::path full = fs::absolute(path_, error);
+  const DataDirectory directory(error ? path_ : full.string());
+  struct stat first {};
+  if (::stat(directory.log().c_str(), &first) != 0) return [] { return Result<void>(); };
+  return [directory, first]() -> Result<void> {
+    const std::string log = directory.log();
+    // The log keeps its directory open, so no other gets that inode.
+    struct stat now {};
+    const bool is_other = ::stat(log.c_str(), &now) == 0
+                              ? now.st_dev != first.st_dev || now.st_ino != first.st_ino
+                              : errno == ENOENT || errno == ENOTDIR;
+    if (is_other || surely_has_no_segment(log)) return gone_under_member(log);
+    const Result<bool> has_store = directory.has_store();
+    if (has_store && !*has_store) return gone_under_member(directory.store());
+    return {};
+  };
 }
 
 Result<void> DataDirectory::clear_incoming() const {

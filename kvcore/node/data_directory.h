@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -63,6 +64,14 @@ class DataDirectory {
   // Makes a directory for a new log below `elsewhere`, which is created if absent, and links to it.
   // An existing log stays where it is.
   Result<void> place_log(const std::string& elsewhere) const;
+  // Returns a check that fails with Errc::io if log or store were deleted or moved under a running
+  // member. Writes to the open files would go on succeeding, and all be lost with the process. A
+  // part that only cannot be looked at counts as present, as does a log that is on no real disk.
+  //
+  // Make the check once the log is open. Run it on the thread that exchanges the store's files, so
+  // that it never sees them half-way.
+  std::function<Result<void>()> presence_check() const;
+
   Result<void> clear_incoming() const;
 
   // Replaces store/ by incoming/, which must be complete and durable. Afterwards the log has to
