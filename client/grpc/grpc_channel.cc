@@ -16,7 +16,6 @@
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/own_program.h"
-#include "conclave/client/grpc/tls_curves.h"
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/client/grpc/txn_stream.h"
 
