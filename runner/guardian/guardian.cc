@@ -3,10 +3,13 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <utility>
 
+#include <fcntl.h>
 #include <poll.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
@@ -15,16 +18,36 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/clock.h"
-#include "conclave/runner/guardian/command_start.h"
 #include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/message.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/process_tree.h"
-#include "conclave/runner/guardian/terminal.h"
 
 namespace conclave {
 namespace {
+
+// Whether a terminal deals with that process group of this session: a shell runs it as a job, or
+// it has the terminal as its standard input.
+bool is_terminal_job(pid_t group) {
+  if (::tcgetpgrp(STDIN_FILENO) >= 0) return true;
+  return group != ::getsid(0) &&
+         UniqueFd(::open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC)).valid();
+}
+
+// Passes the terminal on standard input from one process group to another, if the first has it. The
+// command borrows it from the shell's job, so that it can read from it and gets ^C and ^Z itself.
+// The caller must block SIGTTOU, because it acts from the background.
+void pass_terminal(pid_t from, pid_t to) {
+  if (::tcgetpgrp(STDIN_FILENO) == from) ::tcsetpgrp(STDIN_FILENO, to);
+}
+
+void discard_if_unread(int output) {
+  pollfd sink{output, POLLOUT, 0};
+  if (::poll(&sink, 1, 0) < 0 || sink.revents == POLLOUT || sink.revents == POLLNVAL) return;
+  const UniqueFd nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  ::dup2(nowhere.get(), output);
+}
 
 class Guardian {
  public:
@@ -34,7 +57,7 @@ class Guardian {
         shared_group_(options.repeated && is_terminal_job(job) ? job : 0),
         command_(std::move(command)),
         options_(options),
-        terminal_(job) {}
+        job_(job) {}
 
   [[noreturn]] void run() {
     take_signals();
@@ -148,7 +171,7 @@ class Guardian {
   }
 
   [[noreturn]] void finish() {
-    terminal_.take_back(pid_);
+    pass_terminal(pid_, job_);
     end_.started = true;
     end_.cause = schedule_->cause();
     report();
@@ -226,7 +249,7 @@ class Guardian {
         schedule_->end(EndCause::lost, BootClock::now());
         break;
       case ToGuardian::Kind::foreground:
-        terminal_.lend_to(pid_);
+        pass_terminal(job_, pid_);
         ::kill(-pid_, SIGCONT);
         break;
       case ToGuardian::Kind::terminate:
@@ -244,17 +267,60 @@ class Guardian {
       end_.cause = EndCause::deadline;
       report();
     }
-    const CommandStart started = start_command(command_,
-                                               {.environment = message.environment,
-                                                .process_group = shared_group_,
-                                                .outlasts_readers = options_.outlasts_readers},
-                                               terminal_);
-    if (started.pid < 0) {
-      end_.error_number = started.error_number;
-      report();
-    }
-    pid_ = started.pid;
+    end_.error_number = start_command(message);
+    if (end_.error_number != 0) report();
     schedule_ = schedule;
+  }
+
+  // Forks, and blocks until exec has succeeded or failed. Returns 0, or else errno; no process is
+  // left then.
+  int start_command(const ToGuardian& message) {
+    int pipe_ends[2];
+    if (::pipe2(pipe_ends, O_CLOEXEC) != 0) return errno;
+    const UniqueFd read_end(pipe_ends[0]);
+    UniqueFd write_end(pipe_ends[1]);
+    const pid_t guardian = ::getpid();
+    pid_ = ::fork();
+    if (pid_ < 0) return errno;
+    if (pid_ == 0) become_command(message, write_end.get(), guardian);
+    ::setpgid(pid_, shared_group_ == 0 ? pid_ : shared_group_);
+    write_end.reset();
+    int error_number = 0;
+    ssize_t size = 0;
+    do {
+      size = ::read(read_end.get(), &error_number, sizeof(error_number));
+    } while (size < 0 && errno == EINTR);
+    if (size != sizeof(error_number)) return 0;
+    ::waitpid(pid_, nullptr, 0);
+    pass_terminal(pid_, job_);
+    return error_number;
+  }
+
+  // If the guardian is killed, the kernel kills the command.
+  [[noreturn]] void become_command(const ToGuardian& message, int failure_fd, pid_t guardian) {
+    ::setpgid(0, shared_group_);
+    if (shared_group_ == 0) pass_terminal(job_, ::getpid());
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (::getppid() != guardian) ::_exit(127);
+    if (options_.outlasts_readers) {
+      discard_if_unread(STDOUT_FILENO);
+      discard_if_unread(STDERR_FILENO);
+    }
+    for (const auto& [name, value] : message.environment) {
+      ::setenv(name.c_str(), value.c_str(), 1);  // NOLINT(concurrency-mt-unsafe): one thread
+    }
+    std::vector<char*> arguments;
+    arguments.reserve(command_.size() + 1);
+    for (std::string& argument : command_) arguments.push_back(argument.data());
+    arguments.push_back(nullptr);
+    // Few programs unblock what they inherit, and would never hear that they are to end.
+    sigset_t none;
+    sigemptyset(&none);
+    ::pthread_sigmask(SIG_SETMASK, &none, nullptr);
+    ::execvp(arguments[0], arguments.data());
+    const int error_number = errno;
+    [[maybe_unused]] const ssize_t told = ::write(failure_fd, &error_number, sizeof(error_number));
+    ::_exit(127);
   }
 
   UniqueFd connection_;
@@ -266,7 +332,7 @@ class Guardian {
   pid_t shared_group_;
   std::vector<std::string> command_;
   GuardOptions options_;
-  TerminalLoan terminal_;
+  pid_t job_;                             // the process group that the shell knows
   std::optional<KillSchedule> schedule_;  // null until the command starts
   pid_t pid_ = -1;
   bool command_ended_ = false;

@@ -1,6 +1,7 @@
 #include "conclave/runner/guardian/message.h"
 
 #include <csignal>
+#include <type_traits>
 
 #include "conclave/base/bytes.h"
 
@@ -40,15 +41,10 @@ std::string encode(const ToGuardian& message) {
   return out;
 }
 
+// Both ends of a connection are the same program, so the report travels as its bytes.
 std::string encode(const CommandEnd& end) {
-  std::string out;
-  append_le(out, static_cast<std::uint8_t>(end.started ? 1 : 0));
-  append_le(out, static_cast<std::int32_t>(end.error_number));
-  append_le(out, static_cast<std::int32_t>(end.wait_status));
-  append_le(out, static_cast<std::uint8_t>(end.cause));
-  append_le(out, static_cast<std::uint8_t>(end.out_of_reach ? 1 : 0));
-  append_le(out, static_cast<std::int32_t>(end.signal));
-  return out;
+  static_assert(std::is_trivially_copyable_v<CommandEnd>);
+  return {reinterpret_cast<const char*>(&end), sizeof(end)};
 }
 
 std::optional<ToGuardian> decode_to_guardian(std::string_view bytes) {
@@ -77,23 +73,9 @@ std::optional<ToGuardian> decode_to_guardian(std::string_view bytes) {
 }
 
 std::optional<CommandEnd> decode_command_end(std::string_view bytes) {
-  ByteReader reader(bytes);
-  const auto started = reader.le<std::uint8_t>();
-  const auto error_number = reader.le<std::int32_t>();
-  const auto wait_status = reader.le<std::int32_t>();
-  const auto cause = reader.le<std::uint8_t>();
-  const auto out_of_reach = reader.le<std::uint8_t>();
-  const auto signal = reader.le<std::int32_t>();
-  if (!started || !error_number || !wait_status || !cause || !out_of_reach || !signal) {
-    return std::nullopt;
-  }
-  if (*cause > static_cast<std::uint8_t>(EndCause::overtime)) return std::nullopt;
-  return CommandEnd{.started = *started != 0,
-                    .error_number = *error_number,
-                    .wait_status = *wait_status,
-                    .cause = static_cast<EndCause>(*cause),
-                    .out_of_reach = *out_of_reach != 0,
-                    .signal = *signal};
+  CommandEnd end;
+  if (bytes.copy(reinterpret_cast<char*>(&end), sizeof(end)) != sizeof(end)) return std::nullopt;
+  return end.cause <= EndCause::overtime ? std::optional(end) : std::nullopt;
 }
 
 }  // namespace conclave
