@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <cctype>
 
+#include <netdb.h>
+#include <openssl/ssl.h>
+
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
@@ -138,21 +141,79 @@ std::string ProbeTarget::authority() const {
   return Url{"", host, port}.address();
 }
 
+Probe::Probe(ProbeTarget target)
+    : target_(std::move(target)), lookups_(std::make_shared<HostLookups>(target_.port)) {
+  if (!target_.has_tls || !target_.trusted_ca.empty() || target_.trusts_any) return;
+  system_cas_.reset(X509_STORE_new(), X509_STORE_free);
+  X509_STORE_set_default_paths(system_cas_.get());
+}
+
 Result<Probe> Probe::make(ProbeTarget target) {
-  auto dialer = std::make_shared<ProbeDialer>(std::move(target));
-  if (const auto context = dialer->tls_context(); !context) return context.error();
-  return Probe(std::move(dialer));
+  Probe probe(std::move(target));
+  if (const auto context = probe.tls_context(); !context) return context.error();
+  return probe;
+}
+
+Result<std::vector<SocketAddress>> Probe::resolve(Instant deadline,
+                                                  const std::stop_token& stop) const {
+  if (auto numeric = resolve_host(target_.host, target_.port, AI_NUMERICHOST)) return numeric;
+  // An answer that came too late for an earlier check may be out of date. If that check's lookup
+  // still runs, this one waits for it, so that lookups do not pile up.
+  static_cast<void>(lookups_->take_answers());
+  if (!lookups_->is_busy()) lookups_->ask(target_.host);
+  const auto answers = lookups_->await_answers(deadline, stop);
+  if (answers.empty()) {
+    return Error{Errc::io, "the name " + target_.host + " is not resolved in time"};
+  }
+  const auto& addresses = answers.front().addresses;
+  if (addresses) return addresses;
+  return Error{Errc::io, target_.host + ": " + addresses.error().message};
+}
+
+Result<std::shared_ptr<SSL_CTX>> Probe::tls_context() const {
+  if (!target_.has_tls) return std::shared_ptr<SSL_CTX>();
+  const std::shared_ptr<SSL_CTX> made(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  SSL_CTX* const context = made.get();
+  CONCLAVE_CHECK(context != nullptr, "OpenSSL makes no context");
+  SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
+  SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE);
+  SSL_CTX_set_verify(context, target_.trusts_any ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
+  // Without it, a server's own certificate or an intermediate one could not be the trusted one.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+  const auto unusable = [](const std::string& file) {
+    return Error{Errc::io, "the TLS file " + file + " cannot be used: " + take_tls_reason()};
+  };
+  if (!target_.trusted_ca.empty()) {
+    if (SSL_CTX_load_verify_file(context, target_.trusted_ca.c_str()) != 1) {
+      return unusable(target_.trusted_ca);
+    }
+  } else if (system_cas_) {
+    SSL_CTX_set1_cert_store(context, system_cas_.get());
+  }
+  if (target_.certificate.empty()) return made;
+  // OpenSSL would ask at the terminal for the password of an encrypted key.
+  SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
+  if (SSL_CTX_use_certificate_chain_file(context, target_.certificate.c_str()) != 1) {
+    return unusable(target_.certificate);
+  }
+  if (SSL_CTX_use_PrivateKey_file(context, target_.private_key.c_str(), SSL_FILETYPE_PEM) != 1) {
+    return unusable(target_.private_key);
+  }
+  return made;
 }
 
 Result<void> Probe::run(Duration timeout, const std::stop_token& stop) const {
-  const ProbeDeadline deadline(BootClock::now() + timeout, stop);
-  Result<ProbeConnection> connection = dialer_->connect(deadline);
-  if (!connection) return connection.error();
-  const ProbeTarget& target = dialer_->target();
-  if (target.protocol == ProbeTarget::Protocol::tcp) return {};
-  const Result<void> verdict = target.protocol == ProbeTarget::Protocol::http
-                                   ? ask_by_http(*connection, target)
-                                   : ask_by_grpc(*connection, target);
+  const Instant deadline = BootClock::now() + timeout;
+  const auto addresses = resolve(deadline, stop);
+  if (!addresses) return addresses.error();
+  const auto context = tls_context();
+  if (!context) return context.error();
+  ProbeConnection connection(deadline, stop);
+  Result<void> opened = connection.open(target_, *addresses, context->get());
+  if (!opened || target_.protocol == ProbeTarget::Protocol::tcp) return opened;
+  const Result<void> verdict = target_.protocol == ProbeTarget::Protocol::http
+                                   ? ask_by_http(connection, target_)
+                                   : ask_by_grpc(connection, target_);
   if (verdict) return {};
   // It has the other side's words, and goes to a terminal or a log.
   std::string reason = as_utf8(verdict.error().message.substr(0, kProbeReasonBytesMax));

@@ -9,7 +9,11 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/host_lookups.h"
 #include "conclave/base/result.h"
+
+struct ssl_ctx_st;
+struct x509_store_st;
 
 namespace conclave {
 
@@ -49,8 +53,6 @@ struct ProbeTarget {
   std::string authority() const;
 };
 
-class ProbeDialer;
-
 // Asks one target, again and again, each time on a new connection.
 //
 // Caveat: with TLS, the process must ignore SIGPIPE. Not thread-safe.
@@ -64,9 +66,14 @@ class Probe {
   Result<void> run(Duration timeout, const std::stop_token& stop = {}) const;
 
  private:
-  explicit Probe(std::shared_ptr<ProbeDialer> dialer) : dialer_(std::move(dialer)) {}
+  explicit Probe(ProbeTarget target);
+  Result<std::vector<SocketAddress>> resolve(Instant deadline, const std::stop_token& stop) const;
+  // Reads the TLS files. Null if the target has no TLS.
+  Result<std::shared_ptr<ssl_ctx_st>> tls_context() const;
 
-  std::shared_ptr<ProbeDialer> dialer_;
+  ProbeTarget target_;
+  std::shared_ptr<HostLookups> lookups_;
+  std::shared_ptr<x509_store_st> system_cas_;  // kept, since reading them takes long
 };
 
 }  // namespace conclave
