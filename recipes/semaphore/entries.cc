@@ -12,10 +12,6 @@ namespace {
 
 using session::Fields;
 
-Fields fields_of(const HolderInfo& info) {
-  return Fields::decode(info.encode()).value_or(Fields());
-}
-
 std::optional<Share> share_of(const Fields& fields, std::string_view name) {
   const Result<Share> share = Share::parse(name, fields.text(name));
   if (!share) return std::nullopt;
@@ -105,7 +101,7 @@ std::optional<StoredLimit> StoredLimit::decode(const KeyValue& kv) {
 }
 
 std::string Holder::encode() const {
-  Fields fields = fields_of(info);
+  Fields fields = Fields::of(info.encode());
   fields.set("weight", weight);
   fields.set("slot", slot);
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
@@ -123,7 +119,7 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   const std::string_view rest = std::string_view(kv.key).substr(keys.holders.size());
   const std::size_t slash = rest.find('/');
   if (slash == std::string_view::npos) return std::nullopt;
-  const Fields fields = Fields::decode(kv.value).value_or(Fields());
+  const Fields fields = Fields::of(kv.value);
   Holder holder;
   holder.key = kv.key;
   holder.create_revision = kv.create_revision;
@@ -148,17 +144,16 @@ std::string encode_latest_pin(std::int64_t pinned_ms) {
 
 // Bounded, so that the next pin's time cannot overflow.
 std::int64_t latest_pin_ms(std::string_view value) {
-  const Fields fields = Fields::decode(value).value_or(Fields());
-  return std::min(fields.number("pinned_ms").value_or(0), std::int64_t{1} << 60);
+  return std::min(Fields::of(value).number("pinned_ms").value_or(0), std::int64_t{1} << 60);
 }
 
 std::int64_t weight_of(std::string_view value) {
-  const Fields fields = Fields::decode(value).value_or(Fields());
+  const Fields fields = Fields::of(value);
   return std::max<std::int64_t>(1, fields.number("weight", 1).value_or(1));
 }
 
 std::string Run::encode() const {
-  Fields fields = fields_of(info);
+  Fields fields = Fields::of(info.encode());
   fields.set("state", std::string(state == State::running ? "running" : "failed"));
   if (!reason.empty()) fields.set("reason", reason);
   if (counted) fields.set("counted", 1);
@@ -181,7 +176,7 @@ std::optional<Run> Run::decode(const Keys& keys, const KeyValue& kv) {
 }
 
 bool Run::is_counted(std::string_view value) {
-  return Fields::decode(value).value_or(Fields()).has("counted");
+  return Fields::of(value).has("counted");
 }
 
 }  // namespace conclave::semaphore
