@@ -1,5 +1,5 @@
 conclave_room(render
-  SOURCES filler.cc gateway_templates.cc names.cc render_text.cc renderer.cc rules.cc template.cc driver/file_access.cc
-          driver/render_job.cc driver/rendered_file.cc driver/source.cc
+  SOURCES filler.cc gateway_templates.cc names.cc render_text.cc renderer.cc rules.cc template.cc
+          driver/render_job.cc driver/rendered_file.cc
   DEPENDS base client machine session registry runner
   LIBRARIES nlohmann_json::nlohmann_json)

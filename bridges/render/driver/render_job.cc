@@ -1,10 +1,12 @@
 #include "conclave/render/driver/render_job.h"
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -20,6 +22,9 @@
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
+#include "conclave/machine/actions.h"
+#include "conclave/machine/blocking_follower.h"
+#include "conclave/render/followed_keys.h"
 #include "conclave/render/gateway_templates.h"
 
 namespace conclave::render {
@@ -141,6 +146,167 @@ class HostLookup final : public Resolver {
   std::map<std::string, Entry> entries_;
   bool has_answer_ = false;  // to any lookup
   std::stop_token stop_;
+};
+
+// Follows the services and the keys that a template shows. While the store is unreachable, the last
+// values remain, and the operator is told.
+//
+// Threads: one. Lifetime: the client must outlive it.
+class Source {
+ public:
+  Source(Client& client, SourceOptions options, TellOperator tell)
+      : client_(client), options_(std::move(options)), tell_(std::move(tell)) {}
+
+  // Blocks until the store has answered, or `stop` is requested. Errors: those of Directory::open()
+  // or of reading the keys.
+  Result<void> open(Template::Data data, const std::stop_token& stop) {
+    if (data != Template::Data::keys) {
+      if (Result<void> opened = open_services(stop); !opened) return opened;
+    }
+    if (!options_.prefix) return {};
+    Result<void> read = options_.once ? read_keys(stop) : follow_keys(stop);
+    if (read || read.error().code != Errc::invalid_argument) return read;
+    // The store's "invalid argument" is a refusal, not a wrong command line.
+    return Error{Errc::refused, read.error().message, read.error().reason};
+  }
+
+  // Valid until the next wait().
+  RenderInput input() const {
+    RenderInput input{.services = options_.services,
+                      .view = view_,
+                      .prefix = keys_.prefix,
+                      .keys = options_.prefix ? &keys_.values : nullptr,
+                      .selection = options_.selection};
+    if (options_.services.empty()) return input;
+    // The other services must cost a round nothing.
+    DirectoryView::Services named;
+    for (const std::string& name : options_.services) {
+      auto service = view_->service(name);
+      if (!service->instances().empty()) named.emplace(name, std::move(service));
+    }
+    input.view = std::make_shared<const DirectoryView>(view_->revision(), std::move(named),
+                                                       std::vector<std::string>());
+    return input;
+  }
+
+  // Blocks until the values may have changed, `deadline` has passed or `stop` is requested.
+  void wait(const std::stop_token& stop, Instant deadline) {
+    for (bool has_changed = false;
+         !has_changed && !stop.stop_requested() && BootClock::now() < deadline;) {
+      const auto [problem, has_keys] = wait_for_update(stop, [&](const std::stop_token& updated) {
+        has_changed = wait_for_services(updated, deadline);
+      });
+      if (std::exchange(has_reported_problem_, problem.has_value()) != problem.has_value()) {
+        tell_(problem ? "the keys cannot be read, and may be out of date: " + problem->message
+                      : "the store answers again");
+        // Another store may have taken its place, and the follower's samples would take a while.
+        if (!problem && follower_) follower_->reload();
+      }
+      if (!has_keys) continue;
+      sleep_for(options_.directory.publish_interval, stop);
+      apply_changes();
+      has_changed = true;
+    }
+  }
+
+ private:
+  Result<void> open_services(const std::stop_token& stop) {
+    DirectoryOptions options = options_.directory;
+    if (options_.services.size() == 1) options.service = options_.services.front();
+    Result<Directory> opened = options_.once ? Directory::open(client_, options, stop)
+                                             : open_patiently(client_, options, tell_, stop);
+    if (!opened) return opened.error();
+    const Directory& directory = directory_.emplace(std::move(*opened));
+    view_ = directory.view();
+    if (!options_.once) {
+      reporter_.emplace(client_, directory, tell_,
+                        std::set<std::string>(options_.services.begin(), options_.services.end()));
+    } else if (const auto line = OutageReport().look(BootClock::now(), directory.status())) {
+      tell_(*line);
+    }
+    return {};
+  }
+
+  Result<void> read_keys(const std::stop_token& stop) {
+    const auto range = machine::FollowOptions::of_prefix(keys_.prefix);
+    auto found = client_.get({.key = range.key, .range_end = range.range_end}, {.stop = stop});
+    if (!found) return found.error();
+    keys_.collect(machine::Loaded{.kvs = std::move(found->kvs)});
+    apply_changes();
+    return {};
+  }
+
+  // Blocks until the follower has an update, or until `wait` returns by itself. Returns the
+  // follower's problem, and whether it has keys.
+  template <class Wait>
+  std::pair<std::optional<Error>, bool> wait_for_update(const std::stop_token& stop,
+                                                        const Wait& wait) {
+    std::unique_lock lock(mutex_);
+    std::stop_source updated = updated_;
+    lock.unlock();
+    const std::stop_callback stopped(stop, [&updated] { updated.request_stop(); });
+    wait(updated.get_token());
+    lock.lock();
+    updated_ = {};
+    return {keys_.problem, keys_.has_changes()};
+  }
+
+  Result<void> follow_keys(const std::stop_token& stop) {
+    const auto collect = [this](machine::FollowUpdate update) {
+      const std::lock_guard lock(mutex_);
+      keys_.collect(std::move(update));
+      updated_.request_stop();
+    };
+    follower_.emplace(client_, machine::FollowOptions::of_prefix(keys_.prefix), collect).start();
+    for (bool is_reported = false; !stop.stop_requested();) {
+      const auto [problem, has_keys] = wait_for_update(
+          stop, [](const std::stop_token& updated) { sleep_for(Duration::max(), updated); });
+      if (has_keys) {
+        apply_changes();
+        return {};
+      }
+      if (!problem) continue;
+      if (!machine::is_transient(problem->code)) return *problem;
+      if (!std::exchange(is_reported, true)) tell_("waiting for the store: " + problem->message);
+    }
+    return Error{Errc::cancelled, "interrupted"};
+  }
+
+  void apply_changes() {
+    const std::lock_guard lock(mutex_);
+    keys_.apply();
+  }
+
+  // Returns whether a service that is shown has changed.
+  bool wait_for_services(const std::stop_token& stop, Instant deadline) {
+    if (!directory_) {
+      sleep_for(deadline - BootClock::now(), stop);
+      return false;
+    }
+    // The view is taken even after a stop, or keys that change all the time would hold it up.
+    static_cast<void>(directory_->next(view_, stop, deadline));
+    const auto before = std::exchange(view_, directory_->view());
+    if (before == view_) return false;
+    const std::vector<std::string> changed = changed_services(*before, *view_);
+    return std::ranges::any_of(changed, [this](const std::string& name) {
+      return options_.services.empty() || std::ranges::count(options_.services, name) > 0;
+    });
+  }
+
+  Client& client_;
+  const SourceOptions options_;
+  const TellOperator tell_;
+
+  std::optional<Directory> directory_;
+  std::shared_ptr<const DirectoryView> view_;
+  std::optional<DirectoryReporter> reporter_;
+
+  bool has_reported_problem_ = false;
+  std::mutex mutex_;
+  // Under mutex_, except for reading its values, which only this object's own thread changes.
+  FollowedKeys keys_{options_.prefix.value_or("")};
+  std::stop_source updated_;  // under mutex_; stopped when the follower reports something
+  std::optional<machine::AsyncFollower> follower_;  // last, since it uses the members above
 };
 
 class RenderJob {

@@ -9,6 +9,8 @@
 #include <utility>
 
 #include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -19,6 +21,7 @@
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::render {
@@ -75,22 +78,36 @@ bool is_private_folder(const fs::path& path) {
          there.st_uid == ::geteuid() && (there.st_mode & 077) == 0;
 }
 
-// The same folder for each run, so that the next one finds the record. The inode tells apart the
-// files that containers with a common /tmp have at one path.
-Result<fs::path> temp_folder_for(const fs::path& mount_point) {
-  struct stat file {};
-  if (::stat(mount_point.c_str(), &file) != 0) return cannot_write(mount_point);
-  std::error_code unknown;
-  const Digest digest = digest_of(std::to_string(file.st_ino) + mount_point.string());
-  std::string folder = fs::temp_directory_path(unknown) /
-                       ("conclave-render-" + std::to_string(::geteuid()) + "-" + hex(digest));
-  if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return cannot_write(folder);
-  if (!is_private_folder(folder)) {
-    // Another user has taken the name.
-    folder += "-XXXXXX";
-    if (::mkdtemp(folder.data()) == nullptr) return cannot_write(folder);
+// By name with getpwnam_r() or getgrnam_r(), or else as a number.
+template <class Entry, class Find>
+std::optional<unsigned> account_id(const std::string& name, Find find, unsigned Entry::*id) {
+  constexpr std::size_t kEntryBytesMax = std::size_t{1} << 20;  // a group lists its members
+  std::vector<char> room(kEntryBytesMax);
+  Entry entry{};
+  Entry* found = nullptr;
+  find(name.c_str(), &entry, room.data(), room.size(), &found);
+  return found != nullptr ? std::optional(entry.*id) : parse_integer<unsigned>(name);
+}
+
+// Makes the file and syncs it. At no time can others open it than those who may in the end.
+Result<void> create_file(const fs::path& path, const std::string& text, const FileAccess& access) {
+  const auto& [user, group, mode] = access;
+  const UniqueFd file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode ? 0600 : 0666));
+  const auto failure = [&path](const char* what) {
+    return Error{Errc::io, what + path.parent_path().string() + ": " +
+                               std::generic_category().message(errno)};
+  };
+  if (!file.valid()) return failure("cannot write a file in ");
+  if (::fchown(file.get(), user.value_or(static_cast<uid_t>(-1)),
+               group.value_or(static_cast<gid_t>(-1))) != 0 ||
+      (mode && ::fchmod(file.get(), *mode) != 0)) {
+    return failure("cannot give --owner and --mode to a file in ");
   }
-  return fs::path(folder);
+  if (write_all(file.get(), text) != 0 || ::fdatasync(file.get()) != 0) {
+    return failure("cannot write a file in ");
+  }
+  return {};
 }
 
 constexpr char kRecordEnding[] = ".conclave";
@@ -136,9 +153,7 @@ class RenderedFile final : public OutputFile {
     if (place_.in_place) return written_;
     // Old files in /tmp are cleared away on many hosts.
     if (!temp_folder_.empty() && !is_private_folder(temp_folder_)) {
-      const Result<fs::path> folder = temp_folder_for(place_.path);
-      if (!folder) return folder.error();
-      temp_folder_ = *folder;
+      if (Result<void> made = make_temp_folder(); !made) return made.error();
     }
     Result<std::string> text = read_file(place_.path);
     if (text) return std::optional(std::move(*text));
@@ -247,9 +262,25 @@ class RenderedFile final : public OutputFile {
     if (!place_.in_place && !is_mount_point(place_.path)) return check_replaceable(place_.path);
     if (::access(place_.path.c_str(), W_OK) != 0) return cannot_write(path_);
     if (place_.in_place || check_replaceable(place_.path)) return {};
-    const Result<fs::path> folder = temp_folder_for(place_.path);
-    if (!folder) return folder.error();
-    temp_folder_ = *folder;
+    return make_temp_folder();
+  }
+
+  // The same folder for each run, so that the next one finds the record. The inode tells apart the
+  // files that containers with a common /tmp have at one path.
+  Result<void> make_temp_folder() {
+    struct stat file {};
+    if (::stat(place_.path.c_str(), &file) != 0) return cannot_write(place_.path);
+    std::error_code unknown;
+    const Digest digest = digest_of(std::to_string(file.st_ino) + place_.path.string());
+    std::string folder = fs::temp_directory_path(unknown) /
+                         ("conclave-render-" + std::to_string(::geteuid()) + "-" + hex(digest));
+    if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return cannot_write(folder);
+    if (!is_private_folder(folder)) {
+      // Another user has taken the name.
+      folder += "-XXXXXX";
+      if (::mkdtemp(folder.data()) == nullptr) return cannot_write(folder);
+    }
+    temp_folder_ = folder;
     return {};
   }
 
@@ -261,9 +292,9 @@ class RenderedFile final : public OutputFile {
 
   // Writes a file that only those can read who can read the rendered one.
   Result<void> write_with_permissions(const fs::path& path, const std::string& text) const {
-    if (std::error_code unknown; access_.is_given() && !fs::exists(place_.path, unknown)) {
-      return access_.create(path, text);
-    }
+    const bool is_access_given = access_.user || access_.group || access_.mode;
+    if (std::error_code unknown; is_access_given && !fs::exists(place_.path, unknown))
+      return create_file(path, text, access_);
     Result<void> written = write_successor(path, place_.path, text);
     if (written || !is_mount_point(place_.path)) return written;
     // A mount point keeps its owner anyway, who may be another user.
@@ -317,6 +348,31 @@ class RenderedFile final : public OutputFile {
 };
 
 }  // namespace
+
+Result<FileAccess> FileAccess::parse(const std::optional<std::string>& owner,
+                                     const std::optional<std::string>& mode) {
+  const auto wrong = [](const std::string& what) { return Error{Errc::invalid_argument, what}; };
+  FileAccess access;
+  if (mode) {
+    access.mode = parse_integer<unsigned>(*mode, 8);
+    if (!access.mode || *access.mode > 0777) {
+      return wrong("--mode takes three octal digits, as 640, not " + *mode);
+    }
+  }
+  if (!owner) return access;
+  const std::size_t colon = owner->find(':');
+  if (colon != 0) {
+    const std::string name = owner->substr(0, colon);
+    access.user = account_id(name, ::getpwnam_r, &passwd::pw_uid);
+    if (!access.user) return wrong("--owner: there is no user \"" + name + "\"");
+  }
+  if (colon != std::string::npos) {
+    const std::string name = owner->substr(colon + 1);
+    access.group = account_id(name, ::getgrnam_r, &::group::gr_gid);
+    if (!access.group) return wrong("--owner: there is no group \"" + name + "\"");
+  }
+  return access;
+}
 
 Result<std::unique_ptr<OutputFile>> open_file(const FileOptions& options,
                                               std::span<char> command_line, std::stop_token stop) {
