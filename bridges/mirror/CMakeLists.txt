@@ -1,5 +1,5 @@
 conclave_room(mirror
-  SOURCES cluster.cc cluster_target.cc copier.cc directory_target.cc file_names.cc keys.cc reading.cc rules.cc state.cc
+  SOURCES cluster.cc cluster_target.cc copier.cc directory_target.cc keys.cc rules.cc state.cc
           driver/mirror_job.cc
   DEPENDS base store client machine session)
 conclave_optimize_lightly(conclave_mirror)

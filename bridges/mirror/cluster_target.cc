@@ -1,5 +1,3 @@
-#include "conclave/mirror/cluster_target.h"
-
 #include <algorithm>
 #include <bit>
 #include <chrono>
@@ -13,6 +11,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/machine/actions.h"
 #include "conclave/mirror/rules.h"
+#include "conclave/mirror/target.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::mirror {

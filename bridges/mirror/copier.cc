@@ -5,7 +5,6 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/mirror/planted_bugs.h"
-#include "conclave/mirror/reading.h"
 
 namespace conclave::mirror {
 namespace {

@@ -1,10 +1,12 @@
-#include "conclave/mirror/directory_target.h"
-
 #include <algorithm>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
+#include <map>
+#include <optional>
 #include <set>
+#include <string>
+#include <string_view>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -15,7 +17,11 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/file.h"
-#include "conclave/mirror/file_names.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/utf8.h"
+#include "conclave/mirror/target.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::mirror {
 namespace {
@@ -28,6 +34,68 @@ constexpr char kNew[] = "%new";      // a file that is being written
 constexpr char kMoved[] = "%moved";  // a file that moves into a new directory, or out of one
 constexpr char kValue[] = "%value";
 constexpr char kLong[] = "%long";
+constexpr char kEmptyPart[] = "%empty";
+
+std::string file_name_of(std::string_view part) {
+  if (part.empty()) return kEmptyPart;
+  const bool dots = part == "." || part == "..";
+  std::string out;
+  for (const char c : part) {
+    out += dots || c == '%' || is_ascii_control(c) ? "%" + hex_encoded({&c, 1}) : std::string(1, c);
+  }
+  return out;
+}
+
+// Each "/" begins a folder. "%" and control characters are written as %25 and so on, an empty part
+// as %empty, and the parts "." and ".." as %2e and %2e%2e.
+fs::path path_of(std::string_view name) {
+  std::string path;
+  for (const std::string_view part : split_at(name, '/')) path += "/" + file_name_of(part);
+  return path.substr(1);
+}
+
+// The values that a mirror may have left in a file: it records a new one before it writes it.
+struct FileRecord {
+  std::optional<Digest> last{};  // nullopt: the mirror of an earlier release has written the file
+  std::optional<Digest> former{};
+};
+using FileRecords = std::map<std::string, FileRecord>;
+
+// The list %names has a name on each line. A line "%=DIGEST" after it gives the file's next value,
+// and a line "%-" says that the file is gone. So a change is appended, however long the list is.
+FileRecords decode_records(std::string_view text) {
+  FileRecords records;
+  std::string name;
+  // A last line without its end is what a crash has left.
+  while (text.find('\n') != std::string_view::npos) {
+    const std::string_view line = take_until(text, '\n');
+    if (line == "%-") {
+      records.erase(name);
+    } else if (line.starts_with("%=")) {
+      FileRecord& record = records[name];
+      record.former = std::exchange(record.last, leading_integer<Digest>(line.substr(2), 16));
+    } else {
+      name = line == kEmptyPart ? "" : session::decode_part(line);
+      records.try_emplace(name);
+    }
+  }
+  return records;
+}
+
+std::string encode_records(const FileRecords& records) {
+  std::string text;
+  for (const auto& [name, record] : records) {
+    text += file_name_of(name) + '\n';
+    if (record.former) text += "%=" + hex(*record.former) + '\n';
+    if (record.last) text += "%=" + hex(*record.last) + '\n';
+  }
+  return text;
+}
+
+// The lines for one change; nullopt: the file is gone.
+std::string record_lines(std::string_view name, std::optional<Digest> value) {
+  return file_name_of(name) + (value ? "\n%=" + hex(*value) + '\n' : "\n%-\n");
+}
 
 fs::file_type type_of(const fs::path& path) {
   return fs::symlink_status(path).type();

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <optional>
@@ -10,8 +11,8 @@
 #include <string>
 
 #include "conclave/base/result.h"
+#include "conclave/mirror/cluster.h"
 #include "conclave/mirror/keys.h"
-#include "conclave/mirror/reading.h"
 #include "conclave/mirror/state.h"
 
 namespace conclave::mirror {
@@ -65,5 +66,29 @@ class MirrorTarget {
   // Tells the target who has written a key whose author it did not know.
   virtual void set_author(const std::string& /*name*/, const CopiedKey& /*copied*/) {}
 };
+
+// Copies keys to a prefix in another cluster. A key of its own has the state, and changes in the
+// same transaction as the copied keys. So no change is written twice or left out, even if answers
+// are lost, and of two mirrors to the same prefix only the later one continues.
+//
+// Keys with a lease share one lease for each TTL. Its id follows from the prefix and the TTL, so
+// the next mirror knows it, too.
+//
+// `nonce` must differ for each mirror. `link` and `source` must outlive the target.
+std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Cluster& source,
+                                                  const Options& options, std::uint64_t nonce);
+
+// Copies each key to a file, with a directory for each "/" in the key: app/limits becomes the file
+// limits in the directory app. Files are replaced atomically.
+//
+// If there are both "a" and "a/b", the value of "a" is in a/%value. A key that is too long for the
+// file system is in %long/, under the digest of its name. The file %state has the MirrorState, and
+// %names the files that the mirror has written, with the digests of their values.
+//
+// Its open() also refuses a directory to which another mirror is writing. Files that others have
+// added to a copy, such as an editor's, stay. `replaces`: also replace the copy of another origin.
+// `process` must outlive the target.
+std::unique_ptr<MirrorTarget> make_directory_target(Process& process, std::filesystem::path root,
+                                                    bool replaces);
 
 }  // namespace conclave::mirror

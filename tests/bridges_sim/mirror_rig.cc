@@ -8,8 +8,7 @@
 #include <vector>
 
 #include "conclave/base/os/file.h"
-#include "conclave/mirror/cluster_target.h"
-#include "conclave/mirror/directory_target.h"
+#include "conclave/mirror/target.h"
 
 #include "tests/recipes_sim/store_faults.h"
 

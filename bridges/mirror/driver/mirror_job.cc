@@ -6,9 +6,8 @@
 
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
-#include "conclave/mirror/cluster_target.h"
 #include "conclave/mirror/copier.h"
-#include "conclave/mirror/directory_target.h"
+#include "conclave/mirror/target.h"
 #include "conclave/session/await.h"
 
 namespace conclave::mirror {

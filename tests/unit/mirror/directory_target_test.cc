@@ -1,5 +1,3 @@
-#include "conclave/mirror/directory_target.h"
-
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -15,6 +13,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/random.h"
+#include "conclave/mirror/target.h"
 
 #include "tests/support/fresh_directory.h"
 
