@@ -1,5 +1,5 @@
 conclave_room(fleetlock
-  SOURCES bridge.cc protocol.cc
+  SOURCES bridge.cc
   DEPENDS base store machine session http rollout
   LIBRARIES nlohmann_json::nlohmann_json)
 conclave_optimize_lightly(conclave_fleetlock)

@@ -2,14 +2,20 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cctype>
+#include <cstdint>
 #include <functional>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <utility>
 
+#include <nlohmann/json.hpp>
+
 #include "conclave/base/os/stop.h"
 #include "conclave/http/thread_pool.h"
+#include "conclave/machine/actions.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/windows.h"
@@ -20,6 +26,131 @@ namespace {
 
 constexpr std::chrono::seconds kAnswerTimeMax(24);
 constexpr std::chrono::seconds kZoneCheckInterval(10);
+
+// The FleetLock protocol in terms of a rollout. Success is 200 with no body; every other
+// answer is {"kind": one of a few words, "value": text for people}.
+
+struct Call {
+  enum class Kind : std::uint8_t {
+    pre_reboot,    // take the permit, or have it again
+    steady_state,  // give it back, if this id has it
+  };
+  Kind kind = Kind::pre_reboot;
+  std::string id{};
+  std::string group{};    // the rollout's name
+  std::string zone{};     // from a base URL that ends in /zone/NAME/; the protocol has none
+  std::string address{};  // from which the call came
+
+  // For people, since Zincati's ids are hashes: "ID (ADDRESS)".
+  std::string host() const { return address.empty() ? id : id + " (" + address + ")"; }
+};
+
+// Empty if it is absent or no string.
+std::string text_in(const nlohmann::json& object, const char* name) {
+  const auto found = object.find(name);
+  return found != object.end() && found->is_string() ? found->get<std::string>() : "";
+}
+
+http::Response error_response(int status, std::string_view kind, std::string_view value) {
+  return http::json_object_response(status,
+                                    {{"kind", std::string(kind)}, {"value", std::string(value)}});
+}
+
+http::Response unknown_group(const Call& call) {
+  return error_response(400, "unknown_group",
+                        "the group " + call.group + " has no plan: conclave rollout start " +
+                            call.group + " makes one");
+}
+
+// The error is the answer to a malformed request.
+Result<Call, http::Response> read_call(const http::Request& request) {
+  constexpr std::string_view kZone = "/zone/";
+  Call call{.address = request.peer_ip};
+  // Some clients append "/v1/…" to a base URL that ends with a slash.
+  std::string single_slashes;
+  std::ranges::unique_copy(request.path, std::back_inserter(single_slashes),
+                           [](char one, char next) { return one == '/' && next == '/'; });
+  std::string_view path = single_slashes;
+  if (const std::size_t end = path.rfind("/v1/");
+      path.starts_with(kZone) && end != std::string_view::npos && end > kZone.size()) {
+    call.zone = path.substr(kZone.size(), end - kZone.size());
+    path.remove_prefix(end);
+  }
+  if (path == "/v1/steady-state") {
+    call.kind = Call::Kind::steady_state;
+  } else if (path != "/v1/pre-reboot") {
+    return error_response(404, "not_found",
+                          "the paths are /v1/pre-reboot and /v1/steady-state; a base URL with a "
+                          "zone ends in /zone/NAME/, with the last slash");
+  }
+  if (request.method != "POST") {
+    return error_response(405, "method_not_allowed", "the method is POST")
+        .with_header("Allow", "POST");
+  }
+  if (request.header("fleet-lock-protocol") != "true") {
+    return error_response(400, "missing_header", "the header fleet-lock-protocol must be true");
+  }
+  // Zincati sends no Content-Type.
+  const auto body = nlohmann::json::parse(request.body, nullptr, /*allow_exceptions=*/false);
+  const auto parameters = body.find("client_params");
+  if (parameters == body.end() || !parameters->is_object()) {
+    return error_response(400, "decode_error",
+                          R"(the body is JSON in UTF-8: {"client_params":{"id":…,"group":…}})");
+  }
+  call.id = text_in(*parameters, "id");
+  call.group = text_in(*parameters, "group");
+  if (call.id.empty()) {
+    return error_response(400, "invalid_client_identity", "id must be a text that is not empty");
+  }
+  if (!is_group(call.group)) {
+    return error_response(400, "invalid_client_identity",
+                          "group must be a text of letters, digits, \".\" and \"-\"");
+  }
+  return call;
+}
+
+// The reason, in words that fit a FleetLock host.
+std::string text_of(const Call& call, const RolloutRefusal& refusal) {
+  if (refusal.reason != RolloutReason::no_drain_host) return refusal.text;
+  return "the plan of " + call.group +
+         " has --keep-up, which FleetLock hosts cannot honor, because they cannot be drained; "
+         "remove it with: conclave rollout set " +
+         call.group + " --keep-up none";
+}
+
+http::Response response_to(const Call& call, const RolloutRefusal& refusal) {
+  if (refusal.reason == RolloutReason::no_plan) return unknown_group(call);
+  return error_response(refusal.is_final() ? 409 : 423, name_of(refusal.reason),
+                        text_of(call, refusal));
+}
+
+http::Response response_to(const Call& call, const Error& error) {
+  if (error.code == Errc::not_found) return unknown_group(call);
+  if (error.code == Errc::invalid_argument) {
+    return error_response(400, "invalid_client_identity", error.message);
+  }
+  if (error.code == Errc::unknown_outcome) {
+    return error_response(503, "unknown_outcome", error.message);
+  }
+  if (machine::is_store_full(error)) return error_response(503, "store_full", error.message);
+  if (machine::is_transient(error.code) || error.code == Errc::resource_exhausted) {
+    return error_response(503, "unavailable", error.message);
+  }
+  return error_response(500, "internal_error", error.message);
+}
+
+// For what the HTTP server refuses by itself.
+http::Response server_refusal(int status, std::string_view why) {
+  const char* const own_fault = status == 503 ? "unavailable" : "internal_error";
+  return error_response(status, status == 500 || status == 503 ? own_fault : "bad_request", why);
+}
+
+// Whether the end of another host's reboot would lift the refusal. Against an operator's stop or a
+// closed window, some seconds of waiting hardly ever help.
+bool is_worth_waiting(const RolloutRefusal& refusal) {
+  return refusal.reason == RolloutReason::full || refusal.reason == RolloutReason::zone_full ||
+         refusal.reason == RolloutReason::queued;
+}
 
 RolloutRequest request_of(const Call& call) {
   return {.id = call.id,
@@ -174,6 +305,12 @@ class Bridge {
 };
 
 }  // namespace
+
+bool is_group(std::string_view name) {
+  return !name.empty() && std::ranges::all_of(name, [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '-';
+  });
+}
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   const auto bound = http::Server::bind(options.listener);

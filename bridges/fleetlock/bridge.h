@@ -3,9 +3,9 @@
 #include <chrono>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "conclave/fleetlock/protocol.h"
 #include "conclave/http/monitoring.h"
 #include "conclave/http/server.h"
 #include "conclave/store/store.h"
@@ -21,6 +21,9 @@ struct ServeOptions {
   http::ServerOptions listener{};
   http::OperatorLog log{};  // is informed of each permit that is given or given back
 };
+
+// Whether the protocol allows this name: letters, digits, "." and "-".
+bool is_group(std::string_view name);
 
 // Runs the whole bridge until a stop is requested. Errors: those of http::Server.
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
