@@ -5,6 +5,7 @@ Each event prints a line with what it has cost.
 import contextlib
 import os
 import shlex
+import shutil
 import signal
 import sys
 import time
@@ -38,6 +39,9 @@ class Cluster(Rig):
         self.servers[0].create(*settings)
         for server in reversed(self.servers):
             self.campaign(server)
+        # A new election would wait one TTL for its first leader.
+        self.until("a first leader", lambda: self.conclave("elect", "db", "--hand-over", self.servers[0].value).wait() == 0
+                   or self.registered("db"))
         self.writer = Writer(self.servers)
         self.addCleanup(self.writer.stopping.set)
         self.settle()
@@ -301,6 +305,28 @@ class Restarts(Cluster):
         self.max_lag = 0
         self.begin(SYNCHRONOUS)
         self.cold_start("cold start, stale node 3 TTLs ahead, --max-lag 0", 3 * self.ttl_s)
+
+    def test_a_wiped_store_on_which_a_stale_replica_starts_first(self) -> None:
+        self.begin()
+        for restarts_others in False, True:
+            stale = self.replicas[0]
+            others = [server for server in self.servers if server is not stale]
+            with self.event(f"wiped store, stale node 3 s ahead, the others {'restart' if restarts_others else 'keep running'}"):
+                self.fall_behind(stale)
+                self.stop_candidate(stale)
+                self.store.kill()
+                self.store.wait()
+                shutil.rmtree(self.folder / "store")
+                for server in others:
+                    self.cut(server, from_store=True)
+                    if restarts_others:
+                        server.power_off()
+                self.boot_store()
+                self.campaign(stale)
+                time.sleep(3)
+                self.network.heal()
+                for server in others if restarts_others else []:
+                    self.boot(server)
 
     def test_an_old_master_without_its_signal_file(self) -> None:
         self.begin(SYNCHRONOUS)
