@@ -1,83 +1,129 @@
-#include "conclave/front/calls/watch_call.h"
-
 #include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string_view>
 #include <utility>
 
 #include "conclave/api/rpc.pb.h"
+#include "conclave/api/watch_message.h"
+#include "conclave/front/calls/call_sink.h"
+#include "conclave/front/calls/streams.h"
+#include "conclave/front/grpc/grpc_call.h"
+#include "conclave/front/memory/watch_room.h"
 
 namespace conclave::front {
+namespace {
 
-void WatchCall::on_open() {
-  sink_ =
-      std::make_shared<CallSink<WatchCall>>(calls().mailbox, *this, std::move(credentials_), room_);
-  stream_ = calls().handler.open_watch(sink_);
-}
+// Watch. The core delivers a round of responses without waiting for the client. It delivers the
+// next one when all of them are sent and the Pacer allows it. The core encodes the responses, and
+// streams share their bytes.
+class WatchCall final : public GrpcCall {
+ public:
+  WatchCall(std::shared_ptr<Calls> calls, const Fields& head)
+      : GrpcCall(std::move(calls), head, Kind::endless),
+        credentials_(this->calls().credentials_of(head)) {}
 
-void WatchCall::on_message(std::string_view message) {
-  etcdserverpb::WatchRequest request;
-  std::optional<GrpcStatus> refusal = read_request(message, request);
-  if (!refusal && request.has_create_request() && client().share.retains_too_much()) {
-    refusal = too_much_retained();
-  }
-  if (refusal) {
+  void give_up(api::Refusal reason) override {
     stream_.reset();
-    return end(*refusal);
+    end(status_of(reason));
   }
-  if (stream_ == nullptr || request.request_union_case() == request.REQUEST_UNION_NOT_SET) return;
-  requests_bytes_ += decoded_bytes();
-  hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
-  if (++requests_under_way_ >= kRequestsMax) hold_back();
-  if (request.has_create_request()) {
-    stream_->create(std::move(*request.mutable_create_request()));
-  } else if (request.has_cancel_request()) {
-    stream_->cancel(request.cancel_request().watch_id());
-  } else {
-    stream_->request_progress();
-  }
-}
 
-void WatchCall::take(api::WatchBatch batch) {
-  for (api::WatchMessage& message : batch.messages) {
-    const std::string id = message.encoded_id();
-    std::string head = frame_head(id.size() + message.body->size()) + id;
-    // A body is charged in equal parts to all who hold it, so the batch must not stay one of them.
-    reply(std::move(head), std::move(message.body));
-    ++unacknowledged_;
-  }
-  if (unacknowledged_ > kUnacknowledgedMax) {
-    return end(status_of(api::Refusal::too_many_requests));
-  }
-  if (batch.requests_taken > 0) {
-    // The oldest requests are taken first; their sizes are not known any more.
-    const int left = std::max(requests_under_way_ - batch.requests_taken, 0);
-    requests_bytes_ = requests_bytes_ * static_cast<std::uint64_t>(left) /
-                      static_cast<std::uint64_t>(left + batch.requests_taken);
-  }
-  requests_under_way_ -= batch.requests_taken;
-  watchers_bytes_ = batch.held_bytes;
-  hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
-  if (requests_under_way_ <= kRequestsMax / 2) read_on();
-}
+ private:
+  // The most requests that may be on their way to the core at a time.
+  static constexpr int kRequestsMax = 64;
+  // Bounds the memory of unsent responses. The core delivers one round at a time, so a stream
+  // should never reach this limit. If it does, the server ends it and the client resumes.
+  static constexpr int kUnacknowledgedMax = 4096;
 
-void WatchCall::on_drained() {
-  room_->drained();
-  const int responses = std::exchange(unacknowledged_, 0);
-  if (responses == 0 || stream_ == nullptr) return;
-  calls().pacer.sent(responses, [self = shared_from_this(), this] {
-    if (stream_ != nullptr) stream_->acknowledge();
-  });
-}
+  friend class CallSink<WatchCall>;
+  static constexpr bool kAsksWhenTold = false;
 
-void WatchCall::give_up(api::Refusal reason) {
-  stream_.reset();
-  end(status_of(reason));
-}
+  void on_open() override {
+    sink_ = std::make_shared<CallSink<WatchCall>>(calls().mailbox, *this, std::move(credentials_),
+                                                  room_);
+    stream_ = calls().handler.open_watch(sink_);
+  }
 
-void WatchCall::on_over() {
-  room_->close();
-  hold(0, MemoryKind::retained);
-  stream_.reset();
-  if (sink_ != nullptr) sink_->forget();
+  void on_message(std::string_view message) override {
+    etcdserverpb::WatchRequest request;
+    std::optional<GrpcStatus> refusal = read_request(message, request);
+    if (!refusal && request.has_create_request() && client().share.retains_too_much()) {
+      refusal = too_much_retained();
+    }
+    if (refusal) {
+      stream_.reset();
+      return end(*refusal);
+    }
+    if (stream_ == nullptr || request.request_union_case() == request.REQUEST_UNION_NOT_SET) return;
+    requests_bytes_ += decoded_bytes();
+    hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
+    if (++requests_under_way_ >= kRequestsMax) hold_back();
+    if (request.has_create_request()) {
+      stream_->create(std::move(*request.mutable_create_request()));
+    } else if (request.has_cancel_request()) {
+      stream_->cancel(request.cancel_request().watch_id());
+    } else {
+      stream_->request_progress();
+    }
+  }
+
+  // As in etcd, a client that sends no more requests goes on watching.
+  void on_last_message() override {}
+
+  void on_drained() override {
+    room_->drained();
+    const int responses = std::exchange(unacknowledged_, 0);
+    if (responses == 0 || stream_ == nullptr) return;
+    calls().pacer.sent(responses, [self = shared_from_this(), this] {
+      if (stream_ != nullptr) stream_->acknowledge();
+    });
+  }
+
+  void on_over() override {
+    room_->close();
+    hold(0, MemoryKind::retained);
+    stream_.reset();
+    if (sink_ != nullptr) sink_->forget();
+  }
+
+  void take(api::WatchBatch batch) {
+    for (api::WatchMessage& message : batch.messages) {
+      const std::string id = message.encoded_id();
+      std::string head = frame_head(id.size() + message.body->size()) + id;
+      // A body is charged in equal parts to all who hold it, so the batch must not stay one of
+      // them.
+      reply(std::move(head), std::move(message.body));
+      ++unacknowledged_;
+    }
+    if (unacknowledged_ > kUnacknowledgedMax) {
+      return end(status_of(api::Refusal::too_many_requests));
+    }
+    if (batch.requests_taken > 0) {
+      // The oldest requests are taken first; their sizes are not known any more.
+      const int left = std::max(requests_under_way_ - batch.requests_taken, 0);
+      requests_bytes_ = requests_bytes_ * static_cast<std::uint64_t>(left) /
+                        static_cast<std::uint64_t>(left + batch.requests_taken);
+    }
+    requests_under_way_ -= batch.requests_taken;
+    watchers_bytes_ = batch.held_bytes;
+    hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
+    if (requests_under_way_ <= kRequestsMax / 2) read_on();
+  }
+
+  std::unique_ptr<const api::Credentials> credentials_;  // until sink_ takes them
+  std::shared_ptr<CallSink<WatchCall>> sink_;
+  const std::shared_ptr<WatchRoom> room_ = std::make_shared<WatchRoom>(lasting_share());
+  std::unique_ptr<WatchStream> stream_;
+  int requests_under_way_ = 0;        // that the core has not taken yet
+  int unacknowledged_ = 0;            // responses delivered since the last acknowledge()
+  std::uint64_t requests_bytes_ = 0;  // of those under way
+  std::uint64_t watchers_bytes_ = 0;  // that the core holds for this stream
+};
+
+}  // namespace
+
+std::shared_ptr<GrpcCall> make_watch_call(std::shared_ptr<Calls> calls, const Fields& head) {
+  return std::make_shared<WatchCall>(std::move(calls), head);
 }
 
 }  // namespace conclave::front

@@ -12,14 +12,8 @@
 
 #include "conclave/api/txn_stream.h"
 #include "conclave/base/check.h"
-#include "conclave/front/calls/health_call.h"
-#include "conclave/front/calls/keep_alive_call.h"
-#include "conclave/front/calls/observe_call.h"
-#include "conclave/front/calls/range_stream_call.h"
-#include "conclave/front/calls/snapshot_call.h"
-#include "conclave/front/calls/txn_stream_call.h"
+#include "conclave/front/calls/streams.h"
 #include "conclave/front/calls/unary_call.h"
-#include "conclave/front/calls/watch_call.h"
 #include "conclave/front/grpc/grpc_call.h"
 
 namespace conclave::front {
@@ -32,16 +26,6 @@ constexpr std::array<std::string_view, 17> kCodes{
     "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
-
-template <class Call>
-std::shared_ptr<GrpcCall> make(CallsPointer calls, const Fields& head) {
-  return std::make_shared<Call>(std::move(calls), head);
-}
-
-template <HealthCall::Method method>
-std::shared_ptr<GrpcCall> make_health(CallsPointer calls, const Fields& head) {
-  return std::make_shared<HealthCall>(std::move(calls), head, method);
-}
 
 template <class ApiCall>
 std::shared_ptr<GrpcCall> make_unary(CallsPointer calls, const Fields& head) {
@@ -108,13 +92,13 @@ GrpcRoutes::GrpcRoutes() {
   // etcd's Hash covers the whole file of its store, which differs between any two servers. Here it
   // covers the same as HashKV. Fields that both messages have bear the same numbers in them.
   routes_["/etcdserverpb.Maintenance/Hash"].make = make_unary<api::HashKvCall>;
-  routes_["/etcdserverpb.Maintenance/Snapshot"].make = make<SnapshotCall>;
-  routes_["/etcdserverpb.Lease/LeaseKeepAlive"].make = make<KeepAliveCall>;
-  routes_["/etcdserverpb.Watch/Watch"].make = make<WatchCall>;
-  routes_["/etcdserverpb.KV/RangeStream"].make = make<RangeStreamCall>;
-  routes_["/v3electionpb.Election/Observe"].make = make<ObserveCall>;
-  routes_["/grpc.health.v1.Health/Check"].make = make_health<HealthCall::Method::check>;
-  routes_["/grpc.health.v1.Health/Watch"].make = make_health<HealthCall::Method::watch>;
+  routes_["/etcdserverpb.Maintenance/Snapshot"].make = make_snapshot_call;
+  routes_["/etcdserverpb.Lease/LeaseKeepAlive"].make = make_keep_alive_call;
+  routes_["/etcdserverpb.Watch/Watch"].make = make_watch_call;
+  routes_["/etcdserverpb.KV/RangeStream"].make = make_range_stream_call;
+  routes_["/v3electionpb.Election/Observe"].make = make_observe_call;
+  routes_["/grpc.health.v1.Health/Check"].make = make_health_check_call;
+  routes_["/grpc.health.v1.Health/Watch"].make = make_health_watch_call;
   for (auto& [path, route] : routes_) route.type = type_of(name_of(path));
 }
 
@@ -152,7 +136,7 @@ std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
   }
   // It is no route, since the metrics count each of its transactions as a call.
   if (path == api::kTxnStreamPath) {
-    return std::make_shared<TxnStreamCall>(calls, head, [this, calls](const Fields& fields) {
+    return make_txn_stream_call(calls, head, [this, calls](const Fields& fields) {
       return open(calls, fields, api::kTxnPath);
     });
   }
