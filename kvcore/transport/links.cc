@@ -21,9 +21,7 @@
 #include "conclave/transport/peer_links.h"
 #include "conclave/transport/prober.h"
 #include "conclave/transport/reception.h"
-#include "conclave/transport/snapshots/incoming_snapshot.h"
 #include "conclave/transport/snapshots/outgoing_snapshot.h"
-#include "conclave/transport/unary_calls.h"
 
 namespace conclave::transport {
 namespace {
@@ -128,7 +126,7 @@ Result<void> Links::Parts::listen() {
   if (server == nullptr) return listener->build_error();
   for (const Url& url : listener->urls()) urls.push_back(url.text());
   IncomingLink::await(*reception);
-  IncomingSnapshot::await(*reception);
+  await_snapshots(*reception);
   await_unary_calls(*reception);
   loop->start();
   loop->post([this] { watch_snapshots(); });

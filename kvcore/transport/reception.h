@@ -27,4 +27,9 @@ struct Reception : Context {
       service;
 };
 
+// Both accept the calls of peers, one after the other: those of Snapshot, and those of Describe and
+// FetchSnapshot.
+void await_snapshots(Reception& reception);
+void await_unary_calls(Reception& reception);
+
 }  // namespace conclave::transport

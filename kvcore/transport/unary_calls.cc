@@ -1,10 +1,9 @@
-#include "conclave/transport/unary_calls.h"
-
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "conclave/transport/incoming_link.h"
+#include "conclave/transport/reception.h"
 #include "conclave/transport/snapshots/snapshot_offers.h"
 
 namespace conclave::transport {
