@@ -319,11 +319,10 @@ void RunnerProcess::check_exit_status() {
   if (!has_ended_by_itself_ || end_.wait_status != 0) {
     return simulation_.fail(lineage_ + " has not succeeded, and exits with 0");
   }
-  for (const auto& [key, kv] : simulation_.server.store().keys()) {
-    const auto holder = semaphore::Holder::decode(semaphore::Keys("s"), kv);
-    if (holder && lineage_of(*holder) == lineage_ && !setting_.loses_history) {
-      simulation_.fail(lineage_ + " exits with 0, and is still held");
-    }
+  // Another host may have taken the permit over meanwhile, under a key of its own.
+  const std::string& key = host_.pinned ? pinned_.value().holder().key : permit_->key();
+  if (simulation_.server.store().find(key) != nullptr && !setting_.loses_history) {
+    simulation_.fail(lineage_ + " exits with 0, and is still held");
   }
 }
 
