@@ -60,9 +60,14 @@ void FailoverChecker::check_max_lag(const Replica& replica, const std::string& k
     return simulation_.fail(who + " is chosen by a position from before its last hook");
   }
   if (was_restored_) return;
-  if (replica.read_at < ended_at_) simulation_.fail(who + " is chosen by an old position");
-  if (!handed_over_.contains(key) || replica.position >= final_position_) return;
-  simulation_.fail("the hand-over to " + who + " loses data");
+  // A successor is read before the leader's key is gone, and has to meet the stricter rule.
+  if (handed_over_.contains(key)) {
+    if (replica.position < final_position_)
+      simulation_.fail("the hand-over to " + who + " loses data");
+  } else if (replica.read_at < ended_at_ && (&replica != leader_ || replica.takes_writes)) {
+    // The leader's own data is final from its demotion on, which may end before its term does.
+    simulation_.fail(who + " is chosen by an old position");
+  }
 }
 
 void FailoverChecker::check_preference(const Replica& replica, const Mark& given) {

@@ -40,7 +40,7 @@ TEST(FailoverSimulation, AHandOverWaitsForAReplicaThatWasJustRewound) {
     if (simulation.leader() != former) simulation.fail("the hand-over loses data");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "loses data"}});
+  expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "its last hook"}});
 }
 
 TEST(FailoverSimulation, AnAbandonedPositionWinsNeitherAFailoverNorAStepDown) {

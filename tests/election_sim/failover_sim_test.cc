@@ -37,6 +37,32 @@ TEST(FailoverSimulation, AnOrdinaryFailoverWaitsForNobody) {
   }
 }
 
+TEST(FailoverSimulation, AnOrdinaryFailoverTakesOneReadingUnderAMaximumLagAndOtherwiseNone) {
+  for (const election::Rank max_lag : {election::Rank(), election::Rank(100)}) {
+    for (const Incident cause :
+         {Incident::quit, Incident::illness, Incident::kill, Incident::step_down}) {
+      FailoverSimulation simulation(1, false);
+      for (Replica& replica : simulation.replicas()) replica.read_time = 600ms;
+      simulation.start_calm(max_lag, 10s);
+      Replica& former = *simulation.leader();
+      // A successor that has yet to receive the last writes would need another reading.
+      former.takes_writes = false;
+      simulation.advance(2s);
+      former.is_retired = true;
+      const std::string key = simulation.snapshot().queue.front().kv.key;
+      if (cause == Incident::quit) former.process->quit();
+      if (cause == Incident::illness) former.healthy = false;
+      if (cause == Incident::kill) former.process->kill();
+      if (cause == Incident::step_down) simulation.step_down();
+      while (simulation.snapshot().is_head(key) && simulation.snapshot().ready)
+        simulation.advance(1ms);
+      simulation.advance(max_lag ? 1s : 250ms);
+      EXPECT_TRUE(simulation.snapshot().ready) << "cause " << static_cast<int>(cause);
+      EXPECT_FALSE(simulation.snapshot().is_head(key) || simulation.failed());
+    }
+  }
+}
+
 TEST(FailoverSimulation, AStaleCandidateWaitsOneTtlOrUntilItsDeadline) {
   for (const bool has_deadline : {false, true}) {
     FailoverSimulation simulation(1, false);

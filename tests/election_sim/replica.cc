@@ -56,15 +56,17 @@ void ReplicaProcess::check_and_read() {
   const std::optional<bool> is_healthy =
       candidacy_.on_check(executor_.now(), candidacy_.expectation().serial, passes);
   if (is_healthy) core_->set_healthy(*is_healthy);
-  read_position();
+  if (!is_reading_) read_position();
   executor_.run_at(executor_.now() + 1s, [this] { check_and_read(); });
 }
 
 void ReplicaProcess::read_position() {
+  is_reading_ = true;
   executor_.run_at(executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
                    [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
                     position = replica_.position] {
                      if (reading != reading_) return;
+                     is_reading_ = false;
                      replica_.read_at = began;
                      core_->set_rank(position, serial);
                    });

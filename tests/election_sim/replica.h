@@ -91,6 +91,7 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   Instant timer_ = Instant::max();
   std::uint64_t hook_ = 0;
   std::uint64_t reading_ = 0;
+  bool is_reading_ = false;
   std::uint64_t asked_serial_ = 0;
 };
 

@@ -107,6 +107,7 @@ bool CandidateMachine::is_eligible() const {
 Entry CandidateMachine::entry() const {
   Entry entry = merit_.entry();
   const PlaceState state = place_.state();
+  entry.awaits_successor = state == PlaceState::catching_up;
   entry.holds = pause_.kept_key();
   entry.has_let_go = !entry.holds.empty() && role_.has_stopped() && !role_.is_letting_go() &&
                      !role_.has_guard_order();

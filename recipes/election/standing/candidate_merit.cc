@@ -82,7 +82,8 @@ void CandidateMerit::judge(Instant now, const Snapshot& snapshot, const Situatio
                             request->to == situation.queue_key &&
                             memory_.view().vacant_after() == 0;
   if (config.max_lag) {
-    note_need_for_position(now, situation, is_successor && !snapshot.ready);
+    const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
+    note_need_for_position(now, situation, leader != nullptr && leader->awaits_successor);
     // A running leader's position moves on between two readings, so only a new reading can show
     // that this candidate has fallen behind. A successor stays, because the leader waits for it.
     const bool is_final = memory_.view().vacant_after() != 0 && is_fresh();
@@ -130,23 +131,24 @@ void CandidateMerit::note_terms() {
 }
 
 void CandidateMerit::note_need_for_position(Instant now, const Situation& situation,
-                                            bool is_successor) {
+                                            bool is_awaited) {
   const Memory& view = memory_.view();
   const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
                        view.paused_term()->id == memory_.own_term();
   TermId ended = situation.catches_up || resumes ? memory_.own_term() : view.vacant_after();
   // A leader's position is final only after its demotion.
   if (!role_.has_stopped()) ended = 0;
-  const bool is_new = std::exchange(to_read_after_, ended) != ended;
-  if (is_new) facts_.read_after = 0;
-  const bool is_awaited = is_successor || (situation.catches_up && is_unread_);
-  if (is_new && ended != 0) {
-    needed_serial_ = asked_serial_ + 1;
-  } else if (!is_awaited || answered_serial_ < asked_serial_ ||
-             !context_.is_due(now, ask_again_at_)) {
-    return;
+  if (std::exchange(to_read_after_, ended) != ended) {
+    facts_.read_after = 0;
+    if (ended != 0) needed_serial_ = asked_serial_ + 1;
   }
-  ask_for_position(now);
+  // A successor reads at the same time as the demoted leader, and then until it has caught up.
+  const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
+  const bool repeats = is_awaited || (situation.catches_up && is_unread_);
+  if (asked_serial_ < needed_serial_ || has_begun ||
+      (repeats && answered_serial_ >= asked_serial_ && context_.is_due(now, ask_again_at_))) {
+    ask_for_position(now);
+  }
 }
 
 void CandidateMerit::ask_for_position(Instant now) {

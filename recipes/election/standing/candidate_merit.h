@@ -53,7 +53,7 @@ class CandidateMerit {
 
  private:
   void note_terms();
-  void note_need_for_position(Instant now, const Situation& situation, bool is_successor);
+  void note_need_for_position(Instant now, const Situation& situation, bool is_awaited);
   void judge(Instant now, const Snapshot& snapshot, const Situation& situation);
   void ask_for_position(Instant now);
   std::string find_hindrance(Instant now, const Snapshot& snapshot, const Situation& situation);
@@ -76,6 +76,7 @@ class CandidateMerit {
   std::uint64_t asked_serial_ = 0;       // of the latest request
   std::uint64_t answered_serial_ = 0;
   Instant ask_again_at_{};
+  bool was_awaited_ = false;  // by a demoted leader, as its successor
 };
 
 }  // namespace conclave::election

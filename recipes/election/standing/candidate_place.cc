@@ -229,6 +229,7 @@ bool CandidatePlace::lingers() const {
 bool CandidatePlace::waits_for_others(Instant now, const Snapshot& snapshot) {
   const CandidateConfig& config = context_.config;
   if (!config.remembers || (snapshot.given && snapshot.given->force)) return false;
+  if (snapshot.given && snapshot.given->has_caught_up && !merit_.is_outdated()) return false;
   if (!merit_.is_fresh()) return true;
   if (snapshot.given && snapshot.given->by_operator) return false;
   if (snapshot.given && !config.max_lag) return false;
@@ -303,6 +304,7 @@ void CandidatePlace::give(Instant now) {
   if (successor == nullptr || is_unchecked) return leave();
   std::optional<Mark> mark;
   if (!is_store_full_) mark = request != nullptr ? *request : Mark{};
+  if (mark) mark->has_caught_up = state_ == State::handing_over && is_lag_guarded();
   request_ = context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(mark)));
 }
 

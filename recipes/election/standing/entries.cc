@@ -25,12 +25,19 @@ std::optional<Mark> mark_about(const Snapshot& snapshot, const KeyValue& kv) {
 
 // The flags and the term ids of an entry, by their names. Only those that are set are written.
 constexpr std::pair<const char*, bool Entry::*> kEntryFlags[] = {
-    {"changing", &Entry::changing},         {"preempts", &Entry::preempts},
-    {"knows_pauses", &Entry::knows_pauses}, {"must_follow", &Entry::must_follow},
-    {"may_pause", &Entry::may_pause},       {"never_leads", &Entry::never_leads},
-    {"unread", &Entry::is_unread},          {"new", &Entry::is_new},
-    {"has_let_go", &Entry::has_let_go},     {"follow_runs", &Entry::follow_runs},
-    {"follow_fails", &Entry::follow_fails}, {"outdated", &Entry::is_outdated}};
+    {"changing", &Entry::changing},
+    {"preempts", &Entry::preempts},
+    {"knows_pauses", &Entry::knows_pauses},
+    {"must_follow", &Entry::must_follow},
+    {"may_pause", &Entry::may_pause},
+    {"never_leads", &Entry::never_leads},
+    {"unread", &Entry::is_unread},
+    {"new", &Entry::is_new},
+    {"has_let_go", &Entry::has_let_go},
+    {"follow_runs", &Entry::follow_runs},
+    {"follow_fails", &Entry::follow_fails},
+    {"outdated", &Entry::is_outdated},
+    {"awaits_successor", &Entry::awaits_successor}};
 constexpr std::pair<const char*, TermId Entry::*> kEntryTerms[] = {
     {"seen", &Entry::seen},
     {"synced", &Entry::synced},
@@ -170,7 +177,12 @@ bool Entry::is_held_by_max_lag() const {
 }
 
 Mark Mark::given() const {
-  return {.key = to, .by_operator = by_operator, .round = round, .entry = entry, .force = force};
+  return {.key = to,
+          .by_operator = by_operator,
+          .round = round,
+          .entry = entry,
+          .force = force,
+          .has_caught_up = has_caught_up};
 }
 
 std::string Mark::encode() const {
@@ -183,6 +195,7 @@ std::string Mark::encode() const {
   if (since_ms != 0) fields.set("since_ms", since_ms);
   if (!entry.empty()) fields.set("entry", entry);
   if (force) fields.set("force", 1);
+  if (has_caught_up) fields.set("caught_up", 1);
   return fields.encode();
 }
 
@@ -196,7 +209,8 @@ std::optional<Mark> Mark::decode(std::string_view value) {
               .outcome = fields->text("outcome"),
               .since_ms = fields->number("since_ms").value_or(0),
               .entry = fields->text("entry"),
-              .force = fields->has("force")};
+              .force = fields->has("force"),
+              .has_caught_up = fields->has("caught_up")};
 }
 
 Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,

@@ -79,8 +79,9 @@ struct Entry {
   // A hook may have changed the data since the latest reading began. The rank and the position are
   // then only for display: a follow hook that rewinds the service lowers them.
   bool is_outdated = false;
-  bool is_new = false;      // it is in its first TTL, and may wait for a better candidate
-  bool has_let_go = false;  // a pause keeps its key, and nothing will demote its service
+  bool is_new = false;            // it is in its first TTL, and may wait for a better candidate
+  bool has_let_go = false;        // a pause keeps its key, and nothing will demote its service
+  bool awaits_successor = false;  // it has been demoted, and its successor has yet to catch up
   bool follow_runs = false;
   bool follow_fails = false;
   TermId seen = 0;        // the latest promoted term that it knows
@@ -130,7 +131,8 @@ struct Mark {
   std::int64_t since_ms = 0;
   // The key of the successor's entry. It invites a successor that keeps out of the queue.
   std::string entry{};
-  bool force = false;  // no maximum lag applies to that successor
+  bool force = false;          // no maximum lag applies to that successor
+  bool has_caught_up = false;  // that successor has reached the leader's final position
 
   // Of a request: what its successor is told with the turn.
   Mark given() const;
