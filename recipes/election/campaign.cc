@@ -25,7 +25,7 @@ Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
   config.force = options.force;
   config.deadline = options.deadline.value_or(Instant::max());
   const auto warn = [&](const HandOverMachine::Fact& fact) {
-    if (options.on_warning) options.on_warning(std::get<HandOverMachine::Warning>(fact).text);
+    if (options.on_warning) options.on_warning(std::get<HandOverWarning>(fact).text);
   };
   return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)),
                                 options.stop, std::nullopt, warn);

@@ -1,6 +1,7 @@
 #include "conclave/election/standing/hand_over.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
@@ -48,37 +49,21 @@ std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std
 }  // namespace
 
 HandOverMachine::HandOverMachine(HandOverConfig config)
-    : config_(std::move(config)), keys_(config_.name), reader_(config_.name) {}
+    : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
 
-void HandOverMachine::start(Clocks clocks) {
-  if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
-  answer_by_ = clocks.now + kFirstAnswerTimeout;
-  readings_by_ = clocks.now + kReadingTimeout;
-  reader_.want(clocks.now, SnapshotReader::Interest::entries);
-  advance(clocks);
+void HandOverMachine::step(Clocks clocks, const Snapshot& snapshot) {
+  memory_ = snapshot.observe(snapshot.memory, clocks.wall_ms);
+  may_be_stored_ ? judge(clocks.now, snapshot) : ask(clocks.now, snapshot);
 }
 
-void HandOverMachine::advance(Clocks clocks) {
-  const Instant now = clocks.now;
-  if (ended_) return;
-  if (now >= send_at_) send_at_ = Instant::max();
-  if (now >= readings_by_) readings_by_ = Instant::max();
-  const Snapshot* snapshot = reader_.snapshot();
-  if (snapshot != nullptr && !sending_) {
-    answer_by_ = Instant::max();
-    memory_ = snapshot->observe(snapshot->memory, clocks.wall_ms);
-    may_be_stored_ ? judge(now, *snapshot) : ask(now, *snapshot);
+void HandOverMachine::time_out() {
+  if (is_stored_) {
+    end(Error{Errc::timed_out, "timed out: the hand-over has not ended yet; the request stands"});
+  } else if (may_be_stored_ || is_sending()) {
+    end(Error{Errc::unknown_outcome, "no answer from the store; the request may have arrived"});
+  } else {
+    fail(Errc::unavailable, "no answer from the store");
   }
-  if (now >= std::min(answer_by_, config_.deadline)) {
-    if (is_stored_) {
-      end(Error{Errc::timed_out, "timed out: the hand-over has not ended yet; the request stands"});
-    } else if (may_be_stored_ || sending_) {
-      end(Error{Errc::unknown_outcome, "no answer from the store; the request may have arrived"});
-    } else {
-      fail(Errc::unavailable, "no answer from the store");
-    }
-  }
-  if (!ended_) reader_.move_actions(actions_);
 }
 
 void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
@@ -90,8 +75,9 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     return fail(Errc::not_found,
                 former_ ? "the leader's term has ended meanwhile" : "nobody leads " + config_.name);
   }
-  if (readings_by_ != Instant::max() && snapshot.acting_leader() != nullptr &&
-      std::ranges::any_of(snapshot.queue, is_about_to_be_read)) {
+  if (snapshot.acting_leader() != nullptr &&
+      std::ranges::any_of(snapshot.queue, is_about_to_be_read) &&
+      !has_run_for(now, kReadingTimeout)) {
     return;
   }
   const Place* successor = choose(snapshot);
@@ -122,7 +108,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
                                     "an older release, or has no right to " + keys_.root);
   }
-  if (send_at_ != Instant::max() || !check_lag(snapshot, successor->entry)) return;
+  if (!may_send() || !check_lag(snapshot, successor->entry)) return;
   if (pending != nullptr && pending->by_operator && (pending->force || !config_.force)) {
     former_ = head.leader();
     may_be_stored_ = is_stored_ = true;
@@ -130,7 +116,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   }
   Mark request{.by_operator = true, .force = config_.force};
   if (config_.force && successor->entry) request.entry = successor->entry->key;
-  send(now, snapshot, request_txn(keys_, snapshot, *successor, std::move(request)));
+  send_request(now, snapshot, request_txn(keys_, snapshot, *successor, std::move(request)));
 }
 
 // Null: no successor is in the queue.
@@ -173,7 +159,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   if (pending != nullptr && pending->by_operator && pending->entry != best->key) {
     return fail(Errc::would_block, "another hand-over is under way");
   }
-  if (send_at_ != Instant::max()) return;
+  if (!may_send()) return;
   if (config_.steps_down) config_.successor = best->process.label;
   invited_ = best->key;
   successor_key_.clear();
@@ -185,7 +171,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     txn.compares.push_back(created_at(request.key, snapshot.queue.front().kv.create_revision));
   }
   txn.success.emplace_back(Put{.key = keys_.request, .value = request.encode()});
-  send(now, snapshot, std::move(txn));
+  send_request(now, snapshot, std::move(txn));
 }
 
 // Returns whether the hand-over may go ahead.
@@ -209,18 +195,16 @@ bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<En
   if (is_guarded) {
     fail(Errc::not_found, config_.successor + doubt);
   } else if (!std::exchange(has_warned_, true)) {
-    actions_.emplace_back(Warning{config_.successor + doubt + "; it may lack the newest data"});
+    actions_.emplace_back(
+        HandOverWarning{config_.successor + doubt + "; it may lack the newest data"});
   }
   return !is_guarded;
 }
 
-void HandOverMachine::send(Instant now, const Snapshot& snapshot, Txn txn) {
+void HandOverMachine::send_request(Instant now, const Snapshot& snapshot, Txn txn) {
   former_ = snapshot.queue.empty() ? Leader{} : snapshot.queue.front().leader();
   earlier_request_ = snapshot.request_revision;
-  sending_ = true;
-  // A pause that has come meanwhile would leave the request unanswered.
-  txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
-  actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
+  send(now, snapshot, std::move(txn));
 }
 
 void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
@@ -282,57 +266,18 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
                                    " has failed; it keeps the turn, and repeats the demotion")});
 }
 
-void HandOverMachine::on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
-  sending_ = false;
-  if (answer) {
-    if (answer->succeeded) may_be_stored_ = is_stored_ = true;
-  } else if (machine::is_transient(answer.error().code)) {
-    if (answer.error().code != Errc::unavailable) may_be_stored_ = true;
-    send_at_ = clocks.now + kPauseBeforeAskingAgain;
-  } else {
-    return end(answer.error());
-  }
-  reader_.refresh(clocks.now);
-  advance(clocks);
-}
-
-void HandOverMachine::on_get(Clocks clocks, std::uint64_t request,
-                             const Result<GetResult>& answer) {
-  const Result<void> read = reader_.on_get(clocks.now, request, answer);
-  if (!read) end(read.error());
-  advance(clocks);
-}
-
-void HandOverMachine::on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
-  const Result<void> heard = reader_.on_watch(clocks.now, watch, notice);
-  if (!heard) end(heard.error());
-  advance(clocks);
-}
-
-void HandOverMachine::on_timer(Clocks clocks) {
-  reader_.on_timer(clocks.now);
-  advance(clocks);
+void HandOverMachine::on_written(const Result<TxnResult>& answer) {
+  if (answer && answer->succeeded) may_be_stored_ = is_stored_ = true;
+  if (!answer && answer.error().code != Errc::unavailable) may_be_stored_ = true;
 }
 
 void HandOverMachine::give_up(Clocks, bool) {
-  if (!may_be_stored_ && !sending_) return fail(Errc::cancelled, "the hand-over was cancelled");
+  if (!may_be_stored_ && !is_sending()) return fail(Errc::cancelled, "the hand-over was cancelled");
   end(Error{Errc::cancelled, "the wait was cancelled; the hand-over goes on"});
 }
 
 void HandOverMachine::fail(Errc code, const std::string& why) {
   end(Error{code, may_be_stored_ ? why : why + "; nothing was done"});
-}
-
-void HandOverMachine::end(Result<HandOver> result) {
-  if (!std::exchange(ended_, true)) actions_.emplace_back(Ended{std::move(result)});
-}
-
-std::vector<HandOverMachine::Action> HandOverMachine::take_actions() {
-  return std::exchange(actions_, {});
-}
-
-Instant HandOverMachine::timer() const {
-  return std::min({answer_by_, config_.deadline, send_at_, readings_by_, reader_.timer()});
 }
 
 }  // namespace conclave::election

@@ -1,6 +1,5 @@
 #include "conclave/election/standing/pause.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
@@ -28,29 +27,16 @@ std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
 }  // namespace
 
 PauseMachine::PauseMachine(PauseConfig config)
-    : config_(std::move(config)), keys_(config_.name), reader_(config_.name) {}
+    : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
 
-void PauseMachine::start(Clocks clocks) {
-  if (config_.name.empty()) return end(Error{Errc::invalid_argument, "a name must not be empty"});
-  answer_by_ = clocks.now + kFirstAnswerTimeout;
-  reader_.want(clocks.now, SnapshotReader::Interest::entries);
-  advance(clocks);
+void PauseMachine::step(Clocks clocks, const Snapshot& snapshot) {
+  if (may_send()) config_.resumes ? resume(clocks, snapshot) : pause(clocks, snapshot);
 }
 
-void PauseMachine::advance(Clocks clocks) {
-  if (ended_) return;
-  if (clocks.now >= send_at_) send_at_ = Instant::max();
-  const Snapshot* snapshot = reader_.snapshot();
-  if (snapshot != nullptr && !sending_ && send_at_ == Instant::max()) {
-    answer_by_ = Instant::max();
-    config_.resumes ? resume(clocks, *snapshot) : pause(clocks, *snapshot);
-  }
-  if (clocks.now >= answer_by_ || (clocks.now >= config_.deadline && !has_begun_)) {
-    end(Error{Errc::unavailable, "no answer from the store; nothing was done"});
-  } else if (clocks.now >= config_.deadline) {
-    end(Error{Errc::timed_out, "timed out: the leader has not confirmed yet; the request stands"});
-  }
-  if (!ended_) reader_.move_actions(actions_);
+void PauseMachine::time_out() {
+  end(has_begun_ ? Error{Errc::timed_out,
+                         "timed out: the leader has not confirmed yet; the request stands"}
+                 : Error{Errc::unavailable, "no answer from the store; nothing was done"});
 }
 
 void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
@@ -86,8 +72,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   const std::optional<Pause>& pause = snapshot.memory.pause;
   if (!pause) {
     if (to_revoke_ != 0) {
-      sending_ = true;
-      actions_.emplace_back(
+      send(
           machine::SendRevoke{std::exchange(to_revoke_, 0), clocks.now + machine::kRequestTimeout});
     } else if (!snapshot.is_head(kept_key_) || snapshot.ready) {
       succeed(snapshot);
@@ -123,10 +108,8 @@ void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<
                          Txn txn) {
   Memory memory = snapshot.memory;
   memory.pause = std::move(pause);
-  txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
   txn.success.emplace_back(memory.put(keys_.memory));
-  sending_ = true;
-  actions_.emplace_back(machine::SendTxn{0, std::move(txn), clocks.now + machine::kRequestTimeout});
+  send(clocks.now, snapshot, std::move(txn));
 }
 
 void PauseMachine::succeed(const Snapshot& snapshot) {
@@ -135,57 +118,13 @@ void PauseMachine::succeed(const Snapshot& snapshot) {
   end(std::move(change));
 }
 
-void PauseMachine::on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
-  sending_ = false;
-  if (!answer) {
-    if (!machine::is_transient(answer.error().code)) return end(answer.error());
-    send_at_ = clocks.now + kPauseBeforeAskingAgain;
-  } else if (!answer->succeeded) {
-    to_revoke_ = 0;
-  }
-  reader_.refresh(clocks.now);
-  advance(clocks);
-}
-
-// The operator may lack the right to the registry's key on that lease. The next leader overwrites
-// that key in any case.
-void PauseMachine::on_revoke(Clocks clocks, const Result<void>&) {
-  sending_ = false;
-  advance(clocks);
-}
-
-void PauseMachine::on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
-  const Result<void> read = reader_.on_get(clocks.now, request, answer);
-  if (!read) end(read.error());
-  advance(clocks);
-}
-
-void PauseMachine::on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
-  const Result<void> heard = reader_.on_watch(clocks.now, watch, notice);
-  if (!heard) end(heard.error());
-  advance(clocks);
-}
-
-void PauseMachine::on_timer(Clocks clocks) {
-  reader_.on_timer(clocks.now);
-  advance(clocks);
+void PauseMachine::on_written(const Result<TxnResult>& answer) {
+  if (answer && !answer->succeeded) to_revoke_ = 0;
 }
 
 void PauseMachine::give_up(Clocks, bool) {
   end(Error{Errc::cancelled, has_begun_ ? "the wait was cancelled; the request may stand"
                                         : "cancelled; nothing was done"});
-}
-
-void PauseMachine::end(Result<PauseChange> result) {
-  if (!std::exchange(ended_, true)) actions_.emplace_back(Ended{std::move(result)});
-}
-
-std::vector<PauseMachine::Action> PauseMachine::take_actions() {
-  return std::exchange(actions_, {});
-}
-
-Instant PauseMachine::timer() const {
-  return std::min({answer_by_, config_.deadline, send_at_, reader_.timer()});
 }
 
 }  // namespace conclave::election

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,11 +15,6 @@
 #include "conclave/store/store.h"
 
 namespace conclave::election {
-
-// For an operator's operations: how long the first read may take, and the pause after a write that
-// was not answered.
-inline constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
-inline constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
 
 // The part of a machine that reads an election at one revision, and again when a watch says that it
 // has changed. Events only wake it, since those of several watches come in no common order. The
