@@ -1,5 +1,5 @@
 conclave_room(election
-  SOURCES async_calls.cc election.cc observer.cc observer_core.cc observer_machine.cc
+  SOURCES election.cc observer.cc observer_core.cc observer_machine.cc
           campaign.cc candidate.cc election_status.cc summary.cc
           standing/candidate_core.cc standing/candidate_machine.cc standing/candidate_place.cc
           standing/candidate_memory.cc standing/candidate_merit.cc standing/candidate_pause.cc

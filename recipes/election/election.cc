@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/session/session_core.h"
+#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {
@@ -31,6 +32,12 @@ Result<Leadership> Election::campaign(std::string value, const AcquireOptions& o
   auto turn = session::wait_for_turn(session_, turn_config(std::move(value)), options);
   if (!turn) return turn.error();
   return Leadership(*std::move(turn));
+}
+
+void Election::async_campaign(std::string value, AsyncOptions options, Handler<Leadership> done) {
+  session::async_wait_for_turn(
+      session_, turn_config(std::move(value)), std::move(options),
+      session::with_handle(std::move(done), [](auto turn) { return Leadership(std::move(turn)); }));
 }
 
 Result<Leadership> Election::try_campaign(std::string value) {

@@ -1,11 +1,10 @@
 #include "conclave/runner/policies/election_checks.h"
 
-#include <charconv>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 
 namespace conclave::runner {
@@ -13,10 +12,7 @@ namespace {
 
 Result<std::int64_t> number_in(const Result<std::string>& output) {
   if (!output) return output.error();
-  const std::string_view text = trimmed(*output);
-  std::int64_t number = 0;
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && rest == text.data() + text.size()) return number;
+  if (const auto number = parse_integer<std::int64_t>(trimmed(*output))) return *number;
   return Error{Errc::io, "has not printed one whole number of 64 bits"};
 }
 

@@ -15,6 +15,7 @@
 #include "conclave/election/standing/entry_writer.h"
 #include "conclave/election/standing/role.h"
 #include "conclave/election/standing/snapshot_reader.h"
+#include "conclave/session/turn/claim_machine.h"
 #include "conclave/session/turn/turn_machine.h"
 
 namespace conclave::election {
@@ -116,6 +117,10 @@ struct CandidateContext {
   bool is_due(Instant now, Instant when) {
     if (now < when) wake_at = std::min(wake_at, when);
     return now >= when;
+  }
+  // Whether the session is lost, or so close to its end that a term has to stop.
+  bool is_out_of_time(session::Moment moment) {
+    return !moment.session_valid() || is_due(moment.now, moment.valid_until - config.stop_margin);
   }
   // Returns the request's id, which is never 0.
   std::uint64_t send(Instant now, Txn txn) {

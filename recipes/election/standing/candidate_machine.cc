@@ -166,10 +166,7 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   }
   const Term* own = memory_.view().find(memory_.own_term());
   if (own != nullptr && own->is_disputed) return StopReason::lost;
-  if (!moment.session_valid() ||
-      context_.is_due(moment.now, moment.valid_until - context_.config.stop_margin)) {
-    return StopReason::out_of_time;
-  }
+  if (context_.is_out_of_time(moment)) return StopReason::out_of_time;
   if (!role_.is_healthy() && !CONCLAVE_PLANTED(ill_leader_stays)) return StopReason::ill;
   if (context_.ending) return StopReason::quit;
   if (role_.state() == RoleState::leading && place_.is_asked()) return StopReason::hand_over;

@@ -18,9 +18,9 @@ constexpr std::size_t kOperationsMax = 100;
 
 }  // namespace
 
-bool CandidateMemory::update(session::Moment moment) {
+void CandidateMemory::update(session::Moment moment) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return false;
+  if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return;
   version_ = snapshot->version();
   has_changed_ = false;
   Memory view = snapshot->memory;
@@ -50,7 +50,6 @@ bool CandidateMemory::update(session::Moment moment) {
   view_.trim();
   is_stored_ = view_.is_stored_as(snapshot->memory);
   if (is_stored_) differs_since_.reset();
-  return true;
 }
 
 void CandidateMemory::on_session_changed() {

@@ -21,8 +21,8 @@ class CandidateMemory {
  public:
   explicit CandidateMemory(CandidateContext& context) : context_(context) {}
 
-  // Takes the newest snapshot into account. Returns whether view() may have changed.
-  bool update(session::Moment moment);
+  // Takes the newest snapshot into account.
+  void update(session::Moment moment);
   void write_if_due(Instant now);
   // Ignores the answers to requests of others.
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);

@@ -19,16 +19,20 @@ constexpr Duration kCampaignTime = std::chrono::seconds(1);
 
 CandidateMerit::CandidateMerit(CandidateContext& context, const CandidateMemory& memory,
                                const CandidateRole& role)
-    : context_(context),
-      memory_(memory),
-      role_(role),
-      is_unread_(context.config.awaits_rank || !context.config.rank) {
-  if (!is_unread_) facts_.position = context.config.rank;
+    : context_(context), memory_(memory), role_(role) {
+  const CandidateConfig& config = context.config;
+  facts_.candidate = context.candidate;
+  facts_.must_follow = config.has_follow_hook;
+  facts_.may_pause = config.may_pause;
+  facts_.never_leads = config.never_leads;
+  facts_.max_lag = config.max_lag;
+  facts_.is_unread = config.awaits_rank || !config.rank;
+  if (!facts_.is_unread) facts_.position = config.rank;
 }
 
 void CandidateMerit::on_position(Rank position, std::uint64_t serial) {
-  if (position && !is_unread_ && position != facts_.position) has_moved_ = true;
-  is_unread_ = !position;
+  if (position && !facts_.is_unread && position != facts_.position) has_moved_ = true;
+  facts_.is_unread = !position;
   if (position) facts_.position = position;
   is_judged_ = false;
   answered_serial_ = std::max(answered_serial_, serial);
@@ -45,26 +49,12 @@ void CandidateMerit::on_following(TermId term, bool succeeded) {
 }
 
 Entry CandidateMerit::entry() const {
-  const CandidateConfig& config = context_.config;
-  Entry entry = role_.entry();
-  if (!config.remembers) return entry;
-  entry.candidate = context_.candidate;
-  entry.must_follow = config.has_follow_hook;
-  entry.may_pause = config.may_pause;
-  entry.never_leads = config.never_leads;
-  entry.max_lag = config.max_lag;
-  entry.position = facts_.position;
-  entry.is_unread = is_unread_;
+  if (!context_.config.remembers) return role_.entry();
+  Entry entry = role_.entry(facts_);
   entry.is_outdated = is_outdated();
-  entry.is_new = facts_.is_new;
-  entry.seen = facts_.seen;
-  entry.synced = facts_.synced;
-  entry.failed = facts_.failed;
-  entry.follow_runs = config.has_follow_hook && role_.is_busy_following();
-  entry.follow_fails = entry.follow_runs && facts_.follow_fails;
-  entry.mark = facts_.mark;
-  entry.mark_term = facts_.mark_term;
-  entry.read_after = entry.is_outdated ? 0 : facts_.read_after;
+  entry.follow_runs = entry.must_follow && role_.is_busy_following();
+  if (!entry.follow_runs) entry.follow_fails = false;
+  if (entry.is_outdated) entry.read_after = 0;
   return entry;
 }
 
@@ -124,7 +114,7 @@ void CandidateMerit::note_terms() {
   }
   if (own == nullptr) return;
   if (std::exchange(facts_.mark_term, own->id) != own->id) facts_.mark.reset();
-  if (is_unread_ || !role_.entry().changing) return;
+  if (facts_.is_unread || !role_.entry().changing) return;
   // A promotion may discard data. A reading during the demotion does show what the leader has had.
   if (!own->promoted || (is_outdated() && role_.state() == CandidateRole::State::leading)) return;
   facts_.mark = is_monotonic ? std::max(facts_.mark, facts_.position) : facts_.position;
@@ -144,7 +134,7 @@ void CandidateMerit::note_need_for_position(Instant now, const Situation& situat
   }
   // A successor reads at the same time as the demoted leader, and then until it has caught up.
   const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
-  const bool repeats = is_awaited || (situation.catches_up && is_unread_);
+  const bool repeats = is_awaited || (situation.catches_up && facts_.is_unread);
   if (asked_serial_ < needed_serial_ || has_begun ||
       (repeats && answered_serial_ >= asked_serial_ && context_.is_due(now, ask_again_at_))) {
     ask_for_position(now);
@@ -206,7 +196,7 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
       (invitation == nullptr || !invitation->force || CONCLAVE_PLANTED(ignores_force))) {
     if (last != nullptr && last->is_disputed) return std::string(kDisputed);
     if (!is_in_sync(view, entry())) return std::string(kOutOfSync);
-    if (is_unread_) return std::string(kNoPosition);
+    if (facts_.is_unread) return std::string(kNoPosition);
     if (is_behind_) return std::string(kBehind);
   }
   if (!facts_.is_new || !is_vacant || invitation != nullptr) return {};

@@ -39,7 +39,9 @@ class CandidateMerit {
   const std::string& hindrance() const { return hindrance_; }
   // The role's entry with what this class adds, except for hindrance().
   Entry entry() const;
-  Rank position() const { return is_unread_ || is_outdated() ? std::nullopt : facts_.position; }
+  Rank position() const {
+    return facts_.is_unread || is_outdated() ? std::nullopt : facts_.position;
+  }
   // See Entry::is_outdated.
   bool is_outdated() const;
   // Whether its position was read after the last term and its last hook had ended, or need not be.
@@ -61,8 +63,7 @@ class CandidateMerit {
   CandidateContext& context_;
   const CandidateMemory& memory_;
   const CandidateRole& role_;
-  Entry facts_;  // only the fields that entry() takes from here
-  bool is_unread_;
+  Entry facts_;              // without the fields that the role sets
   bool has_moved_ = false;   // it has reported two different positions
   bool has_loaded_ = false;  // its record, which an earlier process may have left
   bool is_behind_ = false;

@@ -47,8 +47,7 @@ void CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
   const Instant now = moment.now;
   // Once the key may be on the session's lease, the service needs a deadline again.
   if (taken_to_ != 0 && memory_.owes_demotion()) {
-    const bool is_in_time = session_.link().lease == taken_to_ && moment.session_valid() &&
-                            !context_.is_due(now, moment.valid_until - context_.config.stop_margin);
+    const bool is_in_time = session_.link().lease == taken_to_ && !context_.is_out_of_time(moment);
     if (!is_in_time || !goes_on || !role_.may_lead() || merit_.is_behind()) clean_up();
   }
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -192,11 +191,7 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     }
   }
   // A process that has ended its term itself, and has outlived its key, sees to its own demotion.
-  const auto is_other = [this](const Entry& entry) { return entry.key == other_entry_; };
-  const bool lives = std::ranges::any_of(snapshot.ineligible, is_other) ||
-                     std::ranges::any_of(snapshot.queue, [&](const Place& place) {
-                       return place.entry && is_other(*place.entry);
-                     });
+  const bool lives = snapshot.entry_at(other_entry_) != nullptr;
   const Term* last = memory_.view().last_of(context_.candidate);
   if (lives && last != nullptr && last->reason != kTermLost &&
       !context_.config.insists_on_clean_up) {

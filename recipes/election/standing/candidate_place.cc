@@ -1,10 +1,10 @@
 #include "conclave/election/standing/candidate_place.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/election/planted_bugs.h"
 #include "conclave/election/standing/succession.h"
 #include "conclave/session/turn/turn_key.h"
@@ -17,10 +17,12 @@ constexpr Duration kGivingTimeout = std::chrono::seconds(1);
 // Without a maximum lag, how long the head waits for a candidate that may be better.
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
 
-std::uint64_t hex_number_at(std::string_view text, std::size_t at) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data() + at, text.data() + text.size(), number, 16);
-  return number;
+session::TurnConfig turn_of(const CandidateConfig& config) {
+  session::TurnConfig turn;
+  turn.name = config.name;
+  turn.kind = "elect";
+  turn.value = config.value;
+  return turn;
 }
 
 }  // namespace
@@ -97,10 +99,7 @@ void CandidatePlace::on_session_lost() {
 
 void CandidatePlace::enter() {
   const CandidateConfig& config = context_.config;
-  session::TurnConfig turn;
-  turn.name = config.name;
-  turn.kind = "elect";
-  turn.value = config.value;
+  session::TurnConfig turn = turn_of(config);
   turn.lease = session_.link().lease;
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
   turn.only_if_free = config.only_if_free && !has_led_;
@@ -123,14 +122,12 @@ void CandidatePlace::let_go() {
 }
 
 void CandidatePlace::take_back(const std::string& key, Fence fence) {
-  session::TurnConfig turn;
-  turn.name = context_.config.name;
-  turn.kind = "elect";
-  turn.value = context_.config.value;
+  session::TurnConfig turn = turn_of(context_.config);
   // These two only spell the key. A turn that needs its own key to exist adopts it and creates
   // none.
-  turn.lease = static_cast<LeaseId>(hex_number_at(key, context_.keys.queue.size()));
-  turn.nonce = hex_number_at(key, key.rfind('-') + 1);
+  turn.lease = static_cast<LeaseId>(
+      leading_integer<std::uint64_t>(key.substr(context_.keys.queue.size()), 16));
+  turn.nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);
   turn.enters_with = key;
   key_ = key;
   fence_ = fence;
@@ -198,8 +195,7 @@ bool CandidatePlace::decide(session::Moment moment) {
     given = snapshot->given.value_or(Mark{});
   }
   // The store has just answered, so a renewal that is overdue comes soon.
-  if (!moment.session_valid() ||
-      context_.is_due(moment.now, moment.valid_until - context_.config.stop_margin)) {
+  if (context_.is_out_of_time(moment)) {
     context_.is_due(moment.now, moment.now + kPauseAfterLoss);
     return false;
   }
@@ -372,10 +368,7 @@ void CandidatePlace::answer_request(Instant now) {
     cancelled_request_ = snapshot->request_revision;
     cancelled_as_ = kRequestCancelled;
   }
-  const bool is_entering =
-      request != nullptr && std::ranges::any_of(snapshot->ineligible, [&](const Entry& entry) {
-        return entry.key == request->entry && entry.is_fit();
-      });
+  const bool is_entering = request != nullptr && snapshot->may_enter(request->entry);
   const bool is_cancelled = snapshot->request_revision == cancelled_request_;
   const bool is_refused =
       role_.state() == CandidateRole::State::leading && !is_asked() && !is_entering;

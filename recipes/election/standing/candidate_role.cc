@@ -15,15 +15,11 @@ constexpr Duration kWithdrawalTimeout = std::chrono::milliseconds(500);
 CandidateRole::CandidateRole(CandidateContext& context)
     : context_(context),
       health_(context.config.healthy ? Health::passing : Health::unchecked),
-      entry_{.process = context.config.process,
-             .rank = context.config.rank,
-             .changing = context.config.changing,
-             .preempts = context.config.preempts},
+      rank_(context.config.rank),
+      is_changing_(context.config.changing),
       awaits_rank_(context.config.awaits_rank),
       inherits_demotion_(context.config.inherits_demotion),
-      preemption_(context.config.patience) {
-  entry_.process.label = context.config.value.substr(0, kLabelBytesMax);
-}
+      preemption_(context.config.patience) {}
 
 void CandidateRole::set_healthy(bool healthy) {
   // A service that comes back may have forgotten whom it follows.
@@ -32,7 +28,7 @@ void CandidateRole::set_healthy(bool healthy) {
 }
 
 void CandidateRole::set_rank(Rank rank) {
-  if (std::exchange(entry_.rank, rank) != rank) entry_.changing = true;
+  if (std::exchange(rank_, rank) != rank) is_changing_ = true;
   awaits_rank_ = false;
 }
 
@@ -50,9 +46,12 @@ bool CandidateRole::runs_hook() const {
          (runs_follow_hook_ && context_.config.has_follow_hook);
 }
 
-Entry CandidateRole::entry() const {
-  Entry entry = entry_;
-  entry.rank = rank();
+Entry CandidateRole::entry(Entry entry) const {
+  entry.process = context_.config.process;
+  entry.process.label = context_.config.value.substr(0, kLabelBytesMax);
+  entry.rank = ranks_last_until_ ? std::nullopt : rank_;
+  entry.changing = is_changing_;
+  entry.preempts = context_.config.preempts;
   if (state_ == State::demotion_failed || inherits_demotion_) {
     entry.hindrance = "its demotion fails";
   } else if (is_cleaning_up_) {

@@ -72,8 +72,8 @@ class CandidateRole {
   bool may_lead() const;
   // A service whose promotion has failed does not campaign before this time.
   Instant rests_until() const { return rests_until_; }
-  Rank rank() const { return ranks_last_until_ ? std::nullopt : entry_.rank; }
-  Entry entry() const;
+  // Returns `entry` with the process, the rank and the hindrance.
+  Entry entry(Entry entry = {}) const;
   Preemption& preemption() { return preemption_; }
 
  private:
@@ -86,7 +86,8 @@ class CandidateRole {
   StopReason stop_reason_ = StopReason::quit;  // only becomes more urgent during a demotion
   Instant withdraw_by_{};                      // valid while withdrawing
   Health health_;
-  Entry entry_;             // without the hindrance, and with the rank that the service has given
+  Rank rank_;  // as the service has given it
+  bool is_changing_;
   bool awaits_rank_;        // until the first set_rank()
   bool inherits_demotion_;  // until the first Report::demoted
   // The penalties for a failed promotion. Only a successful one resets `rests_`.

@@ -1,14 +1,13 @@
 #include "conclave/election/standing/entries.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <set>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/election/planted_bugs.h"
-#include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -72,9 +71,7 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   snapshot.request_revision = kv.mod_revision;
   std::optional<Mark> request = Mark::decode(kv.value);
   if (!request) return;
-  for (const Place& place : snapshot.queue) {
-    if (place.entry && place.entry->key == request->entry) request->to = place.kv.key;
-  }
+  if (const Place* invited = snapshot.place_of(request->entry)) request->to = invited->kv.key;
   if (snapshot.is_head(request->key)) snapshot.request = request;
   if (!request->outcome.empty()) return;
   if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
@@ -115,8 +112,7 @@ std::string Keys::entry_of(std::string_view queue_key) const {
   const std::string_view rest = queue_key.substr(queue.size());
   const std::size_t tag = rest.find(kCandidateTag);
   if (tag == std::string_view::npos) return {};
-  std::uint64_t nonce = 0;
-  std::from_chars(rest.data() + tag + kCandidateTag.size(), rest.data() + rest.size(), nonce, 16);
+  const auto nonce = leading_integer<std::uint64_t>(rest.substr(tag + kCandidateTag.size()), 16);
   return entries + std::string(rest.substr(0, tag)) + "-" + hex(nonce >> 32);
 }
 
@@ -185,32 +181,26 @@ Mark Mark::given() const {
           .has_caught_up = has_caught_up};
 }
 
+void Mark::describe(session::FieldCodec& codec) {
+  std::string asker = "operator";
+  codec.always("key", key);
+  codec.if_set("to", to);
+  codec.if_set("by", by_operator, asker);
+  codec.if_set("round", round);
+  codec.if_set("outcome", outcome);
+  codec.if_set("since_ms", since_ms);
+  codec.if_set("entry", entry);
+  codec.if_set("force", force);
+  codec.if_set("caught_up", has_caught_up);
+}
+
 std::string Mark::encode() const {
-  session::Fields fields;
-  fields.set("key", key);
-  if (!to.empty()) fields.set("to", to);
-  if (by_operator) fields.set("by", "operator");
-  if (round != 0) fields.set("round", round);
-  if (!outcome.empty()) fields.set("outcome", outcome);
-  if (since_ms != 0) fields.set("since_ms", since_ms);
-  if (!entry.empty()) fields.set("entry", entry);
-  if (force) fields.set("force", 1);
-  if (has_caught_up) fields.set("caught_up", 1);
-  return fields.encode();
+  return session::encode_record(*this);
 }
 
 std::optional<Mark> Mark::decode(std::string_view value) {
   const std::optional<session::Fields> fields = session::Fields::decode(value);
-  if (!fields) return std::nullopt;
-  return Mark{.key = fields->text("key"),
-              .to = fields->text("to"),
-              .by_operator = fields->text("by") == "operator",
-              .round = std::clamp<std::int64_t>(fields->number("round").value_or(0), 0, 1000),
-              .outcome = fields->text("outcome"),
-              .since_ms = fields->number("since_ms").value_or(0),
-              .entry = fields->text("entry"),
-              .force = fields->has("force"),
-              .has_caught_up = fields->has("caught_up")};
+  return fields ? std::optional(session::decode_record<Mark>(*fields)) : std::nullopt;
 }
 
 Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
@@ -281,6 +271,21 @@ const Place* Snapshot::find(std::string_view key) const {
   const auto found =
       std::ranges::find_if(queue, [key](const Place& place) { return place.kv.key == key; });
   return found == queue.end() ? nullptr : &*found;
+}
+
+const Place* Snapshot::place_of(std::string_view entry_key) const {
+  const auto found = std::ranges::find_if(
+      queue, [&](const Place& place) { return place.entry && place.entry->key == entry_key; });
+  return found == queue.end() ? nullptr : &*found;
+}
+
+const Entry* Snapshot::entry_at(std::string_view entry_key) const {
+  return find_entry(*this, [&](const Entry& entry) { return entry.key == entry_key; });
+}
+
+bool Snapshot::may_enter(std::string_view entry_key) const {
+  const auto found = std::ranges::find(ineligible, entry_key, &Entry::key);
+  return found != ineligible.end() && found->is_fit();
 }
 
 const Mark* Snapshot::pending_request() const {

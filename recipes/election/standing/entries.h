@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/election/standing/memory.h"
+#include "conclave/session/fields.h"
 #include "conclave/session/queue.h"
 #include "conclave/store/types.h"
 
@@ -136,6 +137,7 @@ struct Mark {
 
   // Of a request: what its successor is told with the turn.
   Mark given() const;
+  void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<Mark> decode(std::string_view value);
 };
@@ -189,6 +191,10 @@ struct Snapshot {
   bool is_head(std::string_view key) const { return !queue.empty() && queue.front().kv.key == key; }
   // Null: none.
   const Place* find(std::string_view key) const;
+  const Place* place_of(std::string_view entry_key) const;
+  const Entry* entry_at(std::string_view entry_key) const;
+  // Whether that entry's candidate is not in the queue, but could enter it if it were invited.
+  bool may_enter(std::string_view entry_key) const;
   const Mark* pending_request() const;
   // The head, if others may act on it: its promotion has succeeded, or it is foreign.
   const Place* acting_leader() const;

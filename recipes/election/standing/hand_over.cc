@@ -209,10 +209,7 @@ void HandOverMachine::send_request(Instant now, const Snapshot& snapshot, Txn tx
 
 void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
   const Leader former = former_.value();
-  const Place* invited = nullptr;
-  for (const Place& place : snapshot.queue) {
-    if (place.entry && place.entry->key == invited_) invited = &place;
-  }
+  const Place* invited = snapshot.place_of(invited_);
   if (invited != nullptr && !successor_had_turn_) successor_key_ = invited->kv.key;
   if (snapshot.is_head(successor_key_)) {
     is_stored_ = successor_had_turn_ = true;
@@ -223,10 +220,7 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
   }
   if (!snapshot.is_head(former.key)) {
     if (!invited_.empty() && !successor_had_turn_ && snapshot.acting_leader() == nullptr) {
-      const bool is_entering = invited != nullptr ||
-                               std::ranges::any_of(snapshot.ineligible, [this](const Entry& entry) {
-                                 return entry.key == invited_ && entry.is_fit();
-                               });
+      const bool is_entering = invited != nullptr || snapshot.may_enter(invited_);
       if (is_entering && snapshot.invitation_for(invited_) != nullptr) return;
       if (!is_stored_) return ask(now, snapshot);
     }

@@ -80,7 +80,7 @@ Put Memory::put(const std::string& key) const {
 
 Memory Memory::decode(std::string_view value) {
   Memory memory;
-  const session::Fields fields = session::Fields::decode(value).value_or(session::Fields());
+  const session::Fields fields = session::Fields::of(value);
   const auto number = [&](const std::string& name) { return fields.number(name).value_or(0); };
   memory.serial =
       std::clamp<std::int64_t>(number("serial"), 0, std::numeric_limits<std::int64_t>::max() / 2);

@@ -87,9 +87,7 @@ const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
     const bool has_led = last != nullptr && last->candidate == candidate;
     Standing standing{is_in_sync(memory, record), record.position};
     if (running != nullptr && running->is_fit() && !running->is_unread) {
-      const bool is_queued = std::ranges::any_of(snapshot.queue, [&](const Place& place) {
-        return place.entry && place.entry->key == running->key;
-      });
+      const bool is_queued = snapshot.place_of(running->key) != nullptr;
       // One that is just leaving or entering the queue still says that it waits, and so could not
       // be given the turn yet.
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
