@@ -18,7 +18,14 @@ const Place* FailoverChecker::place_of(const Replica& replica) const {
 }
 
 bool FailoverChecker::is_in_sync(const Replica& replica) const {
-  return leader_ == nullptr || leader_ == &replica || replica.has_data_of.contains(leader_key_);
+  if (leader_ == nullptr || leader_ == &replica || replica.has_data_of.contains(leader_key_)) {
+    return true;
+  }
+  // The store may have learnt of a later promotion only after that term had ended.
+  const election::Term* last = was_restored_ ? nullptr : snapshot_.memory.last_promoted();
+  return last != nullptr && std::ranges::any_of(replica.has_data_of, [&](const std::string& key) {
+           return election::term_id(key) == last->id;
+         });
 }
 
 void FailoverChecker::on_order(const Replica& replica, const Order& order) {
