@@ -179,6 +179,40 @@ TEST_F(CandidateTest, ACandidateThatLagsLeadsOnlyOnceItHasCaughtUp) {
   EXPECT_TRUE(comes_to_lead(b));
 }
 
+TEST_F(CandidateTest, APositionCountsOnlyOnceAnInterruptedFollowHasReturned) {
+  std::atomic<std::int64_t> position = 100;
+  std::atomic<int> follows = 0;
+  const auto read = [&]() -> Result<std::int64_t> { return position.load(); };
+  // The second attempt discards the data just before it gives up.
+  const auto follow = [&](const Leader&, const std::stop_token& over) {
+    if (++follows == 1) return Result<void>();
+    EXPECT_TRUE(wait_until([&] { return over.stop_requested(); }));
+    EXPECT_TRUE(
+        wait_until([&] { return Election::history(store_, "db").value().front().demoted; }));
+    position = 0;
+    return Result<void>(Error{Errc::cancelled, "interrupted"});
+  };
+  Candidate a = Candidate::start(store_, "db", "a", {.read_position = read, .max_lag = 10}).value();
+  ASSERT_TRUE(wait_until([&] { return Election::hand_over(store_, "db", "a").has_value(); }));
+  Candidate b = stand("b", {.follow = follow, .read_position = read, .max_lag = 10});
+  const auto b_is = [&](bool CandidateStatus::*flag, bool value) {
+    const ElectionStatus status = Election::status(store_, "db").value();
+    return status.candidates.size() == 2 && status.candidates.back().*flag == value;
+  };
+  ASSERT_TRUE(
+      wait_until([&] { return follows == 1 && b_is(&CandidateStatus::follow_runs, false); }));
+  b.set_healthy(false);
+  b.set_healthy(true);
+  ASSERT_TRUE(wait_until([&] { return follows == 2; }));
+  EXPECT_TRUE(a.close());
+  EXPECT_TRUE(wait_until([&] {
+    return vacancy_text(Election::status(store_, "db").value()).ends_with("over --max-lag)");
+  }));
+  EXPECT_EQ(Election::history(store_, "db").value().size(), 1U);
+  position = 100;
+  EXPECT_TRUE(comes_to_lead(b));
+}
+
 TEST_F(CandidateTest, APausedServiceIsNotDemotedAndItsNextProcessResumes) {
   std::atomic<int> promotions = 0;
   std::atomic<int> demotions = 0;
