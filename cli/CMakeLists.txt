@@ -16,17 +16,17 @@ conclave_batch(store_verbs conclave_cli_store ${store_sources})
 cli_folder(sources args account_requests.cc arguments.cc help.cc input_rules.cc line_wrap.cc member_requests.cc
   numbers.cc parse.cc requests.cc secrets.cc suggestions.cc txn_script.cc unread_variables.cc)
 cli_folder(sources verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
-cli_folder(sources completion completion_verbs.cc typed_line.cc)
+cli_folder(sources completion completion.cc)
 cli_folder(sources turns queue_text.cc supervised.cc turn_queue.cc)
 cli_folder(sources lock lock.cc)
 cli_folder(sources election elect.cc election_text.cc election_verbs.cc)
 cli_folder(sources once once.cc once_text.cc)
-cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc semaphore_watch.cc)
+cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
 cli_folder(sources rollout hosts_file.cc plan_flags.cc rollout_orders.cc rollout_run.cc rollout_status.cc
   rollout_text.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc xds.cc)
-cli_folder(sources status status.cc status_json.cc status_text.cc)
+cli_folder(sources status status.cc status_text.cc)
 cli_folder(sources console console.cc)
 
 conclave_room(cli

@@ -1,6 +1,6 @@
 #include <string_view>
 
-#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/election/summary.h"

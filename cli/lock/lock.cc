@@ -12,7 +12,6 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/supervised.h"
-#include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"

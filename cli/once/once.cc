@@ -8,7 +8,6 @@
 
 #include "conclave/cli/once/once_text.h"
 #include "conclave/cli/turns/supervised.h"
-#include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/once/summary.h"
 

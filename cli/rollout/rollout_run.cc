@@ -2,9 +2,7 @@
 #include <string>
 #include <string_view>
 
-#include "conclave/cli/turns/permit_flags.h"
 #include "conclave/cli/turns/supervised.h"
-#include "conclave/cli/turns/turn_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/registry/host_match.h"

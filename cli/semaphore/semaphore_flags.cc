@@ -6,8 +6,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
-#include "conclave/cli/turns/permit_flags.h"
-#include "conclave/cli/turns/turn_flags.h"
+#include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/summary.h"

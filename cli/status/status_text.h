@@ -8,13 +8,9 @@
 
 namespace conclave::cli {
 
-// What `conclave status` prints. Pure.
-
-// For people, in at most `lines` lines, but four at least; 0: all of it. `has_prefixes` says that
-// the user has asked for only some keys.
+// What `conclave status` prints for people, in at most `lines` lines, but four at least; 0: all of
+// it. `has_prefixes` says that the user has asked for only some keys.
 std::string status_text(const console::Model& model, std::int64_t now_ms, std::size_t lines,
                         bool has_prefixes);
-// One line. It has times and no ages, so it stays the same while nothing happens.
-std::string status_json(const console::Model& model);
 
 }  // namespace conclave::cli

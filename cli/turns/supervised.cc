@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string_view>
+#include <utility>
 
 #include "conclave/cli/verbs/recipe_rights.h"
 
@@ -45,6 +46,24 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
     options.guard.max_runtime = std::min<std::chrono::milliseconds>(most, 100 * kLongestTtl);
   }
   return options;
+}
+
+Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOptions& options) {
+  if (arguments.has("state-dir")) {
+    if (options.state_directory.emplace(arguments.text("state-dir")).empty()) {
+      return usage_error("--state-dir must not be empty");
+    }
+  }
+  options.settle = arguments.duration("settle");
+  options.until = arguments.text("until");
+  if (arguments.has("until") && options.until.empty()) {
+    return usage_error("--until needs a shell line");
+  }
+  Result<runner::SupervisorOptions> supervisor = supervisor_options(arguments);
+  if (!supervisor) return supervisor.error();
+  options.supervisor = *std::move(supervisor);
+  options.environment = connection_variables(arguments);
+  return {};
 }
 
 int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome) {

@@ -1,13 +1,46 @@
 #pragma once
 
 #include "conclave/cli/verbs/context.h"
+#include "conclave/runner/permit/settling.h"
 #include "conclave/runner/supervisor/supervisor.h"
 
 namespace conclave::cli {
 
+// The flags that the verbs share which wait for a turn and run a command under it.
+inline constexpr Flag kTtlFlag{
+    .name = "ttl",
+    .kind = ValueKind::duration,
+    .fallback = "10",
+    .help =
+        "how long it takes until another machine can take over if this one dies; at most 8760h"};
+inline constexpr Flag kConflictFlag{
+    .name = "conflict-exit-code",
+    .letter = 'E',
+    .kind = ValueKind::number,
+    .help = "exit with this status instead of 120 if --timeout passes"};
+inline constexpr Flag kQuietFlag{
+    .name = "quiet", .letter = 'q', .help = "print no messages about waiting or about --timeout"};
+inline constexpr Flag kLeaveRunningFlag{
+    .name = "leave-running",
+    .help = "let processes that COMMAND leaves behind keep running after the release"};
+inline constexpr Flag kBreakFlag{
+    .name = "break",
+    .kind = ValueKind::number,
+    .help = "remove the holder whose fence is N; --list shows the fence",
+    .acts_on_existing = true};
+inline constexpr Flag kMaxRuntimeFlag{.name = "max-runtime",
+                                      .kind = ValueKind::duration,
+                                      .help =
+                                          "terminate COMMAND after this time (SIGTERM, then "
+                                          "SIGKILL 2 s later), and exit with status 124"};
+
 // Reads the flags that the supervised verbs share, as far as the verb has them. `arguments` must
 // outlive the result. Errors: invalid_argument, naming the flag.
 Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments);
+
+// Reads the flags that `semaphore` and `rollout run` share. `arguments` must outlive `options`.
+// Errors: invalid_argument, naming the flag.
+Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOptions& options);
 
 // Prints the error of a supervised verb, if it has one, and returns the exit status.
 int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome);

@@ -1,5 +1,3 @@
-#include "conclave/console/reading/cluster_reading.h"
-
 #include <algorithm>
 #include <future>
 #include <map>
@@ -8,6 +6,7 @@
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
 #include "conclave/client/api_call.h"
+#include "conclave/console/reading/store_reading.h"
 
 namespace conclave::console {
 namespace {

@@ -1,8 +1,8 @@
-#include "conclave/console/reading/findings.h"
-
 #include <algorithm>
 #include <tuple>
 #include <utility>
+
+#include "conclave/console/reading/store_state.h"
 
 namespace conclave::console {
 namespace {

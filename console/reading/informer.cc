@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "conclave/base/os/stop.h"
-#include "conclave/console/reading/cluster_reading.h"
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/machine/blocking_follower.h"
 #include "conclave/session/wall_clock.h"

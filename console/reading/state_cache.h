@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/console/reading/findings.h"
 #include "conclave/console/reading/key_cache.h"
 #include "conclave/console/reading/store_state.h"
 

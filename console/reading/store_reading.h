@@ -9,6 +9,7 @@
 #include "conclave/client/client.h"
 #include "conclave/console/reading/key_cache.h"
 #include "conclave/console/reading/rights.h"
+#include "conclave/console/reading/store_state.h"
 #include "conclave/registry/following/missing_report.h"
 
 namespace conclave::console {
@@ -44,5 +45,10 @@ Result<void> check_password(Client& client, const std::string& user, const std::
 // Fails with permission_denied if authentication is on, even if the client's certificate names a
 // user. etcd 3.4 has no call that tells this, and later ones tell only root.
 Result<void> check_open_to_all(Client& client, const std::stop_token& stop = {});
+
+// Asks all members at once, never fails, and blocks for 2 s at most in each of three steps. If no
+// endpoint lists the members, they are taken from `before`.
+ClusterState read_cluster(Client& client, const ClusterState& before,
+                          const std::stop_token& stop = {});
 
 }  // namespace conclave::console

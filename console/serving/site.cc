@@ -1,17 +1,26 @@
 #include "conclave/console/serving/site.h"
 
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
 #include <sstream>
+#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/console/acting/carry_out.h"
 #include "conclave/console/reading/store_reading.h"
+#include "conclave/console/serving/logins.h"
 #include "conclave/console/serving/page_files.h"
 #include "conclave/console/serving/page_json.h"
+#include "conclave/console/serving/pages.h"
 #include "conclave/console/serving/recipe_metrics.h"
 #include "conclave/http/monitoring.h"
+#include "conclave/http/thread_pool.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::console {
@@ -147,247 +156,299 @@ Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
                                 : carry_out(viewer.client, action, stop);
 }
 
-}  // namespace
+// Answers the console's requests. Paths count from their end, so any prefix may stand before them.
+//
+//   GET  /, /assets/FILE       the page
+//   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 5 s
+//   GET  /api/key?key=…        a key's versions
+//   POST /api/command          the command for an action, and a warning
+//   POST /api/act, /api/login, /api/logout
+//   GET  /metrics, /health
+//
+// Threads: handle() on the server's thread. Stop the server before destroying the site.
+class Site {
+ public:
+  Site(const http::Server& server, SiteOptions options)
+      : server_(server), options_(std::move(options)) {}
+  ~Site() { stop_.request_stop(); }
 
-Result<void> Site::open() {
-  Result<ViewerPointer> anonymous = connect("", "");
-  if (!anonymous) return anonymous.error();
-  anonymous_ = *std::move(anonymous);
-  return {};
-}
-
-Result<Site::ViewerPointer> Site::connect(const std::string& user, const std::string& password) {
-  ClientOptions store = options_.store;
-  store.user = user;
-  store.password = password;
-  // A visitor must never be let in by the operator's password.
-  store.fallback_password.clear();
-  store.password_file.clear();
-  store.on_login_refused = nullptr;
-  store.on_request_failed = nullptr;
-  Result<Client> client = Client::connect(std::move(store));
-  if (!client) return client.error();
-  InformerOptions source = options_.source;
-  source.is_anonymous = user.empty();
-  source.on_change = [this] {
-    if (!is_waking_.exchange(true)) server_.post([this] { wake_waiters(); });
-  };
-  return std::make_shared<Viewer>(*std::move(client), std::move(source));
-}
-
-Site::ViewerPointer Site::viewer_of(std::string_view token) {
-  if (ViewerPointer viewer = logins_.by_token(token, BootClock::now())) return viewer;
-  return anonymous_->needs_login() ? nullptr : anonymous_;
-}
-
-void Site::expire_sessions() {
-  for (ViewerPointer& viewer : logins_.take_ended(BootClock::now())) {
-    std::erase_if(rendered_,
-                  [&viewer](const auto& page) { return page.first.first == viewer.get(); });
-    cleanup_.run_soon([ended = std::move(viewer)]() mutable { ended.reset(); });
+  // Connects the anonymous viewer; call it first. Errors: those of Client::connect().
+  Result<void> open() {
+    Result<ViewerPointer> anonymous = connect("", "");
+    if (!anonymous) return anonymous.error();
+    anonymous_ = *std::move(anonymous);
+    return {};
   }
-}
 
-http::Response Site::login_request() const {
-  return answer_of(401, {{"title", label_text(options_.title)}, {"color", options_.color}});
-}
-
-http::Response Site::health() const {
-  // It serves its last view, so a balancer should not take it out while the store is unreachable.
-  const std::string reason = anonymous_->informer.with_model([](const Model& model) {
-    return model.error() && !model.needs_login ? "the store does not answer" : "";
-  });
-  return answer_of(200, {{"health", "true"}, {"reason", reason}});
-}
-
-void Site::handle(const http::Request& request, const http::Reply& reply) {
-  const std::string_view path = request.path;
-  const std::string_view file = path.substr(path.rfind('/') + 1);
-  const std::string_view folder = path.substr(0, path.size() - file.size());
-  const auto is = [&](std::string_view method, std::string_view ending) {
-    return request.method == method && path.ends_with(ending);
-  };
-  if (is("GET", "/health")) return send_protected(reply, health());
-  if (auto refusal = cross_site_refusal(options_.access, request)) {
-    return send_protected(reply, *std::move(refusal));
-  }
-  if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
-  if (is("GET", "") && folder.ends_with("/assets/"))
-    return send_protected(reply, file_answer(file));
-  if (is("GET", "/metrics")) return serve_metrics(request, reply);
-  if (is("GET", "/api/page")) return serve_page(request, reply);
-  if (is("POST", "/api/login")) return serve_login(request, reply);
-  if (is("POST", "/api/logout")) {
-    logins_.close_session(token_in(request));
-    expire_sessions();
-    wake_waiters();
-    return send_protected(reply, answer_of(200, Json::object()));
-  }
-  if (!is("GET", "/api/key") && !is("POST", "/api/command") && !is("POST", "/api/act")) {
-    return send_protected(reply, http::text_response(404, "the console's address ends in /"));
-  }
-  const ViewerPointer viewer = viewer_of(token_in(request));
-  if (!viewer) return send_protected(reply, login_request());
-  if (file == "key") return serve_key(viewer, request, reply);
-  serve_action(viewer, request, reply, /*only_shows=*/file == "command");
-}
-
-void Site::serve_page(const http::Request& request, const http::Reply& reply) {
-  std::optional<PageQuery> query = PageQuery::of(request);
-  if (!query) return send_protected(reply, http::text_response(404, "there is no such page"));
-  Waiter waiter{std::string(token_in(request)), *std::move(query),
-                std::string(request.parameter("after").value_or("")), reply};
-  if (answer_if_changed(waiter)) return;
-  const std::uint64_t number = ++last_waiter_;
-  reply.on_gone([this, number] { waiters_.erase(number); });
-  reply.after(kLongPoll, [this, number] {
-    if (const auto due = waiters_.extract(number)) send_protected(due.mapped().reply, {204});
-  });
-  waiters_.emplace(number, std::move(waiter));
-}
-
-bool Site::answer_if_changed(Waiter& waiter) {
-  const ViewerPointer viewer = viewer_of(waiter.token);
-  if (!viewer) {
-    if (waiter.tag == "login") return false;
-    send_protected(waiter.reply, login_request());
-    return true;
-  }
-  const bool lists_keys = waiter.query.view == name_of(Section::keys);
-  if (lists_keys) viewer->informer.want_names();
-  return viewer->informer.with_model([&](const Model& model) {
-    const bool awaits_names =
-        !model.error() && !model.names.is_loaded() && model.names.error.empty();
-    if (lists_keys && awaits_names) return false;
-    std::string version = page_version(model, waiter.query);
-    if (version == waiter.version) return false;
-    if (rendered_.size() >= kRenderedMax) rendered_.clear();
-    Rendered& page = rendered_[{viewer.get(), waiter.query}];
-    // A new viewer may have the address of one that is gone.
-    if (page.version != version || page.viewer.expired()) {
-      const Frame frame{options_.title, options_.color, viewer->user(),
-                        action_refusal(options_.access, viewer != anonymous_)};
-      std::string json = page_json(model, waiter.query, frame);
-      std::string tag = hex(std::hash<std::string>()(json));
-      page = {version, std::move(tag), http::Body::of(std::move(json)), viewer};
-    }
-    waiter.version = std::move(version);
-    if (page.tag == waiter.tag) return false;
-    http::Response response = http::json_response(200, page.body);
-    response.headers.emplace_back("X-Conclave-Tag", page.tag);
-    send_protected(waiter.reply, std::move(response));
-    return true;
-  });
-}
-
-void Site::wake_waiters() {
-  is_waking_ = false;
-  for (auto each = waiters_.begin(); each != waiters_.end();) {
-    each = answer_if_changed(each->second) ? waiters_.erase(each) : std::next(each);
-  }
-}
-
-void Site::answer_later(const ViewerPointer& viewer, const http::Reply& reply,
-                        std::function<http::Response(Viewer&)> work) {
-  const bool is_taken =
-      work_.run([viewer, reply, work = std::move(work)] { send_protected(reply, work(*viewer)); });
-  if (!is_taken) send_protected(reply, busy_answer());
-}
-
-void Site::serve_key(const ViewerPointer& viewer, const http::Request& request,
-                     const http::Reply& reply) {
-  const auto revision = leading_integer<std::int64_t>(request.parameter("revision").value_or("0"));
-  answer_later(viewer, reply,
-               [key = bytes_of_page_text(request.parameter("key").value_or("")), revision,
-                stop = stop_.get_token()](Viewer& as) {
-                 if (auto may = check_browsable(as, key, stop); !may)
-                   return error_answer(may.error());
-                 Result<std::string> json = key_versions(as.client, key, revision, stop);
-                 if (!json) return error_answer(json.error());
-                 return http::json_response(200, http::Body::of(*std::move(json)));
-               });
-}
-
-void Site::serve_action(const ViewerPointer& viewer, const http::Request& request,
-                        const http::Reply& reply, bool only_shows) {
-  const Result<Action> action = action_in(request.body);
-  if (!action) return send_protected(reply, error_answer(action.error()));
-  const std::string command = options_.command_line(command_of(*action), viewer->user());
-  if (only_shows) {
-    const std::string warning = viewer->informer.with_model([&action](const Model& model) {
-      return warning_for(model.cache.state(), model.cache.keys(), *action);
-    });
-    return send_protected(
-        reply, answer_of(200, {{"command", page_text(command)}, {"warning", page_text(warning)}}));
-  }
-  const std::string refusal = action_refusal(options_.access, viewer != anonymous_);
-  if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
-  answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
-    const Result<void> done = act_as(as, options_.source.scope, action, stop_.get_token());
-    options_.log(command + (done ? ": done" : ": " + done.error().message));
-    return done ? answer_of(200, Json::object()) : error_answer(done.error());
-  });
-}
-
-void Site::log_in(const std::string& user, const std::string& password, bool is_scrape,
-                  const http::Reply& reply,
-                  std::function<void(const Result<ViewerPointer>&)> then) {
-  // Without a name, the client would be the user of the console's certificate.
-  if (user.empty()) return then(Error{Errc::permission_denied, "the user's name is empty"});
-  const ViewerPointer known = logins_.by_password(user, password);
-  // A password that is in use waits in line too. If it were answered at once, guesses could be told
-  // apart without the cost of the store's check.
-  const bool is_taken = login_threads_.run([this, user, password, is_scrape, known,
-                                            then = std::move(then)] {
-    const Result<void> good =
-        known && is_scrape ? Result<void>()
-                           : check_password(anonymous_->client, user, password, stop_.get_token());
-    Result<ViewerPointer> viewer = !good ? good.error() : known ? known : connect(user, password);
-    if (viewer) (*viewer)->informer.wait_for_first_read(stop_.get_token());
-    server_.post([this, then, is_scrape, viewer = std::move(viewer)] {
-      then(viewer ? logins_.add(*viewer, is_scrape, BootClock::now()) : viewer);
-      expire_sessions();
-    });
-  });
-  if (!is_taken) send_protected(reply, busy_answer());
-}
-
-void Site::serve_login(const http::Request& request, const http::Reply& reply) {
-  auto fields = fields_in(request.body);
-  log_in(fields["user"], fields["password"], /*is_scrape=*/false, reply,
-         [this, reply](const Result<ViewerPointer>& viewer) {
-           if (!viewer) return send_protected(reply, error_answer(viewer.error()));
-           const Result<std::string> token = logins_.open_session(*viewer, BootClock::now());
-           send_protected(
-               reply, token ? answer_of(200, {{"token", *token}}) : error_answer(token.error()));
-         });
-}
-
-void Site::serve_metrics(const http::Request& request, const http::Reply& reply) {
-  const auto serve = [this, reply](const Result<ViewerPointer>& viewer) {
-    if (!viewer && viewer.error().code != Errc::permission_denied) {
-      return send_protected(reply, error_answer(viewer.error()));
-    }
-    if (!viewer) {
-      http::Response refusal = http::text_response(401, "log in as a user of the store");
-      refusal.headers.emplace_back("WWW-Authenticate", "Basic realm=\"conclave\"");
-      return send_protected(reply, std::move(refusal));
-    }
-    const auto add = [&viewer](MetricsText& text) {
-      (*viewer)->informer.with_model(
-          [&text](const Model& model) { add_recipe_metrics(text, model); });
+  void handle(const http::Request& request, const http::Reply& reply) {
+    const std::string_view path = request.path;
+    const std::string_view file = path.substr(path.rfind('/') + 1);
+    const std::string_view folder = path.substr(0, path.size() - file.size());
+    const auto is = [&](std::string_view method, std::string_view ending) {
+      return request.method == method && path.ends_with(ending);
     };
-    send_protected(reply, http::metrics_page(server_, {.metrics = add}));
+    if (is("GET", "/health")) return send_protected(reply, health());
+    if (auto refusal = cross_site_refusal(options_.access, request)) {
+      return send_protected(reply, *std::move(refusal));
+    }
+    if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
+    if (is("GET", "") && folder.ends_with("/assets/"))
+      return send_protected(reply, file_answer(file));
+    if (is("GET", "/metrics")) return serve_metrics(request, reply);
+    if (is("GET", "/api/page")) return serve_page(request, reply);
+    if (is("POST", "/api/login")) return serve_login(request, reply);
+    if (is("POST", "/api/logout")) {
+      logins_.close_session(token_in(request));
+      expire_sessions();
+      wake_waiters();
+      return send_protected(reply, answer_of(200, Json::object()));
+    }
+    if (!is("GET", "/api/key") && !is("POST", "/api/command") && !is("POST", "/api/act")) {
+      return send_protected(reply, http::text_response(404, "the console's address ends in /"));
+    }
+    const ViewerPointer viewer = viewer_of(token_in(request));
+    if (!viewer) return send_protected(reply, login_request());
+    if (file == "key") return serve_key(viewer, request, reply);
+    serve_action(viewer, request, reply, /*only_shows=*/file == "command");
+  }
+
+  // Lets go of idle sessions; to be called now and then on the server's thread.
+  void expire_sessions() {
+    for (ViewerPointer& viewer : logins_.take_ended(BootClock::now())) {
+      std::erase_if(rendered_,
+                    [&viewer](const auto& page) { return page.first.first == viewer.get(); });
+      cleanup_.run_soon([ended = std::move(viewer)]() mutable { ended.reset(); });
+    }
+  }
+
+ private:
+  using ViewerPointer = std::shared_ptr<Viewer>;
+  struct Rendered {
+    std::string version;
+    std::string tag;
+    std::shared_ptr<const http::Body> body;
+    std::weak_ptr<Viewer> viewer;
   };
-  if (!anonymous_->needs_login()) return serve(anonymous_);
-  constexpr std::string_view kBasic = "Basic ";
-  const std::string_view given = request.header("authorization").value_or("");
-  const std::string login =
-      given.starts_with(kBasic) ? from_base64(given.substr(kBasic.size())).value_or("") : "";
-  const std::string user = login.substr(0, login.find(':'));
-  const std::string password = login.substr(std::min(user.size() + 1, login.size()));
-  log_in(user, password, /*is_scrape=*/true, reply, serve);
-}
+  struct Waiter {
+    std::string token;
+    PageQuery query;
+    std::string tag;
+    http::Reply reply;
+    std::string version{};
+  };
+
+  Result<ViewerPointer> connect(const std::string& user, const std::string& password) {
+    ClientOptions store = options_.store;
+    store.user = user;
+    store.password = password;
+    // A visitor must never be let in by the operator's password.
+    store.fallback_password.clear();
+    store.password_file.clear();
+    store.on_login_refused = nullptr;
+    store.on_request_failed = nullptr;
+    Result<Client> client = Client::connect(std::move(store));
+    if (!client) return client.error();
+    InformerOptions source = options_.source;
+    source.is_anonymous = user.empty();
+    source.on_change = [this] {
+      if (!is_waking_.exchange(true)) server_.post([this] { wake_waiters(); });
+    };
+    return std::make_shared<Viewer>(*std::move(client), std::move(source));
+  }
+
+  // Null: the visitor has to log in.
+  ViewerPointer viewer_of(std::string_view token) {
+    if (ViewerPointer viewer = logins_.by_token(token, BootClock::now())) return viewer;
+    return anonymous_->needs_login() ? nullptr : anonymous_;
+  }
+
+  // Calls `then` on the server's thread. `is_scrape`: a password that is in use is not sent to the
+  // store again, so that the metrics are served while it is unreachable.
+  void log_in(const std::string& user, const std::string& password, bool is_scrape,
+              const http::Reply& reply, std::function<void(const Result<ViewerPointer>&)> then) {
+    // Without a name, the client would be the user of the console's certificate.
+    if (user.empty()) return then(Error{Errc::permission_denied, "the user's name is empty"});
+    const ViewerPointer known = logins_.by_password(user, password);
+    // A password that is in use waits in line too. If it were answered at once, guesses could be
+    // told apart without the cost of the store's check.
+    const bool is_taken = login_threads_.run([this, user, password, is_scrape, known,
+                                              then = std::move(then)] {
+      const Result<void> good = known && is_scrape ? Result<void>()
+                                                   : check_password(anonymous_->client, user,
+                                                                    password, stop_.get_token());
+      Result<ViewerPointer> viewer = !good ? good.error() : known ? known : connect(user, password);
+      if (viewer) (*viewer)->informer.wait_for_first_read(stop_.get_token());
+      server_.post([this, then, is_scrape, viewer = std::move(viewer)] {
+        then(viewer ? logins_.add(*viewer, is_scrape, BootClock::now()) : viewer);
+        expire_sessions();
+      });
+    });
+    if (!is_taken) send_protected(reply, busy_answer());
+  }
+
+  void serve_page(const http::Request& request, const http::Reply& reply) {
+    std::optional<PageQuery> query = PageQuery::of(request);
+    if (!query) return send_protected(reply, http::text_response(404, "there is no such page"));
+    Waiter waiter{std::string(token_in(request)), *std::move(query),
+                  std::string(request.parameter("after").value_or("")), reply};
+    if (answer_if_changed(waiter)) return;
+    const std::uint64_t number = ++last_waiter_;
+    reply.on_gone([this, number] { waiters_.erase(number); });
+    reply.after(kLongPoll, [this, number] {
+      if (const auto due = waiters_.extract(number)) send_protected(due.mapped().reply, {204});
+    });
+    waiters_.emplace(number, std::move(waiter));
+  }
+
+  bool answer_if_changed(Waiter& waiter) {
+    const ViewerPointer viewer = viewer_of(waiter.token);
+    if (!viewer) {
+      if (waiter.tag == "login") return false;
+      send_protected(waiter.reply, login_request());
+      return true;
+    }
+    const bool lists_keys = waiter.query.view == name_of(Section::keys);
+    if (lists_keys) viewer->informer.want_names();
+    return viewer->informer.with_model([&](const Model& model) {
+      const bool awaits_names =
+          !model.error() && !model.names.is_loaded() && model.names.error.empty();
+      if (lists_keys && awaits_names) return false;
+      std::string version = page_version(model, waiter.query);
+      if (version == waiter.version) return false;
+      if (rendered_.size() >= kRenderedMax) rendered_.clear();
+      Rendered& page = rendered_[{viewer.get(), waiter.query}];
+      // A new viewer may have the address of one that is gone.
+      if (page.version != version || page.viewer.expired()) {
+        const Frame frame{options_.title, options_.color, viewer->user(),
+                          action_refusal(options_.access, viewer != anonymous_)};
+        std::string json = page_json(model, waiter.query, frame);
+        std::string tag = hex(std::hash<std::string>()(json));
+        page = {version, std::move(tag), http::Body::of(std::move(json)), viewer};
+      }
+      waiter.version = std::move(version);
+      if (page.tag == waiter.tag) return false;
+      http::Response response = http::json_response(200, page.body);
+      response.headers.emplace_back("X-Conclave-Tag", page.tag);
+      send_protected(waiter.reply, std::move(response));
+      return true;
+    });
+  }
+
+  void wake_waiters() {
+    is_waking_ = false;
+    for (auto each = waiters_.begin(); each != waiters_.end();) {
+      each = answer_if_changed(each->second) ? waiters_.erase(each) : std::next(each);
+    }
+  }
+
+  void serve_key(const ViewerPointer& viewer, const http::Request& request,
+                 const http::Reply& reply) {
+    const auto revision =
+        leading_integer<std::int64_t>(request.parameter("revision").value_or("0"));
+    answer_later(viewer, reply,
+                 [key = bytes_of_page_text(request.parameter("key").value_or("")), revision,
+                  stop = stop_.get_token()](Viewer& as) {
+                   if (auto may = check_browsable(as, key, stop); !may)
+                     return error_answer(may.error());
+                   Result<std::string> json = key_versions(as.client, key, revision, stop);
+                   if (!json) return error_answer(json.error());
+                   return http::json_response(200, http::Body::of(*std::move(json)));
+                 });
+  }
+
+  void serve_login(const http::Request& request, const http::Reply& reply) {
+    auto fields = fields_in(request.body);
+    log_in(fields["user"], fields["password"], /*is_scrape=*/false, reply,
+           [this, reply](const Result<ViewerPointer>& viewer) {
+             if (!viewer) return send_protected(reply, error_answer(viewer.error()));
+             const Result<std::string> token = logins_.open_session(*viewer, BootClock::now());
+             send_protected(
+                 reply, token ? answer_of(200, {{"token", *token}}) : error_answer(token.error()));
+           });
+  }
+
+  void serve_action(const ViewerPointer& viewer, const http::Request& request,
+                    const http::Reply& reply, bool only_shows) {
+    const Result<Action> action = action_in(request.body);
+    if (!action) return send_protected(reply, error_answer(action.error()));
+    const std::string command = options_.command_line(command_of(*action), viewer->user());
+    if (only_shows) {
+      const std::string warning = viewer->informer.with_model([&action](const Model& model) {
+        return warning_for(model.cache.state(), model.cache.keys(), *action);
+      });
+      return send_protected(reply, answer_of(200, {{"command", page_text(command)},
+                                                   {"warning", page_text(warning)}}));
+    }
+    const std::string refusal = action_refusal(options_.access, viewer != anonymous_);
+    if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
+    answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
+      const Result<void> done = act_as(as, options_.source.scope, action, stop_.get_token());
+      options_.log(command + (done ? ": done" : ": " + done.error().message));
+      return done ? answer_of(200, Json::object()) : error_answer(done.error());
+    });
+  }
+
+  void serve_metrics(const http::Request& request, const http::Reply& reply) {
+    const auto serve = [this, reply](const Result<ViewerPointer>& viewer) {
+      if (!viewer && viewer.error().code != Errc::permission_denied) {
+        return send_protected(reply, error_answer(viewer.error()));
+      }
+      if (!viewer) {
+        http::Response refusal = http::text_response(401, "log in as a user of the store");
+        refusal.headers.emplace_back("WWW-Authenticate", "Basic realm=\"conclave\"");
+        return send_protected(reply, std::move(refusal));
+      }
+      const auto add = [&viewer](MetricsText& text) {
+        (*viewer)->informer.with_model(
+            [&text](const Model& model) { add_recipe_metrics(text, model); });
+      };
+      send_protected(reply, http::metrics_page(server_, {.metrics = add}));
+    };
+    if (!anonymous_->needs_login()) return serve(anonymous_);
+    constexpr std::string_view kBasic = "Basic ";
+    const std::string_view given = request.header("authorization").value_or("");
+    const std::string login =
+        given.starts_with(kBasic) ? from_base64(given.substr(kBasic.size())).value_or("") : "";
+    const std::string user = login.substr(0, login.find(':'));
+    const std::string password = login.substr(std::min(user.size() + 1, login.size()));
+    log_in(user, password, /*is_scrape=*/true, reply, serve);
+  }
+
+  http::Response health() const {
+    // It serves its last view, so a balancer should not take it out while the store is unreachable.
+    const std::string reason = anonymous_->informer.with_model([](const Model& model) {
+      return model.error() && !model.needs_login ? "the store does not answer" : "";
+    });
+    return answer_of(200, {{"health", "true"}, {"reason", reason}});
+  }
+
+  http::Response login_request() const {
+    return answer_of(401, {{"title", label_text(options_.title)}, {"color", options_.color}});
+  }
+
+  // Runs what blocks on another thread, and sends its result.
+  void answer_later(const ViewerPointer& viewer, const http::Reply& reply,
+                    std::function<http::Response(Viewer&)> work) {
+    const bool is_taken = work_.run(
+        [viewer, reply, work = std::move(work)] { send_protected(reply, work(*viewer)); });
+    if (!is_taken) send_protected(reply, busy_answer());
+  }
+
+  const http::Server& server_;
+  const SiteOptions options_;
+  std::stop_source stop_;
+  std::atomic<bool> is_waking_ = false;
+  ViewerPointer anonymous_;  // for all visitors while authentication is off
+  Logins logins_;
+  std::map<std::uint64_t, Waiter> waiters_;
+  std::uint64_t last_waiter_ = 0;
+  std::map<std::pair<const Viewer*, PageQuery>, Rendered> rendered_;
+  WorkThread cleanup_;  // destroys viewers
+  http::ThreadPool login_threads_{2, 32};
+  http::ThreadPool work_{8, 256};
+};
+
+}  // namespace
 
 Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
                    const std::stop_token& stop, const std::function<bool(const Url&)>& on_start) {
