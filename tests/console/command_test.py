@@ -60,7 +60,7 @@ class Command(ConsoleRig):
             return self.conclave("elect", "master", value, "--stay", "--max-lag", 10, "--priority-from", f"echo {position}",
                                  "--on-follower", follow)
         stand("leader", 1000, "true")
-        self.until("a first leader", lambda: self.ask("elect", "master", "--hand-over", "leader").returncode == 0)
+        self.until("a first leader", lambda: self.conclave("elect", "master", "--hand-over", "leader").wait() == 0)
         election_shows(has_leader=1, paused=0, failing_followers=0, held_candidates=0, absent_candidates=0, successor_lag=0)
         stand("behind", 700, "true")
         stand("failing", 600, "false")
