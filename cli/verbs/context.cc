@@ -16,6 +16,7 @@
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/runner/guardian/notice.h"
 
 namespace conclave::cli {
 namespace {
@@ -41,14 +42,11 @@ bool points_to_wrong_store(const Error& error) {
          error.reason == ErrorReason::cluster_unhealthy;
 }
 
-void say_explanation() {
-  if (const std::string more = take_explanation(); !more.empty()) say(more);
-}
-
 void note_failed_request(const Error& error) {
   if (points_to_wrong_store(error)) advice().may_be_wrong_store = true;
   // A recipe may have given up on the request sooner, and have reported that in its only line.
-  if (advice().has_said_line) say_explanation();
+  const std::string more = advice().has_said_line ? take_explanation() : "";
+  if (!more.empty()) remark(more);
   advice().lacks_login = error.reason == ErrorReason::login_required;
 }
 
@@ -81,14 +79,14 @@ Error of_store(Error error) {
 
 std::string take_explanation() {
   static std::atomic<bool> is_taken = false;
+  advice().has_said_line = true;
   return advice().may_be_wrong_store && !is_taken.exchange(true) ? advice().unread_variables : "";
 }
 
 void say(const std::string& text) {
   std::fprintf(stderr, "conclave: %s%s\n", text.c_str(),
                advice().lacks_login.exchange(false) ? kLoginAdvice : "");
-  advice().has_said_line = true;
-  say_explanation();
+  if (const std::string more = take_explanation(); !more.empty()) say(more);
 }
 
 std::optional<std::size_t> terminal_rows() {

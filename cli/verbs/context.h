@@ -25,6 +25,7 @@ Error of_store(Error error);
 void say(const std::string& text);
 // That sentence, once a request has failed for a reason that it may explain; it is returned only
 // once.
+// Call it after each line for the user.
 std::string take_explanation();
 // The height of the terminal on standard output, which may say 0; nullopt if that is no terminal.
 std::optional<std::size_t> terminal_rows();
