@@ -62,6 +62,8 @@ struct PlantedBugs {
   bool trusts_empty_store = false;
   // A leader that was chosen in a wiped store goes on, although it was too far behind.
   bool stale_leader_stays = false;
+  // A term that is recorded late counts as later than the one that is running.
+  bool late_term_comes_last = false;
   // A new process overlooks that its predecessor's term has no finished demotion.
   bool forgets_predecessors_term = false;
   // A candidate is promoted during a pause.

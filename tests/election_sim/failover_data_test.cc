@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 
 #include <gtest/gtest.h>
 
@@ -92,6 +93,28 @@ TEST(FailoverSimulation, HoldsWhenTheStoreIsLostAndCandidatesCrash) {
   expect_no_violation(40, run, {"stores lost with crashes"});
   if (first == last) return;
   expect_bugs_found(40, run, {{PLANTED_BUG(election, trusts_empty_store), "leads although"}});
+}
+
+TEST(FailoverSimulation, ATermThatIsRecordedLateDoesNotEndTheRunningOne) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt);
+    simulation.stop_checking();
+    simulation.step_down();
+    simulation.advance(2s);
+    // This is what the store has if the write of an earlier, short term has come first.
+    election::Memory memory = simulation.snapshot().memory;
+    const election::TermId running = std::exchange(memory.terms.back().id, 2);
+    memory.terms.back().candidate = "another";
+    memory.terms.back().ended_ms = 1;
+    simulation.remember(memory);
+    simulation.advance(2s);
+    if (simulation.snapshot().memory.terms.back().id != running) {
+      simulation.fail("the running term is not the latest");
+    }
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, late_term_comes_last), "not the latest"}});
 }
 
 TEST(FailoverSimulation, ANewElectionWaitsOneTtlUnlessAnOperatorChooses) {

@@ -172,6 +172,9 @@ class FailoverSimulation final : public Simulation {
     const election::Entry record{.process = {.label = name, .host = name}, .candidate = name};
     apply(Put{.key = election::Keys(kElectionName).records + name, .value = record.encode()});
   }
+  void remember(const election::Memory& memory) {
+    apply(memory.put(election::Keys(kElectionName).memory));
+  }
   // The checker does not hear of it, because these tests break a pause on purpose.
   void set_paused(bool paused, Duration wait = 1s) {
     operate<election::PauseMachine>(

@@ -327,8 +327,7 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
   // A paused leader makes its key again after the store has lost it.
   // If another candidate has led in the meantime, the paused term becomes the latest again.
   if (const Term* paused = known.awaited_term(); paused != nullptr && queue.empty()) {
-    const auto at = known.terms.begin() + (paused - known.terms.data());
-    std::rotate(at, at + 1, known.terms.end());
+    known.make_latest(*paused);
   }
   const Term* awaited = known.awaited_term();
   for (Term& term : known.terms) {

@@ -209,6 +209,11 @@ void Memory::find_disputes(const Memory& stored, std::int64_t max_lag) {
   }
 }
 
+void Memory::make_latest(const Term& term) {
+  const auto at = terms.begin() + (&term - terms.data());
+  std::rotate(at, at + 1, terms.end());
+}
+
 void Memory::trim() {
   if (terms.size() <= kTermsMax) return;
   std::vector<Term> kept;

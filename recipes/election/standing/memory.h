@@ -83,6 +83,8 @@ struct Memory {
   // After merge() has added terms that `stored` lacks, marks the later ones as disputed if the
   // first of those began more than `max_lag` behind.
   void find_disputes(const Memory& stored, std::int64_t max_lag);
+  // Moves one of `terms` to the end.
+  void make_latest(const Term& term);
   // Drops old terms, but none that a rule still needs.
   void trim();
   // Whether `stored` says the same. The position of a running term does not count, because it
