@@ -36,8 +36,8 @@ endif()
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM)
   # So that another clone need not compile again what this one has. Without the sloppiness, ccache passes over every
-  # source that uses a precompiled header.
+  # source that uses a precompiled header. In depend mode, a miss does not run the preprocessor a second time.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
     CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
-    ${CCACHE_PROGRAM})
+    CCACHE_DEPEND=true ${CCACHE_PROGRAM})
 endif()

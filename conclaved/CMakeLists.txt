@@ -7,10 +7,10 @@ conclave_room(conclaved
   LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json
             cpp-jwt::cpp-jwt)
 target_compile_definitions(conclave_conclaved PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")
-conclave_optimize_lightly(conclave_conclaved)
 
 conclave_program(conclaved SOURCES main.cc LINKS conclave_conclaved conclave_node
                  absl::synchronization)
+conclave_optimize_lightly(conclave_conclaved conclaved)
 # glibc's allocator takes a tenth of a call's processor time. The sanitizers have allocators of their own.
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(conclaved PRIVATE PkgConfig::JEMALLOC)

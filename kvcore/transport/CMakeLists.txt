@@ -15,6 +15,7 @@ add_custom_command(
 add_library(conclave_transport_grpc STATIC ${peer}.pb.cc ${peer}.pb.h ${peer}.grpc.pb.cc ${peer}.grpc.pb.h)
 target_include_directories(conclave_transport_grpc SYSTEM PUBLIC $<BUILD_INTERFACE:${TRANSPORT_OUT}>)
 target_link_libraries(conclave_transport_grpc PUBLIC protobuf::libprotobuf gRPC::grpc++)
+conclave_optimize_lightly(conclave_transport_grpc)
 
 conclave_room(transport
   SOURCES channels.cc describe.cc event_loop.cc handshake.cc incoming_link.cc snapshots/incoming_snapshot.cc links.cc

@@ -8,3 +8,4 @@ conclave_room(election
           standing/memory.cc standing/pause.cc standing/snapshot_reader.cc standing/succession.cc
   DEPENDS base store machine session
   PUBLIC_HEADERS candidate.h election.h)
+conclave_optimize_lightly(conclave_election)
