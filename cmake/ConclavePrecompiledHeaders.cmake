@@ -1,33 +1,30 @@
 # Nearly all lines that the compiler reads are headers of the system or of protoc. They are parsed once here, and each
 # target loads the result. gcc accepts a precompiled header only under the options with which it was made, so there is
-# one for each level of optimization, with and without the messages of the API.
+# one for each level of optimization.
 #
-# A source that lacks an #include may then compile all the same. `make lint` reads the sources without these headers.
+# A header belongs here only if most sources include it. Each source instantiates again the templates that these
+# headers use, and for nlohmann/json that costs more than parsing it where it is needed.
+#
+# A source that lacks an #include may compile all the same. `make lint` reads the sources without these headers.
 # So do other tools that are built on clang, if they get -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON.
-set(CONCLAVE_STANDARD_HEADERS algorithm array atomic charconv chrono condition_variable deque filesystem fstream
-  functional future map memory mutex optional set span sstream stop_token string thread unordered_map variant vector)
+set(CONCLAVE_COMMON_HEADERS algorithm array atomic charconv chrono cmath condition_variable deque filesystem fstream
+  functional future list map memory mutex numeric optional random set span sstream stop_token string thread
+  unordered_map unordered_set variant vector conclave/api/auth.pb.h conclave/api/rpc.pb.h)
 
-# conclave_add_precompiled_header(NAME LEVEL HAS_API): a target that only holds the header.
-function(conclave_add_precompiled_header name level has_api)
+# conclave_add_precompiled_header(NAME LEVEL): a target that only holds the header.
+function(conclave_add_precompiled_header name level)
   set(source ${PROJECT_BINARY_DIR}/precompiled/empty.cc)
   file(CONFIGURE OUTPUT ${source} CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${source})
-  set(headers ${CONCLAVE_STANDARD_HEADERS})
-  if(has_api)
-    list(APPEND headers conclave/api/auth.pb.h conclave/api/rpc.pb.h)
-    target_include_directories(${name} SYSTEM PRIVATE ${PROJECT_BINARY_DIR}/generated)
-    target_link_libraries(${name} PRIVATE protobuf::libprotobuf)
-    add_dependencies(${name} conclave_api_sources)
-  endif()
+  target_include_directories(${name} SYSTEM PRIVATE ${PROJECT_BINARY_DIR}/generated)
+  target_link_libraries(${name} PRIVATE protobuf::libprotobuf)
+  add_dependencies(${name} conclave_api_sources)
+  set(headers ${CONCLAVE_COMMON_HEADERS})
   if(level STREQUAL "none")
     list(APPEND headers gmock/gmock.h gtest/gtest.h)
     target_link_libraries(${name} PRIVATE GTest::gmock)
     conclave_optimize_not(${name})
   elseif(level STREQUAL "light")
-    if(CONCLAVE_SERVER)
-      list(APPEND headers nlohmann/json.hpp)
-      target_link_libraries(${name} PRIVATE nlohmann_json::nlohmann_json)
-    endif()
     conclave_optimize_lightly(${name})
   endif()
   list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
@@ -47,15 +44,8 @@ function(conclave_precompile_headers folder)
       set(level full)
     endif()
     set(header conclave_precompiled_${level})
-    set(has_api OFF)
-    conclave_linked_targets(linked ${target})
-    # Too few lightly optimized targets do without the API to pay for a header of their own.
-    if(conclave_api IN_LIST linked OR level STREQUAL "light")
-      string(APPEND header _api)
-      set(has_api ON)
-    endif()
     if(NOT TARGET ${header})
-      conclave_add_precompiled_header(${header} ${level} ${has_api})
+      conclave_add_precompiled_header(${header} ${level})
     endif()
     target_precompile_headers(${target} REUSE_FROM ${header})
     if(type STREQUAL "EXECUTABLE")

@@ -6,7 +6,7 @@
 namespace conclave::api {
 
 // The memory in which the response of one call may grow. Whoever carries the call to the node
-// implements it (front/memory/response_space.h), and the node asks it while it makes a long
+// implements it (front/memory/call_room.h), and the node asks it while it makes a long
 // response.
 //
 // Threads: the one that drives the node. Lifetime: until the call is answered.
