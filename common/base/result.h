@@ -68,11 +68,11 @@ class [[nodiscard]] Result {
 
  private:
   T& checked() {
-    CONCLAVE_CHECK(has_value(), "value of a Result that holds an error");
+    CONCLAVE_CHECK(value_.has_value(), "value of a Result that holds an error");
     return *value_;
   }
   const T& checked() const {
-    CONCLAVE_CHECK(has_value(), "value of a Result that holds an error");
+    CONCLAVE_CHECK(value_.has_value(), "value of a Result that holds an error");
     return *value_;
   }
   void throw_if_error() const {
@@ -81,9 +81,10 @@ class [[nodiscard]] Result {
     }
   }
 
-  // Exactly one of the two is set. A std::variant would take much longer to compile.
-  std::optional<T> value_;
+  // Exactly one of the two is set. A std::variant would take much longer to compile. The value is
+  // assigned last, because it may own the Result that is being assigned.
   std::optional<E> error_;
+  std::optional<T> value_;
 };
 
 // Success without a value: `return {};`.

@@ -34,6 +34,16 @@ TEST(Result, HoldsMoveOnlyValues) {
   EXPECT_EQ(*taken, 7);
 }
 
+TEST(Result, TakesAResultThatItsOwnValueOwns) {
+  struct Link {
+    std::unique_ptr<Result<Link>> next;
+  };
+  Result<Link> head(Link{std::make_unique<Result<Link>>(Error{Errc::not_found, "the end"})});
+  head = std::move(*head->next);
+  ASSERT_FALSE(head);
+  EXPECT_EQ(head.error().message, "the end");
+}
+
 TEST(ResultDeathTest, AccessToTheWrongSideEndsTheProcess) {
   EXPECT_DEATH((void)*half(3), "value of a Result that holds an error");
 }
