@@ -137,14 +137,21 @@ void RunnerProcess::ask_for_permit() {
   config.only_if_free = wait_.tries_once();
   config.deadline = attempt_deadline();
   terms_ = config.terms;
+  queued_ = false;
   permit_ = semaphore::make_permit(session_, std::move(config));
   permit_->start(
       [this](const Result<void>& granted) {
+        // Only the deadline may end a wait for room, because the next attempt queues at the back.
+        if (!granted && queued_ && machine::is_store_full(granted.error()) &&
+            !wait_.is_over(executor_.now())) {
+          simulation_.fail("a full store has ended the wait of " + host_.id);
+        }
         if (!granted) return take(machine_.on_permit(granted.error()));
         take(machine_.on_permit(terms_->taken_over ? std::optional(terms_->earlier_holder)
                                                    : std::nullopt));
       },
       [this] {
+        queued_ = true;
         if (terms_->store_full) simulation_.count("waits for room");
       });
 }

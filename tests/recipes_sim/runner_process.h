@@ -111,6 +111,7 @@ class RunnerProcess final : public SupervisedProcess, runner::PermitLock {
   bool has_ended_by_itself_ = false;
   Instant work_ends_at_{};
   std::string lineage_;  // empty: an operator has released the permit before the command began
+  bool queued_ = false;
   bool ended_ = false;
 };
 
