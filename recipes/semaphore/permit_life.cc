@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/bytes.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/planted_bugs.h"
 
