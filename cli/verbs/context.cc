@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <iostream>
 #include <iterator>
+#include <mutex>
 #include <system_error>
 
 #include <sys/ioctl.h>
@@ -28,8 +29,9 @@ constexpr const char* kLoginAdvice = "; authentication is on, so log in (--user)
 struct Advice {
   std::string unread_variables;
   std::atomic<bool> may_be_wrong_store = false;
-  std::atomic<bool> lacks_login = false;
   std::atomic<bool> has_said_line = false;  // since the client was set up
+  std::mutex mutex;
+  std::string login_demand;  // under the mutex; the text of the last error login_required
 };
 Advice& advice() {
   static Advice all;
@@ -47,7 +49,15 @@ void note_failed_request(const Error& error) {
   // A recipe may have given up on the request sooner, and have reported that in its only line.
   const std::string more = advice().has_said_line ? take_explanation() : "";
   if (!more.empty()) remark(more);
-  advice().lacks_login = error.reason == ErrorReason::login_required;
+  if (error.reason != ErrorReason::login_required) return;
+  const std::lock_guard lock(advice().mutex);
+  advice().login_demand = error.message;
+}
+
+// The next line after such an error may be about something else, such as the end of the trouble.
+bool quotes_login_demand(const std::string& line) {
+  const std::lock_guard lock(advice().mutex);
+  return !advice().login_demand.empty() && line.ends_with(advice().login_demand);
 }
 
 bool can_be_read_again(const std::string& path) {
@@ -85,7 +95,7 @@ std::string take_explanation() {
 
 void say(const std::string& text) {
   std::fprintf(stderr, "conclave: %s%s\n", text.c_str(),
-               advice().lacks_login.exchange(false) ? kLoginAdvice : "");
+               quotes_login_demand(text) ? kLoginAdvice : "");
   if (const std::string more = take_explanation(); !more.empty()) say(more);
 }
 
