@@ -75,7 +75,7 @@ int fail(const Error& error) {
   std::string text = error.message;
   if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
   const bool may_explain = points_to_wrong_store(error) || advice().may_be_wrong_store;
-  if (may_explain && !advice().unread_variables.empty()) {
+  if (may_explain && error.code != Errc::invalid_argument && !advice().unread_variables.empty()) {
     text += " (" + advice().unread_variables + ")";
   }
   std::fprintf(stderr, "Error: %s\n", text.c_str());
