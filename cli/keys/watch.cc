@@ -10,7 +10,7 @@
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/until_signal.h"
-#include "conclave/runner/guardian/repeated_command.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::cli {
 namespace {

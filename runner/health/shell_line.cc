@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "conclave/base/text/text.h"
+#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::runner {
 

@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 
 #include "conclave/base/text/display.h"
-#include "conclave/runner/guardian/repeated_command.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::runner {
 

@@ -10,8 +10,8 @@
 #include "conclave/registry/health_count.h"
 #include "conclave/registry/impossible_host.h"
 #include "conclave/registry/registry.h"
+#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::runner {
 namespace {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "conclave/rollout/rollout.h"
+#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/runner/guardian/repeated_command.h"
 
 namespace conclave::runner {
 namespace {

@@ -41,7 +41,7 @@ plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/sh
 set(runner ${CMAKE_SOURCE_DIR}/runner)
 conclave_test(runner_sim_test
   SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc supervised_process.cc wiped_lock_test.cc
-          ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc ${runner}/permit/limit_fields.cc
+          ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc
           ${runner}/permit/pin_keeper.cc ${runner}/permit/pinned_host.cc ${runner}/permit/pinned_run.cc
           ${runner}/permit/semaphore_host.cc ${runner}/run_end.cc ${runner}/supervisor/queue_text.cc
           ${runner}/supervisor/wait_machine.cc

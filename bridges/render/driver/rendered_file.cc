@@ -22,7 +22,7 @@
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/runner/guardian/repeated_command.h"
+#include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::render {
 namespace {
