@@ -1,4 +1,4 @@
-#include "conclave/semaphore/checkpoint.h"
+#include "conclave/runner/permit/checkpoint.h"
 
 #include <chrono>
 #include <cstdlib>
@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "conclave/cli/verbs/context.h"
-#include "conclave/runner/permit/checkpoint.h"
 #include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::cli {
