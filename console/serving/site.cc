@@ -1,5 +1,6 @@
 #include "conclave/console/serving/site.h"
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <map>
@@ -8,6 +9,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/metrics.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/base64.h"
@@ -18,7 +20,6 @@
 #include "conclave/console/serving/page_files.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/console/serving/pages.h"
-#include "conclave/console/serving/recipe_metrics.h"
 #include "conclave/http/monitoring.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/session/wall_clock.h"
@@ -154,6 +155,27 @@ Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
   if (!host_guard) return host_guard.error();
   return action.is_about_host() ? carry_out_on_host(viewer.client, action, *host_guard)
                                 : carry_out(viewer.client, action, stop);
+}
+
+// The state of the recipes, for alerts.
+void add_recipe_metrics(MetricsText& text, const Model& model) {
+  text.gauge("conclave_console_reaches_store", "0 while the other metrics are old or missing.",
+             model.is_loaded && !model.error() ? 1 : 0);
+  // A store that has not answered yet is a problem, too.
+  const std::int64_t problems =
+      std::max<std::int64_t>(model.cache.problems(), model.is_loaded ? 0 : 1);
+  text.gauge("conclave_problems", "Problems that `conclave status` would list.",
+             static_cast<double>(problems));
+  for (const auto& [section, recipe] : kRecipes) {
+    for (std::size_t index = 0; index < recipe.gauges.size(); ++index) {
+      text.begin(recipe.gauges[index].name, "gauge", recipe.gauges[index].help);
+      for (const auto& [name, item] : model.cache.state()[section]) {
+        // Two names that are no UTF-8 must not become the same label.
+        const std::string label = page_text(name);
+        text.add({{"name", label}}, static_cast<double>(item.gauges.at(index)));
+      }
+    }
+  }
 }
 
 // Answers the console's requests. Paths count from their end, so any prefix may stand before them.
