@@ -26,7 +26,7 @@ cli_folder(sources rollout hosts_file.cc plan_flags.cc rollout_orders.cc rollout
   rollout_text.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc xds.cc)
-cli_folder(sources status status.cc status_text.cc)
+cli_folder(sources status status.cc)
 cli_folder(sources console console.cc)
 
 conclave_room(cli
