@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/conclaved/flag_values.h"
 
 namespace conclave::server {
@@ -23,14 +24,13 @@ bool has_member_data(const std::string& directory) {
 
 // Quotes a path as bash does, so that the operator sees all of it and can paste it into `mv`.
 std::string bash_quoted(const std::string& path) {
-  constexpr const char* kHexDigits = "0123456789abcdef";
   std::string text = "$'";
   for (const char each : path) {
     const auto byte = static_cast<unsigned char>(each);
     if (each == '\r') {
       text += "\\r";
     } else if (byte < ' ' || byte > '~' || each == '\'' || each == '\\') {
-      text += {'\\', 'x', kHexDigits[byte >> 4], kHexDigits[byte & 15]};
+      text += "\\x" + hex_encoded({&each, 1});
     } else {
       text += each;
     }

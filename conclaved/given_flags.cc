@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conclave/base/os/path_as_meant.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
@@ -181,9 +182,8 @@ void note_ignored(const std::string& path, const std::vector<Argument>& argument
     }
   }
   if (ignored.empty()) return;
-  std::string names;
-  for (const std::string& name : ignored) names += (names.empty() ? "" : ", ") + name;
-  gatherer.note("only what stands in " + path + " counts, as with etcd; ignored: " + names);
+  gatherer.note("only what stands in " + path +
+                " counts, as with etcd; ignored: " + joined(ignored, ", "));
 }
 
 Result<void> take_file(const std::string& path, Gatherer& gatherer) {

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/split.h"
+
 namespace conclave::cli {
 namespace {
 
@@ -75,9 +77,8 @@ std::string wrapped_words(std::string head, std::string_view text, std::size_t i
 
 std::string wrapped_prose(std::string_view text) {
   std::vector<ProseBlock> blocks;
-  std::istringstream lines{std::string(text)};
-  for (std::string line; std::getline(lines, line);) {
-    ProseBlock block = prose_block_of(line);
+  while (!text.empty()) {
+    ProseBlock block = prose_block_of(std::string(take_until(text, '\n')));
     if (!blocks.empty() && continues_block(blocks.back(), block)) {
       blocks.back().text.append(" ").append(block.text);
     } else {
@@ -93,8 +94,8 @@ std::string wrapped_prose(std::string_view text) {
 
 std::string wrapped_commands(std::string_view text) {
   std::string wrapped;
-  std::istringstream lines{std::string(text)};
-  for (std::string line; std::getline(lines, line);) {
+  while (!text.empty()) {
+    std::string line(take_until(text, '\n'));
     while (line.size() > kHelpColumns) {
       const std::size_t blank = last_command_break(line);
       if (blank == 0) break;
