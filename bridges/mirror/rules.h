@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <set>
 #include <span>
-#include <string>
 
 #include "conclave/base/result.h"
 #include "conclave/mirror/keys.h"

@@ -1,7 +1,6 @@
 #include "conclave/xds/clusters.h"
 
 #include <algorithm>
-#include <span>
 
 #include "conclave/base/text/letter_case.h"
 #include "conclave/registry/other_forms.h"

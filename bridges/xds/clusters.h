@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/base/digest.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/xds/messages.h"
 

@@ -1,7 +1,5 @@
 #include "conclave/cli/args/input_rules.h"
 
-#include <algorithm>
-
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/saved_text.h"

@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "conclave/catalog/bridge.h"
-#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
 

@@ -4,7 +4,6 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/dns/bridge.h"

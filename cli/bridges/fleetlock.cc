@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/fleetlock/bridge.h"
 #include "conclave/rollout/summary.h"

@@ -6,7 +6,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/json_value.h"

@@ -1,12 +1,8 @@
 #include "conclave/cli/once/once_text.h"
 
 #include <algorithm>
-#include <chrono>
-#include <cstdint>
-#include <vector>
 
 #include "conclave/cli/format/json_value.h"
-#include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/once/summary.h"
 #include "conclave/runner/policies/once_text.h"

@@ -7,7 +7,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/spelling.h"
-#include "conclave/cli/format/text.h"
 #include "conclave/cli/rollout/plan_flags.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <functional>
-#include <utility>
 
 #include "conclave/base/text/numbers.h"
 #include "conclave/registry/entries.h"

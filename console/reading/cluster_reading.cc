@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <future>
 #include <map>
-#include <utility>
 
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"

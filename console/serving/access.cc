@@ -1,7 +1,6 @@
 #include "conclave/console/serving/access.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"

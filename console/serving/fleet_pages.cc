@@ -1,6 +1,5 @@
 // The pages of one rollout, one service and one host.
 
-#include <array>
 #include <map>
 #include <tuple>
 #include <utility>

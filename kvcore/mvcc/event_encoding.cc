@@ -10,7 +10,6 @@
 namespace conclave::mvcc {
 namespace {
 
-using google::protobuf::MessageLite;
 using google::protobuf::io::CodedOutputStream;
 
 // The largest revision, in bytes, whose encoded form is kept for the next watchers.

@@ -1,6 +1,5 @@
 #include "conclave/node/node.h"
 
-#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <thread>

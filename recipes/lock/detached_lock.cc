@@ -9,7 +9,6 @@
 #include "conclave/lock/lock_token.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/await.h"
-#include "conclave/session/session_core.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/turn.h"

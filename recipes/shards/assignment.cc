@@ -20,12 +20,13 @@ std::uint64_t rank_of(std::uint64_t hash, std::uint64_t shard) {
   return mix_bits(hash + shard * 0x9e3779b97f4a7c15);
 }
 
-}  // namespace
-
+// The most shards that assign() gives to one of `members`.
 std::size_t shards_max(std::size_t members, std::size_t shards) {
   if (CONCLAVE_PLANTED(ignore_balance)) return std::numeric_limits<std::size_t>::max();
   return (5 * shards + 4 * members - 1) / (4 * members);
 }
+
+}  // namespace
 
 std::vector<std::size_t> assign(const std::vector<std::string>& names, std::size_t shards) {
   if (names.empty()) return {};

@@ -14,7 +14,4 @@ namespace conclave::shards {
 // and goes to the first one that has room (Mirrokni, Thorup and Zadimoghaddam 2018).
 std::vector<std::size_t> assign(const std::vector<std::string>& names, std::size_t shards);
 
-// The most shards that assign() gives to one of `members`.
-std::size_t shards_max(std::size_t members, std::size_t shards);
-
 }  // namespace conclave::shards

@@ -1,7 +1,6 @@
 #include "conclave/runner/health/check_options.h"
 
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <utility>
 

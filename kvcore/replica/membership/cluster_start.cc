@@ -1,6 +1,5 @@
 #include "conclave/replica/membership/cluster_start.h"
 
-#include <algorithm>
 #include <string>
 
 #include "conclave/replica/membership/cluster_level.h"

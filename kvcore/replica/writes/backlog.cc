@@ -1,7 +1,6 @@
 #include "conclave/replica/writes/backlog.h"
 
 #include <algorithm>
-#include <string>
 
 namespace conclave::replica {
 

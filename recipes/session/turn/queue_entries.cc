@@ -1,7 +1,6 @@
 #include "conclave/session/turn/queue_entries.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/session/planted_bugs.h"
