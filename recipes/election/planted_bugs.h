@@ -52,6 +52,8 @@ struct PlantedBugs {
   bool chooses_by_old_positions = false;
   // A position counts although it was read before or during the candidate's last hook.
   bool trusts_position_before_hook = false;
+  // A paused leader is promoted again although a follower has data that it lacks.
+  bool resumes_behind_follower = false;
   // Under a maximum lag, a hand-over does not wait for the successor.
   bool hands_over_at_once = false;
   // A candidate that is only to follow campaigns.

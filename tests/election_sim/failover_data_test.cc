@@ -79,6 +79,26 @@ TEST(FailoverSimulation, AnAbandonedPositionDoesNotBecomeTheMarkOfAForcedLeader)
   expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "too high"}});
 }
 
+TEST(FailoverSimulation, AReplicaThatTookWritesInAPauseLeadsAfterIt) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(15);
+    simulation.stop_checking();
+    Replica& promoted = simulation.replica_at(2);
+    simulation.set_paused(true);
+    simulation.leader()->takes_writes = false;
+    simulation.advance(1s);
+    promoted.source = nullptr;
+    promoted.position += 5;
+    simulation.advance(3s);
+    simulation.set_paused(false);
+    simulation.advance(8s);
+    if (simulation.leader() != &promoted) simulation.fail("the writes of the pause are lost");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, resumes_behind_follower), "are lost"}});
+}
+
 // HoldsUnderFaults has this incident too, but on few of its seeds.
 TEST(FailoverSimulation, HoldsWhenTheStoreIsLostAndCandidatesCrash) {
   const auto [first, last] = seeds(40);

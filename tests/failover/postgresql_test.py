@@ -357,6 +357,18 @@ class Restarts(Cluster):
         self.assertIs(self.leader, former)
         self.assertEqual({write.server for write in self.writer.writes}, {former})
 
+    def test_a_promotion_by_hand_in_a_pause(self) -> None:
+        self.begin()
+        promoted = self.replicas[-1]
+        with self.event("promotion by hand in a pause") as former:
+            self.do("elect", "db", "--pause")
+            former.stop()
+            promoted.sql("SELECT pg_promote()")
+            # Long enough for several readings of the new primary's position.
+            self.work(5 * WRITES_PER_S, instead_of=former)
+            self.do("elect", "db", "--resume")
+        self.assertIs(self.leader, promoted)
+
 
 class VirtualAddress(Cluster):
     address = "10.47.0.100"

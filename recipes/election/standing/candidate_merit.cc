@@ -73,7 +73,7 @@ void CandidateMerit::judge(Instant now, const Snapshot& snapshot, const Situatio
                             memory_.view().vacant_after() == 0;
   if (config.max_lag) {
     const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
-    note_need_for_position(now, situation, leader != nullptr && leader->awaits_successor);
+    note_need_for_position(now, snapshot, situation, leader != nullptr && leader->awaits_successor);
     // A running leader's position moves on between two readings, so only a new reading can show
     // that this candidate has fallen behind. A successor stays, because the leader waits for it.
     const bool is_final = memory_.view().vacant_after() != 0 && is_fresh();
@@ -120,8 +120,8 @@ void CandidateMerit::note_terms() {
   facts_.mark = is_monotonic ? std::max(facts_.mark, facts_.position) : facts_.position;
 }
 
-void CandidateMerit::note_need_for_position(Instant now, const Situation& situation,
-                                            bool is_awaited) {
+void CandidateMerit::note_need_for_position(Instant now, const Snapshot& snapshot,
+                                            const Situation& situation, bool is_awaited) {
   const Memory& view = memory_.view();
   const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
                        view.paused_term()->id == memory_.own_term();
@@ -130,6 +130,7 @@ void CandidateMerit::note_need_for_position(Instant now, const Situation& situat
   if (!role_.has_stopped()) ended = 0;
   if (std::exchange(to_read_after_, ended) != ended) {
     facts_.read_after = 0;
+    best_follower_ = resumes ? best_follower_in(snapshot) : std::nullopt;
     if (ended != 0) needed_serial_ = asked_serial_ + 1;
   }
   // A successor reads at the same time as the demoted leader, and then until it has caught up.
@@ -139,6 +140,18 @@ void CandidateMerit::note_need_for_position(Instant now, const Situation& situat
       (repeats && answered_serial_ >= asked_serial_ && context_.is_due(now, ask_again_at_))) {
     ask_for_position(now);
   }
+}
+
+Rank CandidateMerit::best_follower_in(const Snapshot& snapshot) const {
+  Rank best;
+  for (const auto& [candidate, record] : snapshot.records) {
+    const Entry* entry = snapshot.entry_of(candidate);
+    if (candidate != context_.candidate && entry != nullptr && entry->is_fit() &&
+        !entry->never_leads && is_in_sync(memory_.view(), *entry)) {
+      best = std::max(best, entry->current_rank());
+    }
+  }
+  return best;
 }
 
 void CandidateMerit::ask_for_position(Instant now) {
@@ -169,6 +182,11 @@ bool CandidateMerit::is_behind() const {
   if (!context_.config.max_lag || !mark || !facts_.position || CONCLAVE_PLANTED(ignores_max_lag))
     return false;
   return lag_of(*facts_.position, *mark) > context_.config.max_lag;
+}
+
+bool CandidateMerit::is_overtaken() const {
+  return final_position() && position() < best_follower_ &&
+         !CONCLAVE_PLANTED(resumes_behind_follower);
 }
 
 std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot,

@@ -52,10 +52,14 @@ class CandidateMerit {
   // Whether its last position is too far below the mark. For a leader the mark is its own, so its
   // service has lost data.
   bool is_behind() const;
+  // Whether a follower has data that this paused leader lacks, as after a promotion by hand.
+  bool is_overtaken() const;
 
  private:
   void note_terms();
-  void note_need_for_position(Instant now, const Situation& situation, bool is_awaited);
+  void note_need_for_position(Instant now, const Snapshot& snapshot, const Situation& situation,
+                              bool is_awaited);
+  Rank best_follower_in(const Snapshot& snapshot) const;
   void judge(Instant now, const Snapshot& snapshot, const Situation& situation);
   void ask_for_position(Instant now);
   std::string find_hindrance(Instant now, const Snapshot& snapshot, const Situation& situation);
@@ -77,6 +81,9 @@ class CandidateMerit {
   std::uint64_t asked_serial_ = 0;       // of the latest request
   std::uint64_t answered_serial_ = 0;
   Instant ask_again_at_{};
+  // At the end of a pause. It is taken before the leader reads its own position, so the leader can
+  // be below it only if that follower has data from elsewhere.
+  Rank best_follower_{};
   bool was_awaited_ = false;  // by a demoted leader, as its successor
 };
 

@@ -132,12 +132,13 @@ void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if (pause.lease != 0) long_lease_ = pause.lease;
   const bool has_key = snapshot.is_head(pause.key);
   const bool may_recover = has_key && !config.never_leads;
-  // The service may have come back without its data.
-  const bool has_data = !config.max_lag || (merit_.final_position() && !merit_.is_behind());
+  // The service may have come back without its data, or another one may have taken writes.
+  const bool lacks_data = merit_.is_behind() || merit_.is_overtaken();
+  const bool has_data = !config.max_lag || (merit_.final_position() && !lacks_data);
   const bool takes_back = may_recover && role_.may_lead() && has_data;
   if (!takes_back) {
     const Duration patience =
-        role_.is_ill() || merit_.is_behind() ? std::min(kRecoveryTime, config.ttl) : config.ttl;
+        role_.is_ill() || lacks_data ? std::min(kRecoveryTime, config.ttl) : config.ttl;
     if (may_recover && !context_.is_due(now, since + patience)) return;
     clean_up();
     if (!role_.has_stopped()) return;
