@@ -29,6 +29,12 @@ function(conclave_add_precompiled_header name level)
   endif()
   list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
   target_precompile_headers(${name} PRIVATE ${headers})
+
+  # ccache reads this checksum for each source, instead of the header's 140 MB.
+  set(folder ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${name}.dir)
+  add_custom_command(OUTPUT ${folder}/cmake_pch.hxx.gch.sum DEPENDS ${name} ${folder}/cmake_pch.hxx.gch
+    COMMAND ${CMAKE_COMMAND} -E md5sum cmake_pch.hxx.gch > cmake_pch.hxx.gch.sum WORKING_DIRECTORY ${folder})
+  add_custom_target(${name}_checksum DEPENDS ${folder}/cmake_pch.hxx.gch.sum)
 endfunction()
 
 # conclave_precompile_headers(folder): for all targets in and below the folder, which must be complete by then.
@@ -48,6 +54,7 @@ function(conclave_precompile_headers folder)
       conclave_add_precompiled_header(${header} ${level})
     endif()
     target_precompile_headers(${target} REUSE_FROM ${header})
+    add_dependencies(${target} ${header}_checksum)
     if(type STREQUAL "EXECUTABLE")
       # CMake would choose -fPIE, but the header was made with -fPIC.
       set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE OFF)

@@ -39,5 +39,5 @@ if(CCACHE_PROGRAM)
   # source that uses a precompiled header. In depend mode, a miss does not run the preprocessor a second time.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
     CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
-    CCACHE_DEPEND=true ${CCACHE_PROGRAM})
+    CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true ${CCACHE_PROGRAM})
 endif()
