@@ -3,3 +3,4 @@ conclave_room(tls
           self_signed.cc server_context.cc shared_key_session.cc tls_socket.cc validity.cc
   DEPENDS base
   LIBRARIES OpenSSL::SSL)
+conclave_optimize_lightly(conclave_tls)

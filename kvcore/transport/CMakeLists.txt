@@ -15,7 +15,6 @@ add_custom_command(
 add_library(conclave_transport_grpc STATIC ${peer}.pb.cc ${peer}.pb.h ${peer}.grpc.pb.cc ${peer}.grpc.pb.h)
 target_include_directories(conclave_transport_grpc SYSTEM PUBLIC $<BUILD_INTERFACE:${TRANSPORT_OUT}>)
 target_link_libraries(conclave_transport_grpc PUBLIC protobuf::libprotobuf gRPC::grpc++)
-conclave_optimize_lightly(conclave_transport_grpc)
 
 conclave_room(transport
   SOURCES channels.cc describe.cc event_loop.cc handshake.cc incoming_link.cc snapshots/incoming_snapshot.cc links.cc
@@ -24,3 +23,4 @@ conclave_room(transport
           direct/direct_connection.cc direct/direct_hub.cc direct/direct_switch.cc direct/opening.cc
   DEPENDS base listener tls
   LIBRARIES conclave_transport_grpc)
+conclave_optimize_lightly(conclave_transport conclave_transport_grpc)
