@@ -69,6 +69,9 @@ void RunnerProcess::on_wait_failed(const runner::Outcome& outcome) {
     simulation_.count("refused");
   } else if (wait_.is_over(executor_.now())) {
     simulation_.count("timed out");
+  } else if (error.code == Errc::not_held && setting_.released_at[host_.id] >= asked_at_) {
+    // The permit was granted, and released by an operator before the process had learnt of it.
+    simulation_.count("released before its answer");
   } else if (setting_.loses_history &&
              (error.code == Errc::not_found || error.code == Errc::not_held)) {
     simulation_.count("the store has lost the semaphore");
@@ -138,6 +141,7 @@ void RunnerProcess::ask_for_permit() {
   config.deadline = attempt_deadline();
   terms_ = config.terms;
   queued_ = false;
+  asked_at_ = world_.now();
   permit_ = semaphore::make_permit(session_, std::move(config));
   permit_->start(
       [this](const Result<void>& granted) {

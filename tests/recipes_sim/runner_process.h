@@ -31,6 +31,7 @@ struct RunnerSetting {
   std::set<std::string> in_mid_work{};  // lineages whose command has begun and not ended by itself
   std::set<std::string> released{};     // lineages that an operator has released
   std::set<std::string> ended_overdue{};  // lineages that have succeeded after their deadline
+  std::map<std::string, Instant> released_at{};  // by id: the last release by an operator
 };
 
 class RunnerProcess;
@@ -111,6 +112,7 @@ class RunnerProcess final : public SupervisedProcess, runner::PermitLock {
   bool has_ended_by_itself_ = false;
   Instant work_ends_at_{};
   std::string lineage_;  // empty: an operator has released the permit before the command began
+  Instant asked_at_ = Instant::max();  // for the permit, the last time
   bool queued_ = false;
   bool ended_ = false;
 };

@@ -140,6 +140,7 @@ class RunnerSimulation final : public Simulation {
     if (held.empty()) return;
     const Holder& victim = held[world.random().below(held.size())];
     setting_.released.insert(lineage_of(victim));
+    setting_.released_at[victim.id] = world.now();
     apply(Delete{.key = victim.key});
   }
 
