@@ -79,6 +79,7 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
 
 std::vector<std::string> texts(const std::vector<Url>& urls) {
   std::vector<std::string> result;
+  result.reserve(urls.size());
   for (const Url& url : urls) result.push_back(url.text());
   return result;
 }

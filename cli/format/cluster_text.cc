@@ -45,7 +45,7 @@ std::string initial_cluster(const std::string& name, const etcdserverpb::MemberA
   for (const auto& member : reply.members()) {
     const std::string& its_name = member.id() == reply.member().id() ? name : member.name();
     for (const std::string& url : member.peerurls()) {
-      out += (out.empty() ? "" : ",") + its_name + "=" + url;
+      out.append(out.empty() ? "" : ",").append(its_name).append("=").append(url);
     }
   }
   return out;

@@ -1,5 +1,6 @@
 #include "conclave/runner/permit/semaphore_host.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -46,19 +47,18 @@ Result<void> LimitFields::check_agreement(const std::string& name,
                                           const SemaphoreLimit& stored) const {
   const Result<SemaphoreLimit> named = applied_to(stored);
   if (!named) return named.error();
-  for (const Field& field : kFields) {
-    const std::string there = field.text(stored);
-    const std::string here = field.text(*named);
-    if (there == here) continue;
-    std::string change = " --set-limit " + named->total.text();
-    if (named->fleet == 0 && change.ends_with('%')) change += " --fleet N";
-    if (&field != kFields) change += " --" + std::string(field.flag) + " " + here;
-    return Error{Errc::refused, std::string(field.name) + " of " + printable(name) + " is " +
-                                    there + ", not " + here + ": leave --" + field.flag +
-                                    " out, or change it for all with: conclave semaphore " +
-                                    shell_word(printable(name)) + change};
-  }
-  return {};
+  const auto* const field = std::ranges::find_if(
+      kFields, [&](const Field& each) { return each.text(stored) != each.text(*named); });
+  if (field == std::end(kFields)) return {};
+  const std::string here = field->text(*named);
+  std::string change = " --set-limit " + named->total.text();
+  if (named->fleet == 0 && change.ends_with('%')) change += " --fleet N";
+  if (field != kFields) change += " --" + std::string(field->flag) + " " + here;
+  return Error{Errc::refused, std::string(field->name) + " of " + printable(name) + " is " +
+                                  field->text(stored) + ", not " + here + ": leave --" +
+                                  field->flag +
+                                  " out, or change it for all with: conclave semaphore " +
+                                  shell_word(printable(name)) + change};
 }
 
 SemaphoreHostMachine::SemaphoreHostMachine(Host host, PermitLock& token_lock,

@@ -398,7 +398,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const std::optional<Mark> request =
       preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
   context_.is_due(now, preemption.timer());
-  if (!request || !may_send(now)) return;
+  if (!may_ask || !request || !may_send(now)) return;
   request_ = context_.send(now, request_txn(context_.keys, *snapshot, *own, *request));
 }
 
