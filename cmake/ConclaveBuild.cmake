@@ -69,10 +69,10 @@ function(conclave_linked_targets result target)
 endfunction()
 
 # conclave_optimize_lightly(target …): for code that waits more than it computes. -O1 takes a quarter less time to
-# compile than -O2. Without -ftree-vrp, gcc warns of fewer wrong indexes.
+# compile than -O2.
 function(conclave_optimize_lightly)
   foreach(target IN LISTS ARGN)
-    target_compile_options(${target} PRIVATE "$<$<NOT:$<CONFIG:Debug>>:-O1;$<$<CXX_COMPILER_ID:GNU>:-ftree-vrp>>")
+    target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O1>)
     set_target_properties(${target} PROPERTIES CONCLAVE_OPTIMIZATION light)
   endforeach()
 endfunction()

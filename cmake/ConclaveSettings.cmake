@@ -37,7 +37,8 @@ find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM)
   # So that another clone need not compile again what this one has. Without the sloppiness, ccache passes over every
   # source that uses a precompiled header. In depend mode, a miss does not run the preprocessor a second time.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
+  # The compiler takes much memory, which it gets faster in large pages.
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env GLIBC_TUNABLES=glibc.malloc.hugetlb=1
     CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
     CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true ${CCACHE_PROGRAM})
 endif()
