@@ -8,7 +8,7 @@ namespace conclave::http {
 
 Result<void> DirectorySource::open(Store& store, const DirectoryOptions& options,
                                    const std::stop_token& stop) {
-  Result<Directory> opened = open_patiently(store, options, log_.warn, stop);
+  Result<Directory> opened = open_with_retries(store, options, log_.warn, stop);
   if (!opened) return opened.error();
   reporter_.emplace(store, directory_.emplace(*std::move(opened)), log_.warn);
   return {};

@@ -62,7 +62,7 @@ int follow(const Directory& directory, View seen, const DirectoryQuery& query,
   for (;;) {
     const auto next = directory.next(seen, {}, BootClock::now() + 2s);
     const DirectoryStatus status = directory.status();
-    const auto news = outages.look(BootClock::now(), status);
+    const auto news = outages.update(BootClock::now(), status);
     if (news) say(*news);
     if (next) seen = *next;
     if (!next && !(news && query.format == "json")) continue;
@@ -79,7 +79,7 @@ int run_discover(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const auto directory =
-      query->watches ? open_patiently(*client, options, say) : Directory::open(*client, options);
+      query->watches ? open_with_retries(*client, options, say) : Directory::open(*client, options);
   if (!directory) return fail(with_needed_rights(arguments, directory.error()));
   const View view = directory->view();
   const DirectoryStatus status = directory->status();
@@ -98,7 +98,7 @@ int run_discover(const Arguments& arguments) {
                      (missing.empty() ? "" : ", except for " + registry::missing_text(missing))});
   }
   OutageReport outages;
-  if (const auto news = outages.look(BootClock::now(), status)) say(*news);
+  if (const auto news = outages.update(BootClock::now(), status)) say(*news);
   const int printed = print(query->text_of(*view, status, missing));
   if (printed != 0 || !query->watches) return printed;
   return follow(*directory, view, *query, outages);

@@ -203,7 +203,7 @@ Result<std::string> read_boot_id(const std::string& file, bool is_needed) {
 }
 
 // The guardians of a process that has just ended hold its lock for a moment longer.
-Result<bool> lock_patiently(StateDirectory& directory, const std::string& name) {
+Result<bool> lock_with_retries(StateDirectory& directory, const std::string& name) {
   Result<bool> locked = false;
   retry({}, BootClock::now() + std::chrono::seconds(3), [&]() -> std::optional<Duration> {
     locked = directory.try_lock(name);
@@ -230,7 +230,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   Supervisor supervisor(options.supervisor);
   if (const Result<void> forked = supervisor.fork_guardian(); !forked) return forked.error();
 
-  const Result<bool> locked = lock_patiently(
+  const Result<bool> locked = lock_with_retries(
       *directory, RolloutRun::files(*directory, host.rollout, host.request.id).stem());
   if (!locked) return locked.error();
   if (!*locked) {

@@ -154,7 +154,7 @@ class HostLookup final : public Resolver {
 // Threads: one. Lifetime: the client must outlive it.
 class Source {
  public:
-  Source(Client& client, SourceOptions options, TellOperator tell)
+  Source(Client& client, SourceOptions options, WarningSink tell)
       : client_(client), options_(std::move(options)), tell_(std::move(tell)) {}
 
   // Blocks until the store has answered, or `stop` is requested. Errors: those of Directory::open()
@@ -214,14 +214,14 @@ class Source {
     DirectoryOptions options = options_.directory;
     if (options_.services.size() == 1) options.service = options_.services.front();
     Result<Directory> opened = options_.once ? Directory::open(client_, options, stop)
-                                             : open_patiently(client_, options, tell_, stop);
+                                             : open_with_retries(client_, options, tell_, stop);
     if (!opened) return opened.error();
     const Directory& directory = directory_.emplace(std::move(*opened));
     view_ = directory.view();
     if (!options_.once) {
       reporter_.emplace(client_, directory, tell_,
                         std::set<std::string>(options_.services.begin(), options_.services.end()));
-    } else if (const auto line = OutageReport().look(BootClock::now(), directory.status())) {
+    } else if (const auto line = OutageReport().update(BootClock::now(), directory.status())) {
       tell_(*line);
     }
     return {};
@@ -295,7 +295,7 @@ class Source {
 
   Client& client_;
   const SourceOptions options_;
-  const TellOperator tell_;
+  const WarningSink tell_;
 
   std::optional<Directory> directory_;
   std::shared_ptr<const DirectoryView> view_;
@@ -311,7 +311,7 @@ class Source {
 
 class RenderJob {
  public:
-  RenderJob(JobOptions options, TellOperator tell)
+  RenderJob(JobOptions options, WarningSink tell)
       : options_(std::move(options)), tell_(std::move(tell)) {}
 
   Result<Template> prepare(std::span<char> command_line) {
@@ -388,7 +388,7 @@ class RenderJob {
   }
 
   const JobOptions options_;
-  const TellOperator tell_;
+  const WarningSink tell_;
   Template::Data data_ = Template::Data::services;
   std::stop_source stop_file_;
   std::unique_ptr<OutputFile> file_;
@@ -412,7 +412,7 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
                "cannot read the template " + name + "; those that come with it are " + names};
 }
 
-Result<Job> prepare_job(JobOptions options, std::span<char> command_line, TellOperator tell) {
+Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell) {
   const auto job = std::make_shared<RenderJob>(std::move(options), std::move(tell));
   const Result<Template> first_template = job->prepare(command_line);
   if (!first_template) return first_template.error();

@@ -45,6 +45,6 @@ using Job = std::function<Result<void>(Client& client, const std::stop_token& st
 // Checks template and file, without waiting for the store. Call this while the process has only one
 // thread, and before Signals is constructed: it forks, and takes SIGHUP over. Errors:
 // invalid_argument: the template is wrong; those of open_file().
-Result<Job> prepare_job(JobOptions options, std::span<char> command_line, TellOperator tell);
+Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell);
 
 }  // namespace conclave::render

@@ -33,7 +33,7 @@ std::string encode_missing(const MissingByService& missing) {
 
 }  // namespace
 
-std::vector<std::string> MissingTracker::look(std::shared_ptr<const DirectoryView> view) {
+std::vector<std::string> MissingTracker::update(std::shared_ptr<const DirectoryView> view) {
   const DirectoryView none(0, {}, {});
   std::vector<std::string> lines;
   for (const std::string& name : changed_services(seen_ ? *seen_ : none, *view)) {

@@ -36,7 +36,7 @@ class MissingTracker {
   explicit MissingTracker(std::set<std::string> services = {}) : services_(std::move(services)) {}
 
   // Returns a line for the operator about each service whose missing instances have changed.
-  std::vector<std::string> look(std::shared_ptr<const DirectoryView> view);
+  std::vector<std::string> update(std::shared_ptr<const DirectoryView> view);
   const MissingByService& missing() const { return missing_; }
 
  private:

@@ -24,7 +24,7 @@ bool is_unreachable(const DirectoryStatus& status) {
   return !status.live || status.age > kLiveAgeMax;
 }
 
-std::optional<std::string> OutageReport::look(Instant now, const DirectoryStatus& status) {
+std::optional<std::string> OutageReport::update(Instant now, const DirectoryStatus& status) {
   if (!is_unreachable(status)) {
     if (std::exchange(is_told_, false)) return "the store answers again";
     if (std::exchange(reloads_, status.reloads) != status.reloads) {
@@ -43,8 +43,8 @@ std::optional<std::string> OutageReport::look(Instant now, const DirectoryStatus
   return "the store does not answer; what is known of it is " + age_text(status.age) + " old";
 }
 
-Result<Directory> open_patiently(Store& store, DirectoryOptions options, const TellOperator& tell,
-                                 const std::stop_token& stop) {
+Result<Directory> open_with_retries(Store& store, DirectoryOptions options, const WarningSink& tell,
+                                    const std::stop_token& stop) {
   options.open_timeout =
       std::max<std::chrono::milliseconds>(options.open_timeout, std::chrono::seconds(1));
   for (bool told = false;; told = true) {
@@ -55,7 +55,7 @@ Result<Directory> open_patiently(Store& store, DirectoryOptions options, const T
   }
 }
 
-DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, TellOperator tell,
+DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, WarningSink tell,
                                      std::set<std::string> services)
     : thread_([&store, &directory, tell = std::move(tell),
                services = std::move(services)](const std::stop_token& stop) {
@@ -66,8 +66,8 @@ DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, T
         bool is_denied = false;
         do {
           const DirectoryStatus status = directory.status();
-          if (const auto news = outages.look(BootClock::now(), status)) tell(*news);
-          for (const std::string& line : tracker.look(directory.view())) tell(line);
+          if (const auto news = outages.update(BootClock::now(), status)) tell(*news);
+          for (const std::string& line : tracker.update(directory.view())) tell(line);
           if (tracker.missing().empty()) is_denied = false;
           if (is_denied || is_unreachable(status)) continue;
           const Result<void> listed = key.write(tracker.missing(), stop);

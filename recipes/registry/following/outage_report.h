@@ -25,7 +25,7 @@ bool is_unreachable(const DirectoryStatus& status);
 class OutageReport {
  public:
   // The message to print now; nullopt: none.
-  std::optional<std::string> look(Instant now, const DirectoryStatus& status);
+  std::optional<std::string> update(Instant now, const DirectoryStatus& status);
 
  private:
   bool is_told_ = false;
@@ -35,18 +35,18 @@ class OutageReport {
   bool copy_fails_ = false;
 };
 
-using TellOperator = std::function<void(const std::string& line)>;
+using WarningSink = std::function<void(const std::string& line)>;
 
 // Opens a directory. While the store is unreachable and there is no copy, waits, and says so once.
-Result<Directory> open_patiently(Store& store, DirectoryOptions options, const TellOperator& tell,
-                                 const std::stop_token& stop = {});
+Result<Directory> open_with_retries(Store& store, DirectoryOptions options, const WarningSink& tell,
+                                    const std::stop_token& stop = {});
 
 // Looks after a bridge's directory, on a thread of its own. Passes the messages of an OutageReport
 // to `tell`, and reports the missing instances of `services` (missing_report.h); empty: of all. The
 // store and the directory must outlive this object.
 class DirectoryReporter {
  public:
-  DirectoryReporter(Store& store, const Directory& directory, TellOperator tell,
+  DirectoryReporter(Store& store, const Directory& directory, WarningSink tell,
                     std::set<std::string> services = {});
 
  private:

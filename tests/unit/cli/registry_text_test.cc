@@ -65,8 +65,8 @@ TEST(RegistryText, ShowsServices) {
 TEST(RegistryText, AnAbsenceOfTheStoreIsToldNowAndThen) {
   OutageReport absence;
   const auto told = [&](int at_s, int age_s) {
-    return absence.look(Instant(std::chrono::seconds(at_s)),
-                        {.live = true, .age = std::chrono::seconds(age_s)});
+    return absence.update(Instant(std::chrono::seconds(at_s)),
+                          {.live = true, .age = std::chrono::seconds(age_s)});
   };
   EXPECT_EQ(told(0, 6), std::nullopt);
   EXPECT_EQ(told(10, 9), "the store does not answer; what is known of it is 9 s old");
@@ -76,7 +76,7 @@ TEST(RegistryText, AnAbsenceOfTheStoreIsToldNowAndThen) {
   EXPECT_EQ(told(200, 199), "the store does not answer; what is known of it is 3 min old");
   EXPECT_EQ(told(201, 0), "the store answers again");
   EXPECT_EQ(told(202, 0), std::nullopt);
-  EXPECT_NE(OutageReport().look(Instant(), {.live = false}), std::nullopt) << "only a copy";
+  EXPECT_NE(OutageReport().update(Instant(), {.live = false}), std::nullopt) << "only a copy";
 }
 
 TEST(RegistryText, AnOldAnswerIsNotLive) {
@@ -87,11 +87,11 @@ TEST(RegistryText, AnOldAnswerIsNotLive) {
 TEST(RegistryText, ARestoreAndAFailingCopyAreReportedOnce) {
   OutageReport absence;
   DirectoryStatus status{.live = true, .reloads = 1};
-  EXPECT_NE(absence.look({}, status).value_or("").find("restored"), std::string::npos);
-  EXPECT_EQ(absence.look({}, status), std::nullopt);
+  EXPECT_NE(absence.update({}, status).value_or("").find("restored"), std::string::npos);
+  EXPECT_EQ(absence.update({}, status), std::nullopt);
   status.problem = Error{Errc::io, "the disk is full"};
-  EXPECT_EQ(absence.look({}, status), "the disk is full");
-  EXPECT_EQ(absence.look({}, status), std::nullopt);
+  EXPECT_EQ(absence.update({}, status), "the disk is full");
+  EXPECT_EQ(absence.update({}, status), std::nullopt);
 }
 
 }  // namespace
