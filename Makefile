@@ -5,7 +5,7 @@
 BUILD ?= build
 JOBS ?= $(shell nproc)
 # Most tests wait more than they compute.
-TEST_JOBS ?= $(shell expr $(JOBS) + 4)
+TEST_JOBS ?= $(shell expr $(JOBS) + 8)
 CTEST = ctest --output-on-failure --no-tests=error
 
 help:
