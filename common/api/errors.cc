@@ -129,12 +129,7 @@ RefusalText text_of(Refusal refusal) {
 }
 
 std::string status_text(StatusCode code, std::string_view text) {
-  constexpr std::array kCodes{
-      "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-      "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-      "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-      "DataLoss", "Unauthenticated"};
-  return std::string("rpc error: code = ") + kCodes.at(static_cast<std::size_t>(code)) +
+  return std::string("rpc error: code = ") + kStatusCodeNames.at(static_cast<std::size_t>(code)) +
          " desc = " + std::string(text);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -97,6 +98,13 @@ enum class StatusCode : int {
   data_loss = 15,
   unauthenticated = 16,
 };
+
+// The names that gRPC for Go gives the codes, by their numbers.
+inline constexpr std::array kStatusCodeNames{
+    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated"};
 
 struct RefusalText {
   StatusCode code;

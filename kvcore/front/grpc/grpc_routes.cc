@@ -1,7 +1,6 @@
 #include "conclave/front/grpc/grpc_routes.h"
 
 #include <algorithm>
-#include <array>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -20,12 +19,6 @@ namespace conclave::front {
 namespace {
 
 using CallsPointer = std::shared_ptr<Calls>;
-
-constexpr std::array<std::string_view, 17> kCodes{
-    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-    "DataLoss", "Unauthenticated"};
 
 template <class ApiCall>
 std::shared_ptr<GrpcCall> make_unary(CallsPointer calls, const Fields& head) {
@@ -169,8 +162,8 @@ void GrpcRoutes::write_metrics(MetricsText& text, bool with_times) const {
   text.begin("grpc_server_handled_total", "counter", "Calls that ended, by their status.");
   for (const Method& method : methods) {
     // Codes that never occurred are written too: Prometheus misses the first error otherwise.
-    for (std::size_t code = 0; code < kCodes.size(); ++code) {
-      text.add({{"grpc_code", kCodes[code]},
+    for (std::size_t code = 0; code < api::kStatusCodeNames.size(); ++code) {
+      text.add({{"grpc_code", api::kStatusCodeNames[code]},
                 {"grpc_method", method.name.name},
                 {"grpc_service", method.name.service},
                 {"grpc_type", method.type}},
