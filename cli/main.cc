@@ -12,7 +12,7 @@
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
-#include "conclave/client/grpc/own_program.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/notice.h"
 
 namespace {

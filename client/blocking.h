@@ -13,8 +13,8 @@
 
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
+#include "conclave/store/caller_runs.h"
 #include "conclave/store/executor.h"
-#include "conclave/store/guests.h"
 
 // For threads that wait for answers of the loop thread.
 namespace conclave::client {
@@ -22,7 +22,7 @@ namespace conclave::client {
 // A call for which one thread waits. Thread-safe.
 class PendingCall {
  public:
-  explicit PendingCall(Executor& loop) : wakeup_(std::make_shared<guests::Wakeup>(loop)) {}
+  explicit PendingCall(Executor& loop) : wakeup_(std::make_shared<caller_runs::Wakeup>(loop)) {}
 
   // The loop calls this before it sends anything. False: the waiting thread has given up.
   bool begin();
@@ -34,7 +34,7 @@ class PendingCall {
  private:
   enum class State : std::uint8_t { queued, begun, answered, given_up };
 
-  const std::shared_ptr<guests::Wakeup> wakeup_;
+  const std::shared_ptr<caller_runs::Wakeup> wakeup_;
   std::atomic<State> state_ = State::queued;
 };
 

@@ -15,7 +15,7 @@
 #include "conclave/api/txn_stream.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
-#include "conclave/client/grpc/own_program.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/client/grpc/txn_stream.h"
 

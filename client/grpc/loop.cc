@@ -24,8 +24,8 @@ namespace {
 // most.
 constexpr std::chrono::seconds kLongestWait{1};
 
-// A guest leaves further tasks to the loop thread, so that its own call returns in time.
-constexpr int kMostTasksOfGuest = 16;
+// A caller leaves further tasks to the loop thread, so that its own call returns in time.
+constexpr int kMostInlineTasks = 16;
 
 // The loop whose task this thread runs; null while the task calls a user's code.
 thread_local const LoopExecutor* loop_of_running_task = nullptr;
@@ -42,7 +42,7 @@ class RunningTask {
   const LoopExecutor* outer_;
 };
 
-// Defers a user's signal handlers and pthread_cancel(). Either could keep a guest from leaving,
+// Defers a user's signal handlers and pthread_cancel(). Either could keep a caller from leaving,
 // and then no session would be renewed.
 class SignalBlocker {
  public:
@@ -69,7 +69,7 @@ class SignalBlocker {
 };
 
 // For gRPC, a TLS handshake and the decoding of nested transactions.
-constexpr std::uintptr_t kStackOfGuest_bytes = std::uintptr_t{256} << 10;
+constexpr std::uintptr_t kInlineStack_bytes = std::uintptr_t{256} << 10;
 
 // The addresses at which this thread's stack still has that much room.
 struct StackRange {
@@ -85,7 +85,7 @@ StackRange usable_stack() {
   ::pthread_attr_getstack(&attributes, &bottom, &size);
   ::pthread_attr_destroy(&attributes);
   const auto address = reinterpret_cast<std::uintptr_t>(bottom);
-  return {.lowest = address + kStackOfGuest_bytes, .end = address + size};
+  return {.lowest = address + kInlineStack_bytes, .end = address + size};
 }
 
 // On Linux the id 0 names this thread, and the process's id its main thread.
@@ -97,13 +97,13 @@ bool is_background_thread() {
 
 // Not a thread that is short of stack, nor a fiber, whose stack has an unknown size. Nor a thread
 // that had a low priority at its first call: all clients would wait until it gets a processor.
-bool can_be_guest() {
+bool can_run_inline() {
   thread_local const StackRange stack = is_background_thread() ? StackRange() : usable_stack();
   const auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
   return here >= stack.lowest && here < stack.end;
 }
 
-// Also destroys the task. An exception ends the process, on a guest as on the loop thread.
+// Also destroys the task. An exception ends the process, on whichever thread the task runs.
 void run_once(Executor::Task& task) noexcept {
   std::exchange(task, nullptr)();
 }
@@ -134,13 +134,13 @@ LoopExecutor::~LoopExecutor() {
 
 void LoopExecutor::retire() {
   if (std::exchange(is_retired_, true)) return;
-  if (!takes_guests_.exchange(false) && poller_) poller_->count_dependents(-1);
+  if (!allows_inline_.exchange(false) && poller_) poller_->count_dependents(-1);
   poller_.reset();
   --loops;
 }
 
 void LoopExecutor::stop_after(Task last) {
-  refuse_guests();
+  forbid_inline();
   post_to_own_thread([this, last = std::move(last)] {
     shutdown_.request_stop();
     last();
@@ -190,12 +190,12 @@ bool LoopExecutor::runs_on_this_thread() const {
 
 Poller& LoopExecutor::attach_poller() {
   poller_ = Poller::of_this_process();
-  takes_guests_ = true;
+  allows_inline_ = true;
   return *poller_;
 }
 
-void LoopExecutor::refuse_guests() {
-  if (takes_guests_.exchange(false)) poller_->count_dependents(+1);
+void LoopExecutor::forbid_inline() {
+  if (allows_inline_.exchange(false)) poller_->count_dependents(+1);
 }
 
 void LoopExecutor::count_sleepers(int change) {
@@ -203,7 +203,7 @@ void LoopExecutor::count_sleepers(int change) {
 }
 
 void LoopExecutor::post(Task task) {
-  if (loop_of_running_task != this && runs_here()) refuse_guests();
+  if (loop_of_running_task != this && runs_here()) forbid_inline();
   enqueue({.task = std::move(task)});
 }
 
@@ -237,11 +237,12 @@ void LoopExecutor::enqueue(Queued queued) {
 }
 
 void LoopExecutor::run_or_post(Task task) {
-  if (!takes_guests_ || !runs_here() || !can_be_guest()) return enqueue({.task = std::move(task)});
+  if (!allows_inline_ || !runs_here() || !can_run_inline())
+    return enqueue({.task = std::move(task)});
   const SignalBlocker blocker;
   // A write that is sent on a connection that has closed meanwhile would have an unknown outcome.
   poller_->catch_up();
-  const guests::DeferredWakeups deferred;
+  const caller_runs::DeferredWakeups deferred;
   deliver(std::move(task));
 }
 
@@ -251,9 +252,9 @@ void LoopExecutor::deliver(Task task) {
   tasks_.push_back({.task = std::move(task)});
   if (is_busy_) return;
   is_busy_ = true;
-  for (int left = kMostTasksOfGuest; left > 0 && takes_guests_ && !stopping_; --left) {
+  for (int left = kMostInlineTasks; left > 0 && allows_inline_ && !stopping_; --left) {
     if (tasks_.empty() || tasks_.front().is_for_own_thread) break;
-    // Otherwise a succession of guests could keep the loop thread from renewing the sessions.
+    // Otherwise a succession of callers could keep the loop thread from renewing the sessions.
     if (first_timer() <= now()) break;
     run_first_task(lock);
   }
@@ -271,14 +272,14 @@ bool LoopExecutor::is_idle() {
 
 // If another thread runs the tasks, it may be the one that sets `done`. That would not end a poll.
 void LoopExecutor::work_until(const std::atomic<bool>& done) {
-  if (!takes_guests_ || !can_be_guest()) return;
+  if (!allows_inline_ || !can_run_inline()) return;
   const SignalBlocker blocker;
   poller_->poll_while([&] { return is_idle() && !done; });
 }
 
 Executor::TimerId LoopExecutor::run_at(Instant when, Task task) {
   // A user's callback may start a request, and the answer would call it again.
-  if (loop_of_running_task != this) refuse_guests();
+  if (loop_of_running_task != this) forbid_inline();
   const TimerId id = next_timer_++;
   timers_.emplace(std::pair(when, id), std::move(task));
   timer_instants_.emplace(id, when);
@@ -322,7 +323,7 @@ void LoopExecutor::run() {
   while (!stopping_) {
     const Instant present = now();
     if (is_busy_ || (tasks_.empty() && first_timer() > present)) {
-      // A guest wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.
+      // A caller wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.
       wakes_at_ = std::min(present + kLongestWait, is_busy_ ? Instant::max() : first_timer());
       wake_.wait_for(lock, wakes_at_ - present);
       continue;

@@ -10,19 +10,19 @@
 #include <thread>
 #include <utility>
 
-#include "conclave/store/guests.h"
+#include "conclave/store/caller_runs.h"
 
 namespace conclave::client {
 
 class Poller;
 
 // The Executor of a running program: one thread, with timers on CLOCK_BOOTTIME. Once it has a
-// poller, it also takes guests. Timers always run on its own thread.
+// poller, callers may also run its tasks. Timers always run on its own thread.
 //
 // Lifetime: the destructor waits for the task that is running and destroys the others, also those
 // that are posted later. Do not destroy it from one of its own tasks, nor in a forked child, which
 // does not have its thread.
-class LoopExecutor final : public guests::Host {
+class LoopExecutor final : public caller_runs::CallerRunsExecutor {
  public:
   LoopExecutor();
   ~LoopExecutor() override;
@@ -75,7 +75,7 @@ class LoopExecutor final : public guests::Host {
   };
 
   void enqueue(Queued queued);
-  void refuse_guests();
+  void forbid_inline();
   bool is_idle();
   void run();
   void run_first_task(std::unique_lock<std::mutex>& lock);
@@ -88,7 +88,7 @@ class LoopExecutor final : public guests::Host {
   std::atomic<bool> is_closed_ = false;
   bool is_retired_ = false;
   std::shared_ptr<Poller> poller_;
-  std::atomic<bool> takes_guests_ = false;  // a guest reads it under mutex_ before each task
+  std::atomic<bool> allows_inline_ = false;  // a caller reads it under mutex_ before each task
 
   std::mutex mutex_;
   std::condition_variable wake_;

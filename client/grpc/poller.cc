@@ -4,15 +4,15 @@
 
 #include <grpcpp/completion_queue.h>
 
-#include "conclave/store/guests.h"
+#include "conclave/store/caller_runs.h"
 
 namespace conclave::client {
 namespace {
 
 // What no thread waits for, such as the loss of a lock, is noticed this much later at most.
 constexpr std::chrono::milliseconds kPollerPause{5};
-// A guest gets no signal and sees no stop request while it polls, so it does not poll for long.
-constexpr std::chrono::milliseconds kLongestGuestPoll{10};
+// A caller gets no signal and sees no stop request while it polls, so it does not poll for long.
+constexpr std::chrono::milliseconds kLongestCallerPoll{10};
 // A call that follows another this closely is not worth the system call of catching up.
 constexpr std::chrono::microseconds kFreshPoll{100};
 
@@ -55,7 +55,7 @@ void Poller::run() {
   bool ok = false;
   while (queue_->Next(&tag, &ok)) {
     {
-      const guests::DeferredWakeups deferred;
+      const caller_runs::DeferredWakeups deferred;
       static_cast<Tag*>(tag)->completed(ok);
       const std::lock_guard lock(mutex_);
       if (!std::exchange(has_served_, false) || dependents_ > 0) continue;
@@ -66,28 +66,28 @@ void Poller::run() {
   }
 }
 
-// A guest that leaves does not wake this thread, which would cost what the guest has saved.
+// A caller that leaves does not wake this thread, which would cost what the caller has saved.
 void Poller::wait_for_end_of_pause() {
   std::unique_lock lock(mutex_);
   for (;;) {
     const Clock::time_point now = Clock::now();
-    const bool has_guest = polling_ == Polling::guest;
-    const Clock::time_point end = (has_guest ? now : unpolled_since_) + kPollerPause;
-    if (!has_guest && (stopping_ || dependents_ > 0 || now >= end)) break;
+    const bool caller_polls = polling_ == Polling::caller;
+    const Clock::time_point end = (caller_polls ? now : unpolled_since_) + kPollerPause;
+    if (!caller_polls && (stopping_ || dependents_ > 0 || now >= end)) break;
     wake_.wait_until(lock, end);
   }
   polling_ = Polling::own_thread;
 }
 
-bool Poller::begin_as_guest(Clock::duration unpolled_min) {
+bool Poller::begin_caller_poll(Clock::duration unpolled_min) {
   const std::lock_guard lock(mutex_);
   if (polling_ != Polling::nobody || dependents_ > 0) return false;
   if (Clock::now() - unpolled_since_ < unpolled_min) return false;
-  polling_ = Polling::guest;
+  polling_ = Polling::caller;
   return true;
 }
 
-void Poller::end_as_guest() {
+void Poller::end_caller_poll() {
   const std::lock_guard lock(mutex_);
   polling_ = Polling::nobody;
   unpolled_since_ = Clock::now();
@@ -103,26 +103,26 @@ bool Poller::poll_once(Clock::duration timeout) {
   void* tag = nullptr;
   bool ok = false;
   if (queue_->AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;
-  const guests::DeferredWakeups deferred;
+  const caller_runs::DeferredWakeups deferred;
   static_cast<Tag*>(tag)->completed(ok);
   return true;
 }
 
 void Poller::poll_while(const std::function<bool()>& goes_on) {
-  if (!begin_as_guest(Clock::duration::zero())) return;
-  const Clock::time_point end = Clock::now() + kLongestGuestPoll;
+  if (!begin_caller_poll(Clock::duration::zero())) return;
+  const Clock::time_point end = Clock::now() + kLongestCallerPoll;
   for (Clock::time_point now = Clock::now(); now < end && goes_on(); now = Clock::now()) {
     if (!poll_once(end - now)) break;
   }
-  end_as_guest();
+  end_caller_poll();
 }
 
 void Poller::catch_up() {
-  if (!begin_as_guest(kFreshPoll)) return;
+  if (!begin_caller_poll(kFreshPoll)) return;
   const Clock::time_point end = Clock::now() + kPollerPause;
   while (poll_once(Clock::duration::zero()) && Clock::now() < end) {
   }
-  end_as_guest();
+  end_caller_poll();
 }
 
 }  // namespace conclave::client

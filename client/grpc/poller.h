@@ -49,12 +49,12 @@ class Poller {
 
  private:
   using Clock = std::chrono::steady_clock;
-  enum class Polling : std::uint8_t { own_thread, nobody, guest };
+  enum class Polling : std::uint8_t { own_thread, nobody, caller };
 
   void run();
   void wait_for_end_of_pause();
-  bool begin_as_guest(Clock::duration unpolled_min);
-  void end_as_guest();
+  bool begin_caller_poll(Clock::duration unpolled_min);
+  void end_caller_poll();
   // Returns false if nothing has come within `timeout`.
   bool poll_once(Clock::duration timeout);
 

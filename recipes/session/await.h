@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "conclave/machine/own_thread.h"
-#include "conclave/store/guests.h"
+#include "conclave/store/caller_runs.h"
 #include "conclave/store/store.h"
 
 namespace conclave::session {
@@ -58,13 +58,14 @@ T await(Executor& executor, Begin begin) {
   return completion->wait();
 }
 
-// A value that a task sets, and for which one thread waits as the executor's guest.
+// A value that a task sets, and for which one thread waits while it runs the executor's tasks.
 //
 // Threads: any. Share it between the task and the thread, so that each may end before the other.
 template <class T>
-class GuestReply {
+class InlineReply {
  public:
-  explicit GuestReply(Executor& executor) : wakeup_(std::make_shared<guests::Wakeup>(executor)) {}
+  explicit InlineReply(Executor& executor)
+      : wakeup_(std::make_shared<caller_runs::Wakeup>(executor)) {}
 
   // Does nothing after the first call.
   void set(T value) {
@@ -92,19 +93,19 @@ class GuestReply {
   }
 
  private:
-  std::shared_ptr<guests::Wakeup> wakeup_;
+  std::shared_ptr<caller_runs::Wakeup> wakeup_;
   std::mutex mutex_;
   std::optional<T> value_;
 };
 
-// Like await(), but faster. Only for tasks that lead to no code of the user: see store/guests.h.
+// Like await(), but faster. Only for tasks that lead to no user's code: see store/caller_runs.h.
 template <class T, class Begin>
-T await_as_guest(Store& store, Begin begin) {
+T await_inline(Store& store, Begin begin) {
   Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor)) return machine::own_thread_error();
-  const auto reply = std::make_shared<GuestReply<T>>(executor);
-  guests::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
+  const auto reply = std::make_shared<InlineReply<T>>(executor);
+  caller_runs::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
     begin([reply](T value) { reply->set(std::move(value)); });
   });
   return reply->wait();

@@ -36,12 +36,12 @@ void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* resu
     return;
   }
   Result<void> closed =
-      session::await_as_guest<Result<void>>(core->store(), [core](SessionCore::Done done) {
+      session::await_inline<Result<void>>(core->store(), [core](SessionCore::Done done) {
         const auto after_lost_callbacks = [core, done = std::move(done)](const Result<void>& end) {
           core->executor().post([done, end] { done(end); });
         };
         // There the lost() callbacks run at once, and so before the lease is revoked.
-        guests::post_to_own_thread(core->executor(), [core, after_lost_callbacks] {
+        caller_runs::post_to_own_thread(core->executor(), [core, after_lost_callbacks] {
           core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
         });
       });
@@ -77,11 +77,11 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
   if (!config) return config.error();
   const auto core = std::make_shared<SessionCore>(store, *config, random_seed());
   const std::stop_callback on_stop(stop, [core] {
-    guests::post_to_own_thread(core->executor(), [core] {
+    caller_runs::post_to_own_thread(core->executor(), [core] {
       core->close({Errc::cancelled, "opening the session was cancelled"}, [](Result<void>) {});
     });
   });
-  const Result<void> opened = session::await_as_guest<Result<void>>(
+  const Result<void> opened = session::await_inline<Result<void>>(
       store, [core](SessionCore::Done done) { core->open(std::move(done)); });
   if (!opened) return opened.error();
   if (stop.stop_requested()) {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "conclave/session/planted_bugs.h"
-#include "conclave/store/guests.h"
+#include "conclave/store/caller_runs.h"
 
 namespace conclave::session {
 
@@ -82,7 +82,7 @@ void SessionCore::end(const Error& reason) {
   removers_.clear();
   watches_.clear();
   for (const auto& member : std::exchange(members_, {})) member->on_session_lost(reason);
-  guests::request_stop(executor(), lost_);
+  caller_runs::request_stop(executor(), lost_);
 }
 
 void SessionCore::check_cluster() {

@@ -7,7 +7,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "conclave/client/grpc/own_program.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/supervisor/queue_text.h"

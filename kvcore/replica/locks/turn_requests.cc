@@ -85,7 +85,7 @@ bool enters_queue(const TxnRequest& txn) {
          txn.success(0).has_request_put() && txn.success(1).has_request_range();
 }
 
-TxnRequest look_around(std::string_view name, const Place& own, bool serializable) {
+TxnRequest read_request(std::string_view name, const Place& own, bool serializable) {
   TxnRequest txn;
   RangeRequest& self = *txn.add_success()->mutable_request_range();
   self.set_key(own.key);

@@ -41,7 +41,7 @@ etcdserverpb::TxnResponse response_with(const Entered& place);
 bool enters_queue(const etcdserverpb::TxnRequest& txn);
 
 // Reads the contender's own key, and the next older one of the queue.
-etcdserverpb::TxnRequest look_around(std::string_view name, const Place& own, bool serializable);
+etcdserverpb::TxnRequest read_request(std::string_view name, const Place& own, bool serializable);
 
 // Deletes the key if its mod revision is still `revision` and the key `ahead` still exists. An
 // empty `ahead` skips the second check.

@@ -133,21 +133,21 @@ void Turns::take_entry(Number number, std::optional<Refusal> refusal, const TxnR
   contender->revision = place.revision;
   if (!contender->is_awaited && contender->made_key()) return leave(number, *contender, now);
   // A local read is enough: all contenders ahead came with earlier, already applied entries.
-  look(number, *contender, now, /*serializable=*/true);
+  read_queue(number, *contender, now, /*serializable=*/true);
 }
 
-void Turns::look(Number number, Contender& contender, Instant now, bool serializable) {
+void Turns::read_queue(Number number, Contender& contender, Instant now, bool serializable) {
   const auto then = [this, number](std::optional<Refusal> refusal, const TxnResponse& response,
-                                   Instant later) { take_look(number, refusal, response, later); };
+                                   Instant later) { take_queue(number, refusal, response, later); };
   own_calls_.make<api::TxnCall>(
-      client_of(contender), look_around(contender.name, contender.own, serializable), now, then);
+      client_of(contender), read_request(contender.name, contender.own, serializable), now, then);
 }
 
-void Turns::take_look(Number number, std::optional<Refusal> refusal, const TxnResponse& response,
-                      Instant now) {
+void Turns::take_queue(Number number, std::optional<Refusal> refusal, const TxnResponse& response,
+                       Instant now) {
   Contender* contender = find(number);
   if (contender == nullptr) return;
-  // The contender keeps its place in the queue, and looks again later.
+  // The contender keeps its place in the queue, and reads it again later.
   if (refusal && will_pass(*refusal)) return later_.push_back(number);
   if (refusal && std::exchange(contender->was_refused, true)) return end(number, *refusal);
   if (refusal) return send_away(number, *contender, *refusal);
@@ -255,7 +255,7 @@ void Turns::proceed(Instant now) {
       core_.fill_current_header(&header);
       take_turn(number, *contender, header);
     } else {
-      look(number, *contender, now, /*serializable=*/false);
+      read_queue(number, *contender, now, /*serializable=*/false);
     }
   }
 }

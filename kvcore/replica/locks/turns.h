@@ -26,7 +26,7 @@ namespace conclave::replica {
 //
 // A contender enters its queue with one entry in the log, and another one ends its turn. In between
 // its call is parked here: a parked call is not replicated, and nothing polls. The deletion of the
-// next older key of the queue, once applied, makes the contender look around with a linearizable
+// next older key of the queue, once applied, makes the contender read the queue with a linearizable
 // read; the deletion of its own key ends the wait.
 //
 // When a call ends without the turn, this member removes its key from the queue. But another call
@@ -73,7 +73,7 @@ class Turns {
     core_.send(std::exchange(notice_from_, 0), RemovalNotice{.is_answer = true});
   }
 
-  // The contenders that are entering or leaving a queue, or looking at it. Parked ones do not
+  // The contenders that are entering or leaving a queue, or reading it. Parked ones do not
   // count: a member that stops need not wait for them.
   std::size_t callers() const { return contenders_.size() - parked_; }
   std::size_t parked() const { return parked_; }
@@ -92,10 +92,10 @@ class Turns {
     std::int64_t lease = 0;
     Place own;                  // without a revision until it is in the queue
     std::int64_t revision = 0;  // at which this call wrote the key
-    Place ahead;                // the next older key, when this contender last looked
+    Place ahead;                // the next older key, when this contender last read the queue
     bool is_parked = false;
     bool has_own_lease = false;  // this member has granted the lease, so no other call uses it
-    bool was_refused = false;    // a look at the queue
+    bool was_refused = false;    // a read of the queue
 
     bool is_in_doubt = false;  // whether it was this call that wrote the key
 
@@ -112,9 +112,9 @@ class Turns {
   void send_entry(Number number, Contender& contender, Instant now);
   void take_entry(Number number, std::optional<api::Refusal> refusal,
                   const etcdserverpb::TxnResponse& response, Instant now);
-  void look(Number number, Contender& contender, Instant now, bool serializable);
-  void take_look(Number number, std::optional<api::Refusal> refusal,
-                 const etcdserverpb::TxnResponse& response, Instant now);
+  void read_queue(Number number, Contender& contender, Instant now, bool serializable);
+  void take_queue(Number number, std::optional<api::Refusal> refusal,
+                  const etcdserverpb::TxnResponse& response, Instant now);
   bool finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const;
   void send_away(Number number, Contender& contender, api::Refusal refusal);
   void interrupt(Contender& contender, api::Refusal refusal);

@@ -58,29 +58,29 @@ Entry CandidateMerit::entry() const {
   return entry;
 }
 
-void CandidateMerit::advance(Instant now, const Situation& situation) {
+void CandidateMerit::advance(Instant now, const Placement& placement) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (memory_.is_current() && snapshot != nullptr) judge(now, *snapshot, situation);
+  if (memory_.is_current() && snapshot != nullptr) judge(now, *snapshot, placement);
   if (is_outdated() && asked_serial_ < after_hook_serial_) ask_for_position(now);
 }
 
-void CandidateMerit::judge(Instant now, const Snapshot& snapshot, const Situation& situation) {
+void CandidateMerit::judge(Instant now, const Snapshot& snapshot, const Placement& placement) {
   const CandidateConfig& config = context_.config;
   if (config.remembers) note_terms();
   const Mark* request = snapshot.pending_request();
-  const bool is_successor = request != nullptr && !situation.queue_key.empty() &&
-                            request->to == situation.queue_key &&
+  const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
+                            request->to == placement.queue_key &&
                             memory_.view().vacant_after() == 0;
   if (config.max_lag) {
     const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
-    note_need_for_position(now, snapshot, situation, leader != nullptr && leader->awaits_successor);
+    note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
     // A running leader's position moves on between two readings, so only a new reading can show
     // that this candidate has fallen behind. A successor stays, because the leader waits for it.
     const bool is_final = memory_.view().vacant_after() != 0 && is_fresh();
     if (is_final || is_behind_ || (!is_judged_ && !is_successor)) is_behind_ = is_behind();
     is_judged_ = true;
   }
-  const std::string before = std::exchange(hindrance_, find_hindrance(now, snapshot, situation));
+  const std::string before = std::exchange(hindrance_, find_hindrance(now, snapshot, placement));
   if (hindrance_ != before && !hindrance_.empty() && role_.may_lead() &&
       role_.state() == CandidateRole::State::idle && snapshot.acting_leader() == nullptr) {
     context_.actions.emplace_back(Remark{"not campaigning: " + hindrance_});
@@ -121,11 +121,11 @@ void CandidateMerit::note_terms() {
 }
 
 void CandidateMerit::note_need_for_position(Instant now, const Snapshot& snapshot,
-                                            const Situation& situation, bool is_awaited) {
+                                            const Placement& placement, bool is_awaited) {
   const Memory& view = memory_.view();
   const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
                        view.paused_term()->id == memory_.own_term();
-  TermId ended = situation.catches_up || resumes ? memory_.own_term() : view.vacant_after();
+  TermId ended = placement.catches_up || resumes ? memory_.own_term() : view.vacant_after();
   // A leader's position is final only after its demotion.
   if (!role_.has_stopped()) ended = 0;
   if (std::exchange(to_read_after_, ended) != ended) {
@@ -135,7 +135,7 @@ void CandidateMerit::note_need_for_position(Instant now, const Snapshot& snapsho
   }
   // A successor reads at the same time as the demoted leader, and then until it has caught up.
   const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
-  const bool repeats = is_awaited || (situation.catches_up && facts_.is_unread);
+  const bool repeats = is_awaited || (placement.catches_up && facts_.is_unread);
   if (asked_serial_ < needed_serial_ || has_begun ||
       (repeats && answered_serial_ >= asked_serial_ && context_.is_due(now, ask_again_at_))) {
     ask_for_position(now);
@@ -190,26 +190,26 @@ bool CandidateMerit::is_overtaken() const {
 }
 
 std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot,
-                                           const Situation& situation) {
+                                           const Placement& placement) {
   const CandidateConfig& config = context_.config;
   const Memory& view = memory_.view();
   if (config.never_leads && !CONCLAVE_PLANTED(never_lead_leads)) return std::string(kNeverLeads);
   const bool is_vacant = snapshot.acting_leader() == nullptr;
-  if (view.pause && (is_vacant || snapshot.is_head(situation.queue_key)) &&
+  if (view.pause && (is_vacant || snapshot.is_head(placement.queue_key)) &&
       !CONCLAVE_PLANTED(promotes_in_pause)) {
     return std::string(kPaused);
   }
   if (!config.remembers) return {};
   if (!first_ttl_ends_ && role_.may_lead()) {
-    const Duration left = std::max(situation.deadline, now) - now;
-    first_ttl_ends_ = std::min(std::max(now, situation.may_enter_at) + config.ttl,
-                               situation.deadline - std::min(kCampaignTime, left / 2));
+    const Duration left = std::max(placement.deadline, now) - now;
+    first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
+                               placement.deadline - std::min(kCampaignTime, left / 2));
   }
   facts_.is_new = config.changing && !config.only_if_free &&
                   !(first_ttl_ends_ && context_.is_due(now, *first_ttl_ends_));
 
   const Term* last = view.last_promoted();
-  const Mark* invitation = snapshot.invitation_for(situation.entry_key);
+  const Mark* invitation = snapshot.invitation_for(placement.entry_key);
   if (config.max_lag &&
       (invitation == nullptr || !invitation->force || CONCLAVE_PLANTED(ignores_force))) {
     if (last != nullptr && last->is_disputed) return std::string(kDisputed);
@@ -218,11 +218,11 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
     if (is_behind_) return std::string(kBehind);
   }
   if (!facts_.is_new || !is_vacant || invitation != nullptr) return {};
-  if (snapshot.is_head(situation.queue_key)) {
+  if (snapshot.is_head(placement.queue_key)) {
     const Term* own = view.find(memory_.own_term());
     if (snapshot.given || (own != nullptr && !own->has_ended())) return {};
   } else if (std::ranges::any_of(snapshot.queue, [&](const Place& place) {
-               return place.kv.key != situation.queue_key && !(place.entry && place.entry->is_new);
+               return place.kv.key != placement.queue_key && !(place.entry && place.entry->is_new);
              })) {
     // Somebody is going to lead without waiting, and this candidate may be better than that one.
     return {};

@@ -16,7 +16,7 @@ namespace conclave::election {
 class CandidateMerit {
  public:
   // What the candidate's place in the queue has to do with it.
-  struct Situation {
+  struct Placement {
     std::string entry_key{};
     std::string queue_key{};  // empty: it is not in the queue
     bool catches_up = false;  // it has been demoted, and waits for its successor
@@ -33,7 +33,7 @@ class CandidateMerit {
   void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
   void on_session_opened() { first_ttl_ends_.reset(); }
   // Call it before anything below, whenever an input has come.
-  void advance(Instant now, const Situation& situation);
+  void advance(Instant now, const Placement& placement);
 
   // Why the candidate must stay out of the queue; empty: it need not.
   const std::string& hindrance() const { return hindrance_; }
@@ -57,12 +57,12 @@ class CandidateMerit {
 
  private:
   void note_terms();
-  void note_need_for_position(Instant now, const Snapshot& snapshot, const Situation& situation,
+  void note_need_for_position(Instant now, const Snapshot& snapshot, const Placement& placement,
                               bool is_awaited);
   Rank best_follower_in(const Snapshot& snapshot) const;
-  void judge(Instant now, const Snapshot& snapshot, const Situation& situation);
+  void judge(Instant now, const Snapshot& snapshot, const Placement& placement);
   void ask_for_position(Instant now);
-  std::string find_hindrance(Instant now, const Snapshot& snapshot, const Situation& situation);
+  std::string find_hindrance(Instant now, const Snapshot& snapshot, const Placement& placement);
 
   CandidateContext& context_;
   const CandidateMemory& memory_;

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "conclave/store/guests.h"
+#include "conclave/store/caller_runs.h"
 
 namespace conclave::session {
 namespace {
@@ -144,7 +144,7 @@ void Claim::report(ClaimLost lost) {
   held_ = false;
   is_lost_ = true;
   loss_ = std::move(lost.reason);
-  guests::request_stop(executor(), lost_);
+  caller_runs::request_stop(executor(), lost_);
 }
 
 void Claim::set_need(RenewalNeed need) {

@@ -23,11 +23,11 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
   Executor& executor = claim->executor();
   if (!executor.runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor)) return machine::own_thread_error();
-  const auto completion = std::make_shared<GuestReply<Result<void>>>(executor);
+  const auto completion = std::make_shared<InlineReply<Result<void>>>(executor);
   const Instant started = executor.now();
   const auto moved = std::make_shared<std::atomic<bool>>(false);
   const bool tells = options.on_status != nullptr;
-  guests::run_or_post(claim->store(), [claim, completion, moved, tells] {
+  caller_runs::run_or_post(claim->store(), [claim, completion, moved, tells] {
     claim->start([completion](Result<void> result) { completion->set(std::move(result)); },
                  [completion, moved, tells] {
                    if (!tells) return;
@@ -36,7 +36,7 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
                  });
   });
   const std::stop_callback on_stop(options.stop, [claim, &executor] {
-    guests::post_to_own_thread(executor, [claim] { claim->cancel(); });
+    caller_runs::post_to_own_thread(executor, [claim] { claim->cancel(); });
   });
   if (options.on_status) {
     // The first nudge says that somebody else comes first.
@@ -62,7 +62,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
     async_release(claim, timeout, [](const Result<void>&) {});
     return machine::background_error("the release");
   }
-  return await_as_guest<Result<void>>(claim->store(), [claim, timeout](Claim::Done done) {
+  return await_inline<Result<void>>(claim->store(), [claim, timeout](Claim::Done done) {
     claim->release(claim->executor().now() + timeout, std::move(done));
   });
 }

@@ -15,7 +15,7 @@
 namespace conclave::client {
 namespace {
 
-class Guests : public testing::Test {
+class CallerRuns : public testing::Test {
  protected:
   // Stands for a call to the store: gRPC completes it a moment later.
   struct Operation final : Tag {
@@ -39,7 +39,7 @@ class Guests : public testing::Test {
 
   // Returns the thread that has run the answer's task.
   std::thread::id call(std::size_t reply_bytes = 0) {
-    const auto wakeup = std::make_shared<guests::Wakeup>(loop_);
+    const auto wakeup = std::make_shared<caller_runs::Wakeup>(loop_);
     std::thread::id thread;
     loop_.run_or_post([&, wakeup] {
       begin(
@@ -76,18 +76,18 @@ class Guests : public testing::Test {
   Completions completions_{loop_};
 };
 
-TEST_F(Guests, ALoneCallerFetchesItsOwnAnswers) {
+TEST_F(CallerRuns, ALoneCallerFetchesItsOwnAnswers) {
   EXPECT_TRUE(a_call_runs_here());
 }
 
-TEST_F(Guests, AnAnswerThatNobodyWaitsForComesAfterTheCallerHasLeft) {
+TEST_F(CallerRuns, AnAnswerThatNobodyWaitsForComesAfterTheCallerHasLeft) {
   ASSERT_TRUE(a_call_runs_here());
   const auto came = std::make_shared<std::promise<void>>();
   loop_.run_or_post([this, came] { begin([came] { came->set_value(); }); });
   EXPECT_EQ(came->get_future().wait_for(std::chrono::seconds(30)), std::future_status::ready);
 }
 
-TEST_F(Guests, AThreadThatIsShortOfStackRunsNoTask) {
+TEST_F(CallerRuns, AThreadThatIsShortOfStackRunsNoTask) {
   const std::jthread caller([this] {
     pthread_attr_t attributes;
     ASSERT_EQ(::pthread_getattr_np(::pthread_self(), &attributes), 0);
@@ -102,7 +102,7 @@ TEST_F(Guests, AThreadThatIsShortOfStackRunsNoTask) {
   });
 }
 
-TEST_F(Guests, AThreadOfLowPriorityRunsNoTask) {
+TEST_F(CallerRuns, AThreadOfLowPriorityRunsNoTask) {
   const int usual = ::getpriority(PRIO_PROCESS, 0);
   if (usual == 19) GTEST_SKIP() << "there is no lower priority";
   const std::jthread caller([&] {
@@ -111,43 +111,43 @@ TEST_F(Guests, AThreadOfLowPriorityRunsNoTask) {
   });
 }
 
-TEST_F(Guests, LongRepliesAreLeftToTheLoopThread) {
+TEST_F(CallerRuns, LongRepliesAreLeftToTheLoopThread) {
   ASSERT_TRUE(a_call_runs_here());
   EXPECT_EQ(call(1 << 20), loop_thread());
 }
 
-TEST_F(Guests, AfterAUsersTaskAllTasksRunOnTheLoopThread) {
+TEST_F(CallerRuns, AfterAUsersTaskAllTasksRunOnTheLoopThread) {
   ASSERT_TRUE(a_call_runs_here());
   loop_.post([] {});
   for (int calls = 0; calls < 10; ++calls) EXPECT_EQ(call(), loop_thread());
 }
 
-TEST_F(Guests, StopCallbacksRunOnTheLoopThreadAndGuestsComeAgain) {
+TEST_F(CallerRuns, StopCallbacksRunOnTheLoopThreadAndCallersRunTasksAgain) {
   const std::stop_source lost;
   std::thread::id thread;
   const std::stop_callback on_lost(lost.get_token(), [&] { thread = std::this_thread::get_id(); });
-  loop_.run_or_post([&] { guests::request_stop(loop_, lost); });
+  loop_.run_or_post([&] { caller_runs::request_stop(loop_, lost); });
   static_cast<void>(loop_thread());  // the task has run, and has posted the callback
   const std::thread::id expected = loop_thread();
   EXPECT_EQ(thread, expected);
   EXPECT_TRUE(a_call_runs_here());
 }
 
-TEST_F(Guests, ACallbackThatStartsSomethingEndsTheVisits) {
+TEST_F(CallerRuns, ACallbackThatStartsSomethingEndsInlineRuns) {
   loop_.run_or_post([&] { loop_.call_user([&] { loop_.run_at(loop_.now(), [] {}); }); });
   static_cast<void>(loop_thread());
   static_cast<void>(loop_thread());
   for (int calls = 0; calls < 10; ++calls) EXPECT_EQ(call(), loop_thread());
 }
 
-TEST_F(Guests, SignalsWaitWhileAGuestRunsATask) {
+TEST_F(CallerRuns, SignalsWaitWhileACallerRunsATask) {
   const auto is_blocked = [] {
     sigset_t mask;
     ::pthread_sigmask(SIG_BLOCK, nullptr, &mask);
     return sigismember(&mask, SIGUSR1) == 1;
   };
   bool was_blocked = false;
-  const auto wakeup = std::make_shared<guests::Wakeup>(loop_);
+  const auto wakeup = std::make_shared<caller_runs::Wakeup>(loop_);
   loop_.run_or_post([&, wakeup] {
     was_blocked = loop_.on_loop_thread() || is_blocked();
     wakeup->notify();
@@ -157,7 +157,7 @@ TEST_F(Guests, SignalsWaitWhileAGuestRunsATask) {
   EXPECT_FALSE(is_blocked());
 }
 
-TEST_F(Guests, TasksOfManyThreadsRunOneAtATimeInOrderAndTimersGoOn) {
+TEST_F(CallerRuns, TasksOfManyThreadsRunOneAtATimeInOrderAndTimersGoOn) {
   constexpr int kTicks = 20;
   std::atomic<int> ticks = 0;
   std::function<void()> tick = [&] {
@@ -167,7 +167,7 @@ TEST_F(Guests, TasksOfManyThreadsRunOneAtATimeInOrderAndTimersGoOn) {
   loop_.run_or_post([&] { loop_.run_at(loop_.now(), tick); });
   std::atomic<int> running = 0;
   const auto visit = [&] {
-    const auto wakeup = std::make_shared<guests::Wakeup>(loop_);
+    const auto wakeup = std::make_shared<caller_runs::Wakeup>(loop_);
     for (int posted = 0, ran = 0; ticks < kTicks; wakeup->wait()) {
       for (int i = 0; i < 5; ++i) {
         loop_.run_or_post([&, number = posted++] {

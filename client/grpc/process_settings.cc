@@ -1,4 +1,4 @@
-#include "conclave/client/grpc/own_program.h"
+#include "conclave/client/grpc/process_settings.h"
 
 #include <atomic>
 

@@ -15,13 +15,13 @@ class Store;
 }
 
 // Waking a thread costs about as much as a call to the store. So a thread that would only wait for
-// an executor's tasks runs them itself, as a *guest*. client/README.md has the rules.
-namespace conclave::guests {
+// an executor's tasks runs them itself, inline. client/README.md has the rules.
+namespace conclave::caller_runs {
 
-// An executor whose tasks may run on guests, still one at a time and in order. Users' code must run
-// on its own thread. So it takes no more guests once post() has been called from outside its tasks:
-// such a task may be a user's, or leave a user's callback behind.
-class Host : public Executor {
+// An executor whose tasks may run on its callers' threads, still one at a time and in order. Users'
+// code must run on its own thread. So callers run no more tasks once post() has been called from
+// outside its tasks: such a task may be a user's, or leave a user's callback behind.
+class CallerRunsExecutor : public Executor {
  public:
   // These two are for tasks that call no code of the user, now or later, except by call_user().
   // Runs the task on this thread if no other is ahead of it, and posts it otherwise.
@@ -44,8 +44,8 @@ class Host : public Executor {
   const Store* own_store_ = nullptr;
 };
 
-// The functions of a Host, for any executor. Those that are none get a plain post(), or a call.
-// So does a task that uses a user's store.
+// The functions of a CallerRunsExecutor, for any executor. Those that are none get a plain post(),
+// or a call. So does a task that uses a user's store.
 void run_or_post(Store& store, Executor::Task task);
 void post_to_own_thread(Executor& executor, Executor::Task task);
 // Callbacks on a stop token are users' code.
@@ -64,14 +64,15 @@ class Wakeup : public std::enable_shared_from_this<Wakeup> {
  private:
   friend class DeferredWakeups;
 
-  Host* host_;  // may be null; used only while a thread is in wait(), which keeps it alive
+  // May be null. It is used only while a thread is in wait(), which keeps it alive.
+  CallerRunsExecutor* loop_;
   std::mutex mutex_;
   std::condition_variable wake_;
   std::atomic<bool> is_notified_ = false;  // changed under mutex_
   bool has_sleeper_ = false;               // guarded by mutex_
 };
 
-// While it exists, notify() on this thread wakes nobody; its destructor does. A guest thus
+// While it exists, notify() on this thread wakes nobody; its destructor does. A caller thus
 // leaves the executor before the woken thread can take its processor and find the executor busy.
 class DeferredWakeups {
  public:
@@ -87,4 +88,4 @@ class DeferredWakeups {
   std::vector<std::shared_ptr<Wakeup>> wakeups_;
 };
 
-}  // namespace conclave::guests
+}  // namespace conclave::caller_runs
