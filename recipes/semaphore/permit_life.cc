@@ -56,10 +56,6 @@ void PermitMachine::watch_ahead(const Obstacle& obstacle, const Reading& seen) {
   actions_.emplace_back(session::Follow{std::move(ahead), seen.revision});
 }
 
-void PermitMachine::stop_following() {
-  if (std::exchange(following_, false)) actions_.emplace_back(session::StopFollowing{});
-}
-
 void PermitMachine::settle(Instant now) {
   settled_ = true;
   settle_at_ = Instant::max();
@@ -130,14 +126,10 @@ void PermitMachine::on_watch(Moment moment, WatchId id, const WatchNotice& notic
       break;
     case WatchNotice::Kind::failed:
       stop_watch(id);
-      if (!pending_) look_later(moment.now, notice.error);
+      if (!pending_) retry(moment.now, notice.error);
       return;
   }
-  if (pending_) return;
-  if (phase_ == Phase::holding) {
-    return send(moment.now, Asked::holder, requests_.look_at_holder());
-  }
-  look(moment.now);
+  if (!pending_) look(moment.now);
 }
 
 void PermitMachine::grant(Moment moment, std::int64_t create_revision, std::int64_t revision) {
@@ -156,7 +148,7 @@ void PermitMachine::grant(Moment moment, std::int64_t create_revision, std::int6
 
 void PermitMachine::on_holder_read(Moment moment, const Result<TxnResult>& answer) {
   const Instant now = moment.now;
-  if (!answer) return look_later(now, answer.error());
+  if (!answer) return retry(now, answer.error());
   const GetResult* own =
       answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results.front());
   if (own == nullptr) return;
@@ -173,9 +165,7 @@ void PermitMachine::on_holder_read(Moment moment, const Result<TxnResult>& answe
     actions_.emplace_back(removal_of_holder(RunEnd::unfinished));
     return holder_gone("somebody else has overwritten " + key);
   }
-  if (woken_revision_ > answer->revision) {
-    return send(now, Asked::holder, requests_.look_at_holder());
-  }
+  if (woken_revision_ > answer->revision) return look(now);
   watch(kOwnKey, {.key = key}, answer->revision);
 }
 
@@ -200,11 +190,6 @@ void PermitMachine::on_session_lost(const Error& reason) {
   phase_ = Phase::ended;
 }
 
-void PermitMachine::cancel() {
-  if (!underway()) return;
-  leave({Errc::cancelled, "the wait for " + config_.demand.name + " was cancelled"});
-}
-
 void PermitMachine::release() {
   if (phase_ != Phase::holding) return;
   phase_ = Phase::ended;
@@ -227,7 +212,6 @@ void PermitMachine::leave(Error error) {
 }
 
 void PermitMachine::settle_abandoned(const Result<TxnResult>& answer) {
-  phase_ = Phase::ended;
   if (!answer) {
     note_unanswered(answer.error());
   } else if (answer->succeeded) {
@@ -292,27 +276,17 @@ void PermitMachine::end(Error error) {
 
 void PermitMachine::on_timer(Moment moment) {
   if (underway() && moment.now >= config_.deadline) {
-    const std::string& name = config_.demand.name;
-    if (config_.terms->store_full && machine::is_store_full(last_error_)) return leave(last_error_);
-    return leave(answered_ ? Error{Errc::timed_out, "the wait for " + name + " timed out"}
-                           : Error{Errc::unavailable, last_error_.message, last_error_.reason});
+    const bool is_full = config_.terms->store_full && machine::is_store_full(last_error_);
+    return leave(is_full ? last_error_ : timeout_error());
   }
   if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
   if (pending_ || moment.now < std::min(retry_at_, overdue_at_)) return;
   overdue_at_ = Instant::max();
-  if (phase_ == Phase::holding) {
-    return send(moment.now, Asked::holder, requests_.look_at_holder());
-  }
-  if (underway()) look(moment.now);
-}
-
-std::vector<session::ClaimAction> PermitMachine::take_actions() {
-  return std::exchange(actions_, {});
+  if (underway() || phase_ == Phase::holding) look(moment.now);
 }
 
 Instant PermitMachine::timer() const {
-  if (underway()) return std::min({retry_at_, config_.deadline, overdue_at_, settle_at_});
-  return phase_ == Phase::holding ? std::min(retry_at_, settle_at_) : Instant::max();
+  return std::min(ClaimMachine::timer(), underway() ? overdue_at_ : Instant::max());
 }
 
 }  // namespace conclave::semaphore

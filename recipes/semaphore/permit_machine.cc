@@ -11,8 +11,6 @@
 namespace conclave::semaphore {
 
 using machine::is_transient;
-using machine::kRequestTimeout;
-using machine::SendTxn;
 using session::Moment;
 using session::Waiting;
 
@@ -21,8 +19,6 @@ namespace {
 constexpr Duration kRetryWhileFull = std::chrono::seconds(1);
 constexpr Duration kShortestLease = std::chrono::seconds(1);
 constexpr std::size_t kMostLeftHolders = 32;
-
-const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
 
 std::int64_t to_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
@@ -47,7 +43,9 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 }
 
 PermitMachine::PermitMachine(PermitConfig config)
-    : config_(std::move(config)), requests_(config_.demand, config_.lease, config_.nonce) {
+    : ClaimMachine(config.demand.name, config.deadline),
+      config_(std::move(config)),
+      requests_(config_.demand, config_.lease, config_.nonce) {
   PermitTerms& terms = *config_.terms;
   const std::string& id = config_.demand.id;
   terms.info = config_.demand.info;
@@ -66,30 +64,22 @@ void PermitMachine::start(Moment moment) {
   look(moment.now);
 }
 
-void PermitMachine::send(Instant now, Asked asked, Txn txn) {
-  retry_at_ = Instant::max();
+void PermitMachine::ask(Instant now, Asked asked, Txn txn) {
   overdue_at_ = Instant::max();  // recomputed from the response
   full_.reset();
   stop_following();
-  pending_ = true;
   asked_ = asked;
-  ++request_;
-  actions_.emplace_back(SendTxn{request_, std::move(txn), now + kRequestTimeout});
+  send(now, std::move(txn));
 }
 
 void PermitMachine::look(Instant now) {
-  send(now, Asked::look, requests_.look(level_));
-}
-
-void PermitMachine::look_later(Instant now, const Error& error) {
-  answered_ = false;
-  last_error_ = error;
-  retry_at_ = now + backoff_.next();
+  if (phase_ == Phase::holding) return ask(now, Asked::holder, requests_.look_at_holder());
+  ask(now, Asked::look, requests_.look(level_));
 }
 
 void PermitMachine::wait_for_room(Instant now, const Error& error) {
   if (!queued_ || config_.only_if_free) return leave(error);
-  look_later(now, error);
+  retry(now, error);
   // The read before each attempt succeeds, so the backoff would stay at its shortest.
   retry_at_ = std::max(retry_at_, now + kRetryWhileFull);
   if (config_.terms->store_full.exchange(true)) return;
@@ -145,17 +135,13 @@ void PermitMachine::note_unanswered(const Error& error) {
   late_gate_ |= asked_ == Asked::gate;
 }
 
-void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) {
-  if (!pending_ || request != request_) return;
-  pending_ = false;
-  if (phase_ == Phase::abandoned) return settle_abandoned(answer);
+void PermitMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
   if (phase_ == Phase::holding) return on_holder_read(moment, answer);
-  if (!underway()) return;
   if (!answer) {
     const Error& error = answer.error();
     if (is_transient(error.code)) {
       note_unanswered(error);
-      return look_later(moment.now, error);
+      return retry(moment.now, error);
     }
     if (machine::is_store_full(error)) {
       note_unanswered(error);
@@ -171,7 +157,7 @@ void PermitMachine::on_txn(Moment moment, std::uint64_t request, const Result<Tx
     return grant(moment, answer->revision, answer->revision);
   }
   const TxnResult* seen = asked_ == Asked::look ? &*answer : look_within(*answer);
-  if (seen == nullptr) return leave(kMalformed);
+  if (seen == nullptr) return leave(session::malformed_answer());
   Result<Reading> reading = requests_.read(level_, *seen, answer->revision);
   if (!reading) return leave(reading.error());
   timers_.observe(reading->timers, moment.now);
@@ -191,7 +177,7 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   if (seen.own_zone == 0 && seen.own_gate == 0) {
     if (queued_ && went_back) return leave({Errc::session_lost, "the store was wiped or restored"});
     if (queued_) return own_keys_gone(moment);
-    return send(moment.now, Asked::entry, requests_.enter());
+    return ask(moment.now, Asked::entry, requests_.enter());
   }
   queued_ = true;
   const Level level = seen.own_gate != 0 ? Level::gate : Level::zone;
@@ -233,7 +219,7 @@ void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
   // key, so the contender must queue first.
   if (room && !to_count && !demand.durable && !crowded) return admit(moment, seen, *limit);
   level_ = requests_.entry_level();
-  send(moment.now, Asked::entry, requests_.enter());
+  ask(moment.now, Asked::entry, requests_.enter());
 }
 
 bool PermitMachine::count_failures(Moment moment, const Reading& seen, const StoredLimit& limit,
@@ -243,7 +229,7 @@ bool PermitMachine::count_failures(Moment moment, const Reading& seen, const Sto
   const std::int64_t now_ms = moment.wall_clock_ms;
   const std::vector<Run> failures = uncounted_failures(picture, now_ms);
   if (!failures.empty()) {
-    send(moment.now, Asked::place, requests_.count(level_, seen, limit, failures));
+    ask(moment.now, Asked::place, requests_.count(level_, seen, limit, failures));
     return true;
   }
   overdue_at_ = timers_.next_end();
@@ -275,7 +261,7 @@ void PermitMachine::decide_in_zone(Moment moment, const Reading& seen, const Sto
                   .limit = true});
   }
   level_ = Level::gate;
-  send(moment.now, Asked::gate, requests_.go_to_gate(seen));
+  ask(moment.now, Asked::gate, requests_.go_to_gate(seen));
 }
 
 void PermitMachine::decide_at_gate(Moment moment, const Reading& seen, const StoredLimit& limit) {
@@ -290,7 +276,7 @@ void PermitMachine::decide_at_gate(Moment moment, const Reading& seen, const Sto
   }
   if (!zone_has_room(limit, seen.holders, demand) && !CONCLAVE_PLANTED(zone_checked_once)) {
     level_ = Level::zone;
-    return send(moment.now, Asked::place, requests_.leave_gate(seen));
+    return ask(moment.now, Asked::place, requests_.leave_gate(seen));
   }
   if (!has_room(limit, seen.holders, demand)) {
     const std::string& holders = requests_.keys().holders;
@@ -330,11 +316,11 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   const Holder own = new_holder(seen, moment.wall_clock_ms, moment.wall_clock_ms);
   share_terms(own);
   if (level_ == Level::outside) {
-    return send(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, own));
+    return ask(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, own));
   }
-  send(moment.now, Asked::admission,
-       left.empty() ? requests_.admit(seen, limit, own)
-                    : requests_.admit_after(left, seen, limit, own));
+  ask(moment.now, Asked::admission,
+      left.empty() ? requests_.admit(seen, limit, own)
+                   : requests_.admit_after(left, seen, limit, own));
 }
 
 void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& earlier) {
@@ -379,7 +365,7 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   }
   config_.terms->earlier_holder = earlier.info;
   share_terms(own);
-  send(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), own));
+  ask(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), own));
 }
 
 void PermitMachine::own_keys_gone(Moment moment) {

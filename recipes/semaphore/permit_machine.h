@@ -71,18 +71,13 @@ class PermitMachine final : public session::ClaimMachine {
   explicit PermitMachine(PermitConfig config);
 
   void start(session::Moment moment) override;
-  void on_txn(session::Moment moment, std::uint64_t request,
-              const Result<TxnResult>& answer) override;
   void on_watch(session::Moment moment, session::WatchId watch, const WatchNotice& notice) override;
   void on_timer(session::Moment moment) override;
   void on_session_lost(const Error& reason) override;
-  void cancel() override;
   void release() override;
 
-  std::vector<session::ClaimAction> take_actions() override;
   Instant timer() const override;
 
-  Phase phase() const override { return phase_; }
   const std::string& key() const override { return requests_.holder_key(); }
   bool outlives_session() const override { return config_.demand.durable; }
 
@@ -98,10 +93,10 @@ class PermitMachine final : public session::ClaimMachine {
     holder,
   };
 
-  bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
-  void send(Instant now, Asked asked, Txn txn);
+  void ask(Instant now, Asked asked, Txn txn);
+  // Reads the own key while it holds, and otherwise the state at its level.
   void look(Instant now);
-  void look_later(Instant now, const Error& error);
+  void on_answer(session::Moment moment, const Result<TxnResult>& answer) override;
   void note_unanswered(const Error& error);
   void wait_for_room(Instant now, const Error& error);
   // The holder that this contender becomes if its permit began at `since_ms`.
@@ -139,19 +134,17 @@ class PermitMachine final : public session::ClaimMachine {
   void watch(session::WatchId id, Watch watch, std::int64_t after);
   void stop_watch(session::WatchId id);
   void watch_ahead(const Obstacle& obstacle, const Reading& seen);
-  void stop_following();
   void settle(Instant now);
 
-  void leave(Error error);
+  void leave(Error error) override;
   void remove_own_keys();
   void remove_key(const std::string& key, bool late);
   session::RemoveKey removal_of_holder(RunEnd run_end) const;
-  void settle_abandoned(const Result<TxnResult>& answer);
+  void settle_abandoned(const Result<TxnResult>& answer) override;
   void end(Error error);
 
   PermitConfig config_;
   PermitRequests requests_;
-  Phase phase_ = Phase::idle;
   Level level_ = Level::outside;
   bool agreed_ = false;               // the demand has been found to agree with the stored limit
   std::int64_t create_revision_ = 0;  // of the holder's key
@@ -169,23 +162,13 @@ class PermitMachine final : public session::ClaimMachine {
   std::int64_t woken_revision_ = 0;                  // of the last event
   std::string obstacle_{};                           // Obstacle::first, as last reported
 
-  bool settled_ = false;
-  Instant settle_at_ = Instant::max();
-  bool following_ = false;
   bool in_long_queue_ = false;
   // The reading by which it waits at the gate, if only the holders are in its way.
   std::optional<Reading> full_{};
 
-  std::uint64_t request_ = 0;
   Asked asked_ = Asked::look;
-  bool pending_ = false;
-  bool answered_ = false;
-  Error last_error_{Errc::unavailable, "no answer from the store"};
-  Instant retry_at_ = Instant::max();
   Instant overdue_at_ = Instant::max();  // the next deadline of a holder, for the first at the gate
   machine::TimerWatch timers_{};
-  Backoff backoff_ = machine::kRetryBackoff;
-  std::vector<session::ClaimAction> actions_;
 };
 
 }  // namespace conclave::semaphore

@@ -7,11 +7,13 @@
 #include "conclave/base/bytes.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/semaphore/planted_bugs.h"
+#include "conclave/session/turn/claim_machine.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::semaphore {
 namespace {
 
+using session::malformed_answer;
 using session::read_key;
 
 Get read_prefix(const std::string& prefix) {
@@ -105,14 +107,13 @@ Txn PermitRequests::look(Level level) const {
 
 Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
                                      std::int64_t revision) const {
-  const Error malformed{Errc::refused, "the store's answer does not fit the question"};
   Answers answers(answer);
   Reading reading;
   reading.revision = revision;
   reading.first = answer.succeeded;
   const GetResult* limit = answers.next();
   const GetResult* holder = answers.next();
-  if (limit == nullptr || holder == nullptr) return malformed;
+  if (limit == nullptr || holder == nullptr) return malformed_answer();
   if (!limit->kvs.empty()) {
     reading.limit = StoredLimit::decode(limit->kvs.front());
     if (!reading.limit) {
@@ -124,12 +125,12 @@ Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
   if (level != Level::outside) {
     const GetResult* gate = answers.next();
     const GetResult* zone = zone_key_.empty() ? nullptr : answers.next();
-    if (gate == nullptr || (zone == nullptr && !zone_key_.empty())) return malformed;
+    if (gate == nullptr || (zone == nullptr && !zone_key_.empty())) return malformed_answer();
     reading.own_gate = created(*gate);
     if (zone != nullptr) reading.own_zone = created(*zone);
     if (!reading.first) {
       const GetResult* older = answers.next();
-      if (older == nullptr || older->kvs.empty()) return malformed;
+      if (older == nullptr || older->kvs.empty()) return malformed_answer();
       reading.older = older->kvs.front().key;
       reading.older_count = older->count;
       return reading;

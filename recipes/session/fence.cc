@@ -5,6 +5,7 @@
 
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/claim_machine.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 
@@ -41,13 +42,9 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
     const std::string what = others_.empty() ? guard_.key() : "one of the locks";
     return Error{Errc::not_held, what + " is not held any more; nothing was written"};
   }
-  if (answer->results.size() != 1) {
-    return Error{Errc::refused, "the store's answer does not fit the question"};
-  }
+  if (answer->results.size() != 1) return session::malformed_answer();
   TxnResult* inner = std::get_if<TxnResult>(&answer->results.front());
-  if (inner == nullptr) {
-    return Error{Errc::refused, "the store's answer does not fit the question"};
-  }
+  if (inner == nullptr) return session::malformed_answer();
   if (!inner->succeeded && inner_.failure.empty()) {
     return Error{Errc::mismatch, "a condition did not hold; nothing was written"};
   }

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -86,6 +87,9 @@ using ClaimAction = std::variant<SendTxn, StartWatch, StopWatch, Follow, StopFol
 // The state machine of a Claim: it acquires, holds and releases something tied to a session, such
 // as a lock or a permit. machine/driver.h explains machines. After each input the driver executes
 // take_actions() and arms a timer for timer().
+//
+// This class keeps the phase, the one request that may be under way, and the times of the retry,
+// the settling and the deadline. A subclass decides what to ask, and what follows from the answer.
 class ClaimMachine {
  public:
   enum class Phase : std::uint8_t {
@@ -102,25 +106,62 @@ class ClaimMachine {
   virtual ~ClaimMachine() = default;
 
   virtual void start(Moment moment) = 0;
-  virtual void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) = 0;
+  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
   virtual void on_watch(Moment moment, WatchId watch, const WatchNotice& notice) = 0;
   virtual void on_timer(Moment moment) = 0;
   virtual void on_session_lost(const Error& reason) = 0;
   // Ends a wait; does nothing in any other phase.
-  virtual void cancel() = 0;
+  void cancel();
   // Gives back what is held; does nothing in any other phase.
   virtual void release() = 0;
 
-  virtual std::vector<ClaimAction> take_actions() = 0;
-  virtual Instant timer() const = 0;  // Instant::max(): none
+  std::vector<ClaimAction> take_actions() { return std::exchange(actions_, {}); }
+  virtual Instant timer() const;  // Instant::max(): none
 
-  virtual Phase phase() const = 0;
+  Phase phase() const { return phase_; }
   // The key that exists as long as the claim is held: guards compare its create revision.
   virtual const std::string& key() const = 0;
   // Whether a granted claim stays held after its session ends.
   virtual bool outlives_session() const { return false; }
   // Whether it has ended, no request of it can still create a key, and nobody else has touched one.
   virtual bool ended_cleanly() const { return false; }
+
+ protected:
+  // `name` is for messages, and `deadline` is that of the wait.
+  ClaimMachine(std::string name, Instant deadline) : name_(std::move(name)), deadline_(deadline) {}
+
+  // These get the answer to the latest request: the first while the machine waits or holds, and the
+  // second if the wait was abandoned. The phase is then `ended`.
+  virtual void on_answer(Moment moment, const Result<TxnResult>& answer) = 0;
+  virtual void settle_abandoned(const Result<TxnResult>& answer) = 0;
+  // Ends the wait, and removes the keys that it may have created.
+  virtual void leave(Error error) = 0;
+
+  bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
+  void send(Instant now, Txn txn);
+  void retry(Instant now, const Error& error);
+  void stop_following();
+  // The error of a wait that has reached its deadline.
+  Error timeout_error() const;
+
+  Phase phase_ = Phase::idle;
+  bool pending_ = false;   // the answer to the latest request has not come yet
+  bool answered_ = false;  // the store has answered the last request
+  Error last_error_{Errc::unavailable, "no answer from the store"};
+  Instant retry_at_ = Instant::max();
+  Backoff backoff_ = machine::kRetryBackoff;
+  bool settled_ = false;
+  Instant settle_at_ = Instant::max();
+  bool following_ = false;
+  std::vector<ClaimAction> actions_;
+
+ private:
+  std::string name_;
+  Instant deadline_;
+  std::uint64_t request_ = 0;  // the id of the latest request
 };
+
+// The error for an answer that lacks the results which the request has asked for.
+Error malformed_answer();
 
 }  // namespace conclave::session

@@ -30,12 +30,15 @@ bool is_deletion(const Event& event) {
   return event.type == Event::Type::erase;
 }
 
-const Error kMalformed{Errc::refused, "the store's answer does not fit the question"};
-
 }  // namespace
 
 TurnMachine::TurnMachine(TurnConfig config)
-    : config_(std::move(config)), entries_(config_), plain_entry_(!config_.only_if_free) {}
+    : ClaimMachine(config.name, config.deadline),
+      config_(std::move(config)),
+      entries_(config_),
+      plain_entry_(!config_.only_if_free) {
+  settled_ = !config_.has_fast_path;
+}
 
 void TurnMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a turn starts once");
@@ -52,13 +55,6 @@ void TurnMachine::start(Moment moment) {
   send_enter(moment.now);
 }
 
-void TurnMachine::send(Instant now, Txn txn) {
-  retry_at_ = Instant::max();
-  pending_ = true;
-  ++request_;
-  actions_.emplace_back(SendTxn{request_, std::move(txn), now + kRequestTimeout});
-}
-
 void TurnMachine::send_enter(Instant now) {
   send(now, entries_.enter_txn(config_, plain_entry_));
 }
@@ -68,17 +64,7 @@ void TurnMachine::send_read(Instant now, const std::string& debris) {
   send(now, entries_.read_txn(create_revision_, debris));
 }
 
-void TurnMachine::retry(Instant now, const Error& error) {
-  answered_ = false;
-  last_error_ = error;
-  retry_at_ = now + backoff_.next();
-}
-
-void TurnMachine::on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) {
-  if (!pending_ || request != request_) return;
-  pending_ = false;
-  if (phase_ == Phase::abandoned) return settle_abandoned(answer);
-  if (!underway() && phase_ != Phase::holding) return;
+void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
   if (answer) {
     answered_ = true;
     backoff_.reset();
@@ -104,7 +90,7 @@ void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
   create_revision_ = answer->revision;
   if (pages.empty()) {
     remove_own_keys();
-    return end(kMalformed);
+    return end(malformed_answer());
   }
   watch_own(answer->revision);
   decide(moment, pages);
@@ -139,7 +125,7 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
   const QueueEntries::Reads pages = entries_.reads_at(answer, entries_.size());
   if (plain_entry_ || pages.empty()) {
     if (uncertain_) remove_own_keys();
-    if (config_.enters_with.empty()) return end(kMalformed);
+    if (config_.enters_with.empty()) return end(malformed_answer());
     return end({Errc::mismatch, config_.enters_with + " is gone"});
   }
   for (std::size_t i = 0; i < entries_.size(); ++i) {
@@ -167,7 +153,7 @@ void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   const std::size_t count = answer->results.size();
   const QueueEntries::Reads own = entries_.reads_at(*answer, count - 2 * entries_.size());
   const QueueEntries::Reads pages = entries_.reads_at(*answer, count - entries_.size());
-  if (own.empty() || pages.empty()) return retry(moment.now, kMalformed);
+  if (own.empty() || pages.empty()) return retry(moment.now, malformed_answer());
   for (std::size_t i = 0; i < entries_.size(); ++i) {
     const std::vector<KeyValue>& found = page_of(own[i]).kvs;
     const bool deleted = found.empty() || found.front().create_revision != create_revision_;
@@ -251,6 +237,7 @@ void TurnMachine::follow(const QueueEntry& entry, const GetResult& page) {
   const bool complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
   // A reader's page leaves out the readers between it and the writer.
   const auto keys = config_.shared ? static_cast<std::size_t>(page.count) : page.kvs.size();
+  older_.reset();
   if (complete && keys <= kFirstInLine + (config_.shared ? 1 : 0) && entries_.size() == 1) {
     watch.key = entry.prefix;
     watch.range_end = prefix_end(entry.prefix);
@@ -259,11 +246,6 @@ void TurnMachine::follow(const QueueEntry& entry, const GetResult& page) {
   }
   following_ = true;
   actions_.emplace_back(Follow{std::move(watch), read_revision_});
-}
-
-void TurnMachine::stop_following() {
-  older_.reset();
-  if (std::exchange(following_, false)) actions_.emplace_back(StopFollowing{});
 }
 
 void TurnMachine::on_followed(Moment moment, const WatchNotice& notice) {
@@ -408,23 +390,17 @@ void TurnMachine::on_session_lost(const Error& reason) {
   phase_ = Phase::ended;
 }
 
-void TurnMachine::cancel() {
-  if (!underway()) return;
-  give_up({Errc::cancelled, "the wait for " + config_.name + " was cancelled"});
-}
-
-void TurnMachine::give_up(const Error& error) {
+void TurnMachine::leave(Error error) {
   if (phase_ == Phase::entering && pending_) {
-    end(error);
+    end(std::move(error));
     phase_ = Phase::abandoned;
     return;
   }
   if (create_revision_ != 0 || uncertain_) remove_own_keys();
-  end(error);
+  end(std::move(error));
 }
 
 void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
-  phase_ = Phase::ended;
   if (!answer) {
     spoilt_ = true;
     const Errc code = answer.error().code;
@@ -467,25 +443,11 @@ void TurnMachine::end(Error error) {
 }
 
 void TurnMachine::on_timer(Moment moment) {
-  if (underway() && moment.now >= config_.deadline) {
-    const Error error = answered_
-                            ? Error{Errc::timed_out, "the wait for " + config_.name + " timed out"}
-                            : Error{Errc::unavailable, last_error_.message, last_error_.reason};
-    return give_up(error);
-  }
+  if (underway() && moment.now >= config_.deadline) return leave(timeout_error());
   if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
   if (moment.now < retry_at_) return;
   if (phase_ == Phase::entering) return send_enter(moment.now);
   if (phase_ == Phase::waiting || phase_ == Phase::holding) send_read(moment.now);
-}
-
-std::vector<ClaimAction> TurnMachine::take_actions() {
-  return std::exchange(actions_, {});
-}
-
-Instant TurnMachine::timer() const {
-  if (underway()) return std::min({retry_at_, settle_at_, config_.deadline});
-  return phase_ == Phase::holding ? std::min(retry_at_, settle_at_) : Instant::max();
 }
 
 bool TurnMachine::ended_cleanly() const {

@@ -48,45 +48,35 @@ class TurnMachine final : public ClaimMachine {
   explicit TurnMachine(TurnConfig config);
 
   void start(Moment moment) override;
-  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) override;
   void on_watch(Moment moment, WatchId watch, const WatchNotice& notice) override;
   void on_timer(Moment moment) override;
   void on_session_lost(const Error& reason) override;
-  void cancel() override;
   void release() override;
 
-  std::vector<ClaimAction> take_actions() override;
-  Instant timer() const override;
-
-  Phase phase() const override { return phase_; }
   const std::string& key() const override { return entries_.front().key; }
   bool ended_cleanly() const override;
 
  private:
-  bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
-  void send(Instant now, Txn txn);
   void send_enter(Instant now);
   // `debris`: a key to remove first; may be empty.
   void send_read(Instant now, const std::string& debris = {});
-  void retry(Instant now, const Error& error);
+  void on_answer(Moment moment, const Result<TxnResult>& answer) override;
 
   void on_entered(Moment moment, const Result<TxnResult>& answer);
   void on_refused_entry(Moment moment, const TxnResult& answer);
   void on_read(Moment moment, const Result<TxnResult>& answer);
-  void settle_abandoned(const Result<TxnResult>& answer);
+  void settle_abandoned(const Result<TxnResult>& answer) override;
   bool remove_earlier_keys(const TxnResult& answer);
   void decide(Moment moment, QueueEntries::Reads pages);
   void grant(Instant now);
   void taken_away(Moment moment, QueueEntry& entry, bool overwritten);
   void remove_keys();
   void remove_own_keys();
-  // Ends a wait that was cancelled or has timed out.
-  void give_up(const Error& error);
+  void leave(Error error) override;
   void end(Error error);
 
   void wait_behind(Instant now, QueueEntry& entry, const KeyValue& ahead, const GetResult& page);
   void follow(const QueueEntry& entry, const GetResult& page);
-  void stop_following();
   void on_followed(Moment moment, const WatchNotice& notice);
   void judge(Moment moment, GetResult older, const std::vector<Event>& events);
   void settle(Instant now);
@@ -97,25 +87,14 @@ class TurnMachine final : public ClaimMachine {
 
   TurnConfig config_;
   QueueEntries entries_;
-  std::string awaited_prefix_;  // of the predecessor's queue; only a reader needs it
-  Phase phase_ = Phase::idle;
-  bool plain_entry_;        // enter even if there may be others
-  bool uncertain_ = false;  // an entering transaction was sent and not answered
-  bool answered_ = false;   // the store has answered the last request
-  Error last_error_{Errc::unavailable, "no answer from the store"};
+  std::string awaited_prefix_;        // of the predecessor's queue; only a reader needs it
+  bool plain_entry_;                  // enter even if there may be others
+  bool uncertain_ = false;            // an entering transaction was sent and not answered
   std::int64_t create_revision_ = 0;  // of our keys; 0: not known to exist
   bool lost_ = false;                 // ClaimLost has been reported
-  std::uint64_t request_ = 0;         // the id of the latest request
-  bool pending_ = false;              // its answer has not come yet
-  Instant retry_at_ = Instant::max();
-  Backoff backoff_ = machine::kRetryBackoff;
-  std::vector<ClaimAction> actions_;
 
   std::string predecessor_;
   std::int64_t read_revision_ = 0;  // of the last answer
-  bool settled_ = !config_.has_fast_path;
-  Instant settle_at_ = Instant::max();
-  bool following_ = false;
   std::optional<GetResult> older_;  // all older keys, while it follows the whole queue
   bool granted_unread_ = false;     // events alone have shown the turn
   bool spoilt_ = false;             // its keys are not fit for another contender

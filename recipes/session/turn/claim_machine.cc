@@ -1,0 +1,50 @@
+#include "conclave/session/turn/claim_machine.h"
+
+#include <algorithm>
+
+namespace conclave::session {
+
+Error malformed_answer() {
+  return {Errc::refused, "the store's answer does not fit the question"};
+}
+
+void ClaimMachine::send(Instant now, Txn txn) {
+  retry_at_ = Instant::max();
+  pending_ = true;
+  actions_.emplace_back(SendTxn{++request_, std::move(txn), now + kRequestTimeout});
+}
+
+void ClaimMachine::on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (!pending_ || request != request_) return;
+  pending_ = false;
+  if (underway() || phase_ == Phase::holding) return on_answer(moment, answer);
+  if (phase_ != Phase::abandoned) return;
+  phase_ = Phase::ended;
+  settle_abandoned(answer);
+}
+
+void ClaimMachine::retry(Instant now, const Error& error) {
+  answered_ = false;
+  last_error_ = error;
+  retry_at_ = now + backoff_.next();
+}
+
+void ClaimMachine::stop_following() {
+  if (std::exchange(following_, false)) actions_.emplace_back(StopFollowing{});
+}
+
+void ClaimMachine::cancel() {
+  if (underway()) leave({Errc::cancelled, "the wait for " + name_ + " was cancelled"});
+}
+
+Error ClaimMachine::timeout_error() const {
+  if (answered_) return {Errc::timed_out, "the wait for " + name_ + " timed out"};
+  return {Errc::unavailable, last_error_.message, last_error_.reason};
+}
+
+Instant ClaimMachine::timer() const {
+  if (underway()) return std::min({retry_at_, settle_at_, deadline_});
+  return phase_ == Phase::holding ? std::min(retry_at_, settle_at_) : Instant::max();
+}
+
+}  // namespace conclave::session
