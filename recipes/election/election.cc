@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/session/session_core.h"
-#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {

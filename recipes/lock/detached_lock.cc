@@ -12,7 +12,6 @@
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/turn.h"
-#include "conclave/session/turn/turn_key.h"
 
 namespace conclave {
 namespace {
@@ -86,7 +85,7 @@ Result<std::string> surviving_name(Store& store, const std::string& name, const 
   if (lease->keys.empty()) return std::string();
   const std::string& key = lease->keys.front();
   const Result<GetResult> read =
-      session::read(store, session::read_key(key), deadline - store.executor().now());
+      session::read(store, {.key = key}, deadline - store.executor().now());
   if (!read) return read.error();
   if (read->kvs.empty() || read->kvs.front().create_revision != held.fence().revision) {
     return std::string();

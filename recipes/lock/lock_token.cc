@@ -109,7 +109,7 @@ void TokenMachine::send(Instant now, Step step) {
   const Instant deadline = std::min(now + machine::kRequestTimeout, request_.deadline);
   switch (step) {
     case Step::read: {
-      Get get = session::read_key(session::sibling_key(unread_.back(), request_.held.key()));
+      Get get{.key = session::sibling_key(unread_.back(), request_.held.key())};
       if (CONCLAVE_PLANTED(stale_token_takes_head) && found_.empty()) {
         get = session::read_queue(name_, SortOrder::ascending, 1);
       }

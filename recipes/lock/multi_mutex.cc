@@ -1,6 +1,5 @@
 #include "conclave/lock/multi_mutex.h"
 
-#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 

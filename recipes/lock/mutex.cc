@@ -6,7 +6,6 @@
 #include "conclave/base/check.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/store_calls.h"
-#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {

@@ -4,7 +4,6 @@
 
 #include "conclave/base/check.h"
 #include "conclave/lock/lock_token.h"
-#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {

@@ -34,11 +34,10 @@ const TxnResult* look_within(const TxnResult& answer) {
 std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore> session,
                                             PermitConfig config) {
   return std::make_shared<session::Claim>(
-      std::move(session), [config = std::move(config)](LeaseId lease, std::uint64_t nonce) {
-        PermitConfig own = config;
-        own.lease = lease;
-        own.nonce = nonce;
-        return std::make_unique<PermitMachine>(std::move(own));
+      std::move(session), [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
+        config.lease = lease;
+        config.nonce = nonce;
+        return std::make_unique<PermitMachine>(config);
       });
 }
 

@@ -8,13 +8,11 @@
 #include "conclave/machine/store_timer.h"
 #include "conclave/semaphore/planted_bugs.h"
 #include "conclave/session/turn/claim_machine.h"
-#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::semaphore {
 namespace {
 
 using session::malformed_answer;
-using session::read_key;
 
 Get read_prefix(const std::string& prefix) {
   return {.key = prefix, .range_end = prefix_end(prefix)};
@@ -65,13 +63,13 @@ void PermitRequests::draw_ticket(std::int64_t revision) {
 }
 
 Txn PermitRequests::look(Level level) const {
-  const std::vector<Op> own{read_key(keys_.limit), read_key(holder_key_)};
+  const std::vector<Op> own{Get{.key = keys_.limit}, Get{.key = holder_key_}};
   Txn txn;
   txn.success = own;
   txn.failure = own;
   const Get timers_and_runs{.key = keys_.timers, .range_end = prefix_end(keys_.runs)};
   const auto read_latest_pin = [this](std::vector<Op>& branch) {
-    if (!receipt_key_.empty()) branch.emplace_back(read_key(keys_.latest_pin(demand_.id)));
+    if (!receipt_key_.empty()) branch.emplace_back(Get{.key = keys_.latest_pin(demand_.id)});
   };
   if (level == Level::outside) {
     txn.compares.push_back(empty(keys_.gate));
@@ -81,8 +79,8 @@ Txn PermitRequests::look(Level level) const {
     read_latest_pin(txn.success);
     if (!demand_.id.empty()) {
       txn.failure.emplace_back(read_prefix(keys_.holders));
-      txn.failure.emplace_back(read_key(keys_.run(run_id_)));
-      txn.failure.emplace_back(read_key(keys_.timer(demand_.id)));
+      txn.failure.emplace_back(Get{.key = keys_.run(run_id_)});
+      txn.failure.emplace_back(Get{.key = keys_.timer(demand_.id)});
       read_latest_pin(txn.failure);
     }
     return txn;
@@ -94,8 +92,8 @@ Txn PermitRequests::look(Level level) const {
   older.range_end = prefix_end(queue);
   older.limit = 1;
   for (std::vector<Op>* branch : {&txn.success, &txn.failure}) {
-    branch->emplace_back(read_key(gate_key_));
-    if (!zone_key_.empty()) branch->emplace_back(read_key(zone_key_));
+    branch->emplace_back(Get{.key = gate_key_});
+    if (!zone_key_.empty()) branch->emplace_back(Get{.key = zone_key_});
   }
   txn.compares.push_back(no_key_in(older.key, older.range_end));
   txn.failure.emplace_back(std::move(older));
@@ -278,7 +276,7 @@ Txn PermitRequests::count(Level level, const Reading& seen, const StoredLimit& l
 
 Txn PermitRequests::look_at_holder() const {
   Txn txn;
-  txn.success.emplace_back(read_key(holder_key_));
+  txn.success.emplace_back(Get{.key = holder_key_});
   return txn;
 }
 

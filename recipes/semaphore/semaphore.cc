@@ -10,7 +10,6 @@
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/store_calls.h"
-#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
 
@@ -19,9 +18,6 @@ namespace {
 
 using semaphore::check_part;
 using semaphore::PermitConfig;
-
-// How long a try waits for the store's answers.
-constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 Error wrong(const std::string& what) {
   return {Errc::invalid_argument, what};
@@ -133,7 +129,7 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options) {
 }
 
 Result<Permit> Semaphore::try_acquire(PermitOptions options) {
-  options.deadline = session_->executor().now() + kTryTimeout;
+  options.deadline = session_->executor().now() + session::kTryTimeout;
   return acquire(options, true);
 }
 

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/session/turn/async_wait.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
 

@@ -9,7 +9,7 @@
 #include "conclave/base/timeout.h"
 #include "conclave/session/await.h"
 #include "conclave/session/session_core.h"
-#include "conclave/session/turn/async_wait.h"
+#include "conclave/session/turn/claim_wait.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 
@@ -29,23 +29,20 @@ void start_closing(const std::shared_ptr<SessionCore>& core, Handler<void> done)
   });
 }
 
-void close_blocking(const std::shared_ptr<SessionCore>& core, Result<void>* result) {
+Result<void> close_blocking(const std::shared_ptr<SessionCore>& core) {
   if (core->executor().runs_here() && machine::is_own_thread(core->executor())) {
     start_closing(core, [](const Result<void>&) {});
-    if (result != nullptr) *result = machine::background_error("closing the session");
-    return;
+    return machine::background_error("closing the session");
   }
-  Result<void> closed =
-      session::await_inline<Result<void>>(core->store(), [core](SessionCore::Done done) {
-        const auto after_lost_callbacks = [core, done = std::move(done)](const Result<void>& end) {
-          core->executor().post([done, end] { done(end); });
-        };
-        // There the lost() callbacks run at once, and so before the lease is revoked.
-        caller_runs::post_to_own_thread(core->executor(), [core, after_lost_callbacks] {
-          core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
-        });
-      });
-  if (result != nullptr) *result = std::move(closed);
+  return session::await_inline<Result<void>>(core->store(), [core](SessionCore::Done done) {
+    const auto after_lost_callbacks = [core, done = std::move(done)](const Result<void>& end) {
+      core->executor().post([done, end] { done(end); });
+    };
+    // There the lost() callbacks run at once, and so before the lease is revoked.
+    caller_runs::post_to_own_thread(core->executor(), [core, after_lost_callbacks] {
+      core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
+    });
+  });
 }
 
 }  // namespace
@@ -85,7 +82,7 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
       store, [core](SessionCore::Done done) { core->open(std::move(done)); });
   if (!opened) return opened.error();
   if (stop.stop_requested()) {
-    close_blocking(core, nullptr);
+    static_cast<void>(close_blocking(core));
     return Error{Errc::cancelled, "opening the session was cancelled"};
   }
   return Session(core);
@@ -112,14 +109,14 @@ void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait
 
 Session& Session::operator=(Session&& other) noexcept {
   if (this != &other) {
-    if (core_) close_blocking(core_, nullptr);
+    if (core_) static_cast<void>(close_blocking(core_));
     core_ = std::move(other.core_);
   }
   return *this;
 }
 
 Session::~Session() {
-  if (core_) close_blocking(core_, nullptr);
+  if (core_) static_cast<void>(close_blocking(core_));
 }
 
 LeaseId Session::lease() const {
@@ -147,9 +144,7 @@ void Session::async_close(Handler<void> done) {
 }
 
 Result<void> Session::close() {
-  Result<void> result;
-  close_blocking(core_, &result);
-  return result;
+  return close_blocking(core_);
 }
 
 }  // namespace conclave

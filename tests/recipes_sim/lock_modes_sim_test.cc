@@ -12,7 +12,8 @@
 #include "conclave/lock/planted_bugs.h"
 #include "conclave/machine/planted_bugs.h"
 #include "conclave/session/planted_bugs.h"
-#include "conclave/session/turn/async_wait.h"
+#include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 
 #include "tests/recipes_sim/recipe_process.h"

@@ -5,15 +5,21 @@
 #include <functional>
 #include <memory>
 #include <stop_token>
+#include <utility>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
+#include "conclave/session/handler.h"
 #include "conclave/session/turn/claim.h"
 
 namespace conclave::session {
 
-// Blocking wrappers around Claim, for the public handles.
+// Waits for a Claim, for the public handles. Any thread may call them. Those named async_ take a
+// completion handler instead of blocking; handler.h says where it runs.
+
+// How long a try waits for the store's answer.
+constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
   std::stop_token stop{};  // ends the wait
@@ -33,8 +39,31 @@ Duration status_pause(Timeout interval);
 
 // Starts the claim and blocks until it is granted. Errors: those with which its machine ends.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
+// The claim's machine has to know the deadline, too.
+void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);
 
 // Blocks until the claim is given back, `timeout` at most.
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout);
+void async_release(const std::shared_ptr<Claim>& claim, Duration timeout, Claim::Done done);
+
+// Calls `done` with success once `host`, a SessionCore or a Claim, is lost. The wait keeps the host
+// alive, since its handle may be destroyed meanwhile.
+template <class Host>
+void async_wait_for_loss(const std::shared_ptr<Host>& host, AsyncOptions options,
+                         Handler<void> done) {
+  Executor& executor = host->executor();
+  if (!executor.runs_here()) return done(forked_child_error());
+  machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
+  wait.attempt = [host, done] {
+    if (host->is_lost()) done({});
+    return host->is_lost();
+  };
+  // A host that ends cancels its waits, also if a loss has ended it.
+  wait.fail = [host, done = std::move(done)](Error error) {
+    const bool is_lost = host->is_lost() || host->executor().shutdown_token().stop_requested();
+    done(is_lost ? Result<void>() : std::move(error));
+  };
+  executor.post([host, wait = std::move(wait)]() mutable { host->add_wait(std::move(wait)); });
+}
 
 }  // namespace conclave::session

@@ -31,7 +31,7 @@ Txn QueueEntries::enter_txn(const TurnConfig& config, bool is_plain) const {
   for (const QueueEntry& entry : entries_) txn.success.emplace_back(read_predecessor(entry, 0));
   for (const QueueEntry& entry : entries_) {
     txn.success.emplace_back(Put{.key = entry.key, .value = config.value, .lease = config.lease});
-    txn.failure.emplace_back(read_key(entry.key));
+    txn.failure.emplace_back(Get{.key = entry.key});
   }
   for (const QueueEntry& entry : entries_) {
     if (is_plain) {
@@ -53,7 +53,7 @@ Txn QueueEntries::enter_txn(const TurnConfig& config, bool is_plain) const {
 Txn QueueEntries::read_txn(std::int64_t create_revision, const std::string& debris) const {
   std::vector<Op> reads;
   reads.reserve(2 * entries_.size());
-  for (const QueueEntry& entry : entries_) reads.emplace_back(read_key(entry.key));
+  for (const QueueEntry& entry : entries_) reads.emplace_back(Get{.key = entry.key});
   for (const QueueEntry& entry : entries_)
     reads.emplace_back(read_predecessor(entry, create_revision - 1));
   Txn txn;

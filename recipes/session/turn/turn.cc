@@ -45,11 +45,10 @@ std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfi
   // A term is long, and a hand-over deletes waiters' keys, which they have to notice at once.
   config.has_fast_path = config.kind != "elect";
   const bool reuses_keys = config.has_fast_path && !config.needs_new_key;
-  auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) {
-    TurnConfig own = config;
-    own.lease = lease;
-    own.nonce = nonce;
-    return std::make_unique<TurnMachine>(std::move(own));
+  auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
+    config.lease = lease;
+    config.nonce = nonce;
+    return std::make_unique<TurnMachine>(config);
   };
   return std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
 }
@@ -97,6 +96,22 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& sess
   AcquireOptions options;
   options.deadline = session->executor().now() + kTryTimeout;
   return wait_for_turn(session, std::move(config), options);
+}
+
+void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
+                         AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
+  const Instant now = session->executor().now();
+  if (options.deadline.value_or(Instant::max()) <= now) {
+    config.only_if_free = true;
+    options.deadline = now + kTryTimeout;
+  }
+  config.deadline = options.deadline.value_or(Instant::max());
+  const std::shared_ptr<Claim> turn = make_turn(session, std::move(config));
+  async_wait_for(turn, std::move(options),
+                 [turn, done = std::move(done)](const Result<void>& granted) {
+                   if (!granted) return done(granted.error());
+                   done(turn);
+                 });
 }
 
 Result<QueueState> read_queue_state(Store& store, const std::string& name, Duration timeout) {

@@ -3,18 +3,17 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/session/handler.h"
 #include "conclave/session/queue.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/turn_machine.h"
 #include "conclave/store/store.h"
 
 namespace conclave::session {
-
-// How long a try waits for the store's answer.
-constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 // The turn of this process for the locks `names`, with the value that its keys get.
 TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
@@ -31,6 +30,19 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
 // most.
 Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& session,
                                         TurnConfig config);
+
+// Waits with a completion handler (handler.h). If the deadline has passed, it only tries.
+void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
+                         AsyncOptions options, Handler<std::shared_ptr<Claim>> done);
+
+// Turns the handler for a handle into one for a claim. `make(claim)` returns the handle.
+template <class Handle, class Make>
+Handler<std::shared_ptr<Claim>> with_handle(Handler<Handle> done, Make make) {
+  return [done = std::move(done), make = std::move(make)](Result<std::shared_ptr<Claim>> claim) {
+    if (!claim) return done(std::move(claim).error());
+    done(make(*std::move(claim)));
+  };
+}
 
 // Builds a QueueState from the queue's keys, sorted by create revision. Ages use the wall clock.
 QueueState queue_state(const std::string& name, const GetResult& read);

@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/store/types.h"
@@ -57,12 +56,6 @@ inline std::string contender_key(std::string_view name, LeaseId lease, std::stri
                                  std::uint64_t nonce) {
   return queue_prefix(name) + hex(static_cast<std::uint64_t>(lease)) + "+" + std::string(kind) +
          "-" + hex(nonce);
-}
-
-inline Get read_key(std::string key) {
-  Get get;
-  get.key = std::move(key);
-  return get;
 }
 
 // Reads all keys below "<name>/" by create revision; `limit` 0: no limit.
