@@ -32,17 +32,17 @@ void Permit::leave_unfinished() {
   if (!terms_ || is_releasing()) return;
   // No later holder can resume a run that has no id.
   if (!terms_->checkpoint_key.empty()) terms_->run_end = RunEnd::unfinished;
-  if (valid() && terms_->durable) let_go();
+  if (valid() && terms_->demand.durable) let_go();
 }
 
 Result<void> Permit::release(Timeout timeout) {
   if (!valid() || terms_->run_end != RunEnd::finished) return give_back(timeout);
   const Executor& executor = store().executor();
   const bool has_failed = terms_->has_failed(executor.wall_clock_ms());
-  if (!has_failed && !terms_->has_timer) return give_back(timeout);
+  if (!has_failed && terms_->own.timer.empty()) return give_back(timeout);
   const Instant began = executor.now();
   // If it cannot be counted now, the run stays, and counts as that of a holder that has died.
-  if (!semaphore::count_failures(store(), terms_->name, timeout.length() / 2)) {
+  if (!semaphore::count_failures(store(), terms_->demand.name, timeout.length() / 2)) {
     terms_->run_end = has_failed ? RunEnd::unfinished : RunEnd::finished_if_in_time;
   }
   return give_back(timeout.deadline_from(began) - executor.now());
@@ -53,7 +53,7 @@ void Permit::async_release(Handler<void> done) {
     // The run stays, so that the next contender counts its failure.
     if (terms_->has_failed(store().executor().wall_clock_ms())) {
       terms_->run_end = RunEnd::unfinished;
-    } else if (terms_->has_timer && terms_->run_end == RunEnd::finished) {
+    } else if (!terms_->own.timer.empty() && terms_->run_end == RunEnd::finished) {
       terms_->run_end = RunEnd::finished_if_in_time;
     }
   }
@@ -61,7 +61,7 @@ void Permit::async_release(Handler<void> done) {
 }
 
 Result<void> Permit::release_unused(Timeout timeout) {
-  if (valid() && terms_->taken_over) {
+  if (valid() && terms_->taken_over_from) {
     let_go();
     return {};
   }
@@ -70,17 +70,17 @@ Result<void> Permit::release_unused(Timeout timeout) {
 }
 
 std::int64_t Permit::weight() const {
-  return terms_->weight;
+  return terms_->own.weight;
 }
 std::int64_t Permit::slot() const {
-  return terms_->slot;
+  return terms_->own.slot;
 }
 bool Permit::taken_up() const {
   return terms_->taken_up;
 }
 
 std::optional<HolderInfo> Permit::taken_over_from() const {
-  return terms_->taken_over ? std::optional(terms_->earlier_holder) : std::nullopt;
+  return terms_->taken_over_from;
 }
 
 Result<std::optional<std::string>> Permit::checkpoint() const {
@@ -110,7 +110,7 @@ Result<void> Permit::fail(const std::string& reason) {
     run.counted = semaphore::Run::is_counted(stored.front().value);
     run.state = semaphore::Run::State::failed;
     run.reason = reason;
-    run.info = terms_->info;
+    run.info = terms_->demand.info;
     const Result<TxnResult> written = txn()
                                           .when(modified_at(key, stored.front().mod_revision))
                                           .then(Put{.key = key, .value = run.encode()})

@@ -224,7 +224,7 @@ void PermitMachine::settle_abandoned(const Result<TxnResult>& answer) {
 void PermitMachine::remove_own_keys() {
   if (CONCLAVE_PLANTED(leave_keys)) return;
   // Keep a durable permit that an earlier process held.
-  if (!config_.terms->taken_over && (create_revision_ != 0 || late_holder_)) {
+  if (!config_.terms->taken_over_from && (create_revision_ != 0 || late_holder_)) {
     actions_.emplace_back(removal_of_holder(RunEnd::unused));
   }
   const bool zoned = !requests_.zone_key().empty();
@@ -261,7 +261,7 @@ RemoveKey PermitMachine::removal_of_holder(RunEnd run_end) const {
     }
     if (!in_time.success.empty()) removal.with.emplace_back(std::move(in_time));
   }
-  if (terms.has_timer) removal.with.emplace_back(Delete{.key = timer});
+  if (!terms.own.timer.empty()) removal.with.emplace_back(Delete{.key = timer});
   return removal;
 }
 

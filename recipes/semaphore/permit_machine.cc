@@ -47,9 +47,7 @@ PermitMachine::PermitMachine(PermitConfig config)
       requests_(config_.demand, config_.lease, config_.nonce) {
   PermitTerms& terms = *config_.terms;
   const std::string& id = config_.demand.id;
-  terms.info = config_.demand.info;
-  terms.name = config_.demand.name;
-  terms.durable = config_.demand.durable;
+  terms.demand = config_.demand;
   terms.ticket_end = "-" + hex(config_.nonce);
   terms.run_key = requests_.keys().run(requests_.run_id());
   if (!id.empty()) terms.checkpoint_key = requests_.keys().checkpoint(id);
@@ -100,13 +98,6 @@ Holder PermitMachine::new_holder(const Reading& seen, std::int64_t since_ms,
     own.timer = requests_.keys().timer(demand.id);
   }
   return own;
-}
-
-void PermitMachine::share_terms(const Holder& own) {
-  config_.terms->slot = own.slot;
-  config_.terms->weight = own.weight;
-  config_.terms->deadline_ms = own.deadline_ms;
-  config_.terms->has_timer = !own.timer.empty();
 }
 
 // An operator may change the limit while we wait. So once the user's limit has matched the stored
@@ -169,7 +160,7 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   const bool went_back = seen.revision < std::exchange(seen_revision_, seen.revision);
   // One of our admission requests, not necessarily the latest, succeeded but its response was lost.
   if (seen.own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
-    share_terms(*seen.own_holder);
+    config_.terms->own = *seen.own_holder;
     return grant(moment, seen.own_holder->create_revision, seen.revision);
   }
   if (level_ == Level::outside) return decide_outside(moment, seen);
@@ -311,9 +302,9 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   earlier_run_.reset();
   if (earlier != seen.runs.end()) earlier_run_ = *earlier;
   config_.terms->taken_up = earlier_run_.has_value();
-  config_.terms->taken_over = false;  // that permit is gone
+  config_.terms->taken_over_from.reset();  // that permit is gone
   const Holder own = new_holder(seen, moment.wall_clock_ms, moment.wall_clock_ms);
-  share_terms(own);
+  config_.terms->own = own;
   if (level_ == Level::outside) {
     return ask(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, own));
   }
@@ -343,7 +334,7 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   }
   has_run_ = true;
   config_.terms->taken_up = true;
-  config_.terms->taken_over = true;
+  config_.terms->taken_over_from = earlier.info;
   // The deadline counts from the first holder's start, so that repeated reboots cannot extend it.
   Holder own = new_holder(seen, earlier.info.since_ms, moment.wall_clock_ms);
   own.slot = earlier.slot;
@@ -362,8 +353,7 @@ void PermitMachine::take_up(Moment moment, const Reading& seen, const Holder& ea
   if (own.deadline_ms == earlier.deadline_ms) {
     own.timer = earlier.timer.empty() ? "" : requests_.keys().timer(demand.id);
   }
-  config_.terms->earlier_holder = earlier.info;
-  share_terms(own);
+  config_.terms->own = own;
   ask(moment.now, Asked::takeover, requests_.take_over(earlier, std::move(run), own));
 }
 

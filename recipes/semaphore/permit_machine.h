@@ -101,7 +101,6 @@ class PermitMachine final : public session::ClaimMachine {
   void wait_for_room(Instant now, const Error& error);
   // The holder that this contender becomes if its permit began at `since_ms`.
   Holder new_holder(const Reading& seen, std::int64_t since_ms, std::int64_t now_ms) const;
-  void share_terms(const Holder& own);
   // Counts the failures in `picture` or, if there are none, sets the timer to the next deadline and
   // returns false.
   bool count_failures(session::Moment moment, const Reading& seen, const StoredLimit& limit,

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "conclave/session/queue.h"
+#include "conclave/semaphore/admission.h"
 
 namespace conclave::semaphore {
 
@@ -21,18 +21,12 @@ enum class RunEnd : std::uint8_t {
 // the atomic fields before it reports a wait or the grant; the handle writes `run_end` before the
 // release.
 struct PermitTerms {
-  std::int64_t slot = 0;
-  std::int64_t weight = 1;
-  bool durable = false;
-  bool taken_up = false;    // an earlier holder has left a run of this id
-  bool taken_over = false;  // … and its durable permit
-  bool uncounted = false;   // … and a failure of that run, which nobody has counted
-  HolderInfo info{};
-  HolderInfo earlier_holder{};   // if taken over
-  std::int64_t deadline_ms = 0;  // by the wall clock; 0: none
-  bool has_timer = false;        // the store measures the deadline, not the wall clock
-  std::string name;              // of the semaphore
-  std::string ticket_end;        // the suffix of the contender's queue keys
+  Demand demand{};
+  Holder own{};                                 // the value of the permit's key
+  bool taken_up = false;                        // an earlier holder has left a run of this id
+  std::optional<HolderInfo> taken_over_from{};  // … and its durable permit
+  bool uncounted = false;  // … and a failure of that run, which nobody has counted
+  std::string ticket_end;  // the suffix of the contender's queue keys
   std::string run_key;
   std::string checkpoint_key;                     // empty: the permit has no id
   std::atomic<std::int64_t> ticket_revision = 0;  // see ticket(); 0: none is drawn yet
@@ -41,7 +35,7 @@ struct PermitTerms {
 
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {
-    return uncounted || (!has_timer && deadline_ms != 0 && deadline_ms <= wall_clock_ms);
+    return uncounted || (own.timer.empty() && own.is_overdue(wall_clock_ms));
   }
 };
 

@@ -70,7 +70,7 @@ Result<std::int64_t> count_keys(Store& store, const std::string& from, const std
 Result<Place> read_place(Store& store, const semaphore::PermitTerms& terms,
                          const PermitOptions& options) {
   constexpr std::int64_t kLongQueue = 64;
-  const semaphore::Keys keys(terms.name);
+  const semaphore::Keys keys(terms.demand.name);
   std::int64_t waiting = 0;
   for (const std::string& queues : {keys.gate, keys.root + "z/"}) {
     if (options.lists_long_queue) break;
@@ -79,8 +79,8 @@ Result<Place> read_place(Store& store, const semaphore::PermitTerms& terms,
     waiting += *count;
   }
   const bool whole = waiting <= kLongQueue;
-  Result<SemaphoreState> state = whole ? Semaphore::status(store, terms.name)
-                                       : semaphore::status_without_queue(store, terms.name);
+  Result<SemaphoreState> state = whole ? Semaphore::status(store, terms.demand.name)
+                                       : semaphore::status_without_queue(store, terms.demand.name);
   if (!state) return state.error();
   Place place{.wait = {.position = position_of(*state, terms.ticket_end), .state = {}}};
   place.keys = (whole ? std::ssize(state->queue) : waiting) + std::ssize(state->holders);

@@ -151,8 +151,7 @@ void RunnerProcess::ask_for_permit() {
           simulation_.fail("a full store has ended the wait of " + host_.id);
         }
         if (!granted) return take(machine_.on_permit(granted.error()));
-        take(machine_.on_permit(terms_->taken_over ? std::optional(terms_->earlier_holder)
-                                                   : std::nullopt));
+        take(machine_.on_permit(terms_->taken_over_from));
       },
       [this] {
         queued_ = true;

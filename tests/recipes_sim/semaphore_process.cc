@@ -66,7 +66,7 @@ void SemaphoreProcess::act(Worker& worker) {
 void SemaphoreProcess::on_result(Worker& worker, const Result<void>& result) {
   SemaphoreTally& tally = setting_.checker.tally;
   if (result) {
-    setting_.checker.granted(worker.permit, worker.config.terms->slot, executor_);
+    setting_.checker.granted(worker.permit, worker.config.terms->own.slot, executor_);
     if (worker.config.terms->taken_up) ++tally.taken_up;
     return work(worker);
   }

@@ -64,7 +64,7 @@ void PermitProcess::contend() {
       [this](const Result<void>& result) {
         if (!result) return act_again();
         cluster_.trace().note(permit_->key(), " is let in");
-        checker_.granted(permit_, terms_->slot, executor_);
+        checker_.granted(permit_, terms_->own.slot, executor_);
         const Duration think =
             cluster_.world().between(0ms, cluster_.world().chance(1, 20) ? 3s : 300ms);
         executor_.run_at(executor_.now() + think, [this] { release(); });

@@ -69,7 +69,7 @@ class Contender {
   }
 
   bool holds() const { return machine_.phase() == session::ClaimMachine::Phase::holding; }
-  std::int64_t slot() const { return config_.terms->slot; }  // as the process is told
+  std::int64_t slot() const { return config_.terms->own.slot; }  // as the process is told
   std::optional<Holder> holder() const {
     const KeyValue* kv = store_.find(machine_.key());
     return kv == nullptr ? std::nullopt : Holder::decode(Keys(config_.demand.name), *kv);
