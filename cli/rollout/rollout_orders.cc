@@ -57,10 +57,7 @@ void warn_unless_listed(const RolloutPlan& plan, const std::string& id) {
     const bool is_same = host.id.starts_with(id + ".") || id.starts_with(host.id + ".");
     return is_same ? std::size_t{0} : edit_distance(id, host.id);
   };
-  std::vector<std::size_t> distances(plan.hosts.size());
-  std::ranges::transform(plan.hosts, distances.begin(), distance);
-  const auto nearest =
-      plan.hosts.begin() + (std::ranges::min_element(distances) - distances.begin());
+  const auto nearest = std::ranges::min_element(plan.hosts, {}, distance);
   warn_operator(id + " is not in the list of hosts; the nearest name is " + nearest->id);
 }
 
@@ -141,7 +138,7 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   }
   if (order.kind == OrderKind::erase) return 0;
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
-  const Result<RolloutState> state = rollout.status();
+  Result<RolloutState> state = rollout.status();
   if (!state) return 0;
   if (order.kind <= OrderKind::set) {
     warn_of_few_instances(*state);
@@ -150,9 +147,8 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   if (order.kind == OrderKind::hold || order.kind == OrderKind::skip)
     warn_unless_listed(state->plan, order.host);
   if (flags->json) return print(rollout_json(*state).line());
-  RolloutState brief = *state;
-  std::erase_if(brief.hosts, [&](const RolloutHost& host) { return host.id != order.host; });
-  return print(rollout_text(brief));
+  std::erase_if(state->hosts, [&](const RolloutHost& host) { return host.id != order.host; });
+  return print(rollout_text(*state));
 }
 
 constexpr Flag kRolloutReasonFlags[] = {
@@ -250,7 +246,17 @@ constexpr Verb order_row(std::string_view name, std::string_view operands, std::
           .run = [](const Arguments& arguments) { return run_order(arguments, kKind); }};
 }
 
+constexpr Verb kRolloutStartVerb = order_row<OrderKind::start>(
+    "rollout start", "NAME", "plan an upgrade of a fleet, or its reboots",
+    "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
+    "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
+    "    --window 'Mon-Thu 02:00-05:00 Europe/Berlin'",
+    kRolloutStartFlags, kRolloutStartDetails);
+
 constexpr Verb kRolloutOrderVerbs[] = {
+    order_row<OrderKind::set>("rollout set", "NAME", "change the settings of a running rollout",
+                              "  conclave rollout set upgrades --limit 6 --window none",
+                              kRolloutSetFlags, kRolloutSetDetails),
     order_row<OrderKind::pause>(
         "rollout pause", "NAME", "let no further host start until you resume",
         "  conclave rollout pause upgrades --reason 'sales week'", kRolloutReasonFlags),
@@ -283,21 +289,7 @@ constexpr Verb kRolloutOrderVerbs[] = {
 }  // namespace
 
 std::span<const Verb> rollout_start_verbs() {
-  static const Verb verb = order_row<OrderKind::start>(
-      "rollout start", "NAME", "plan an upgrade of a fleet, or its reboots",
-      "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
-      "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
-      "    --window 'Mon-Thu 02:00-05:00 Europe/Berlin'",
-      rollout_start_flags(), kRolloutStartDetails);
-  return {&verb, 1};
-}
-
-std::span<const Verb> rollout_set_verbs() {
-  static const Verb verb =
-      order_row<OrderKind::set>("rollout set", "NAME", "change the settings of a running rollout",
-                                "  conclave rollout set upgrades --limit 6 --window none",
-                                rollout_set_flags(), kRolloutSetDetails);
-  return {&verb, 1};
+  return {&kRolloutStartVerb, 1};
 }
 
 std::span<const Verb> rollout_order_verbs() {

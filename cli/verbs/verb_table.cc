@@ -13,7 +13,6 @@ std::span<const Verb> once_verbs();
 std::span<const Verb> rollout_start_verbs();
 std::span<const Verb> rollout_run_verbs();
 std::span<const Verb> rollout_status_verbs();
-std::span<const Verb> rollout_set_verbs();
 std::span<const Verb> rollout_order_verbs();
 std::span<const Verb> semaphore_verbs();
 std::span<const Verb> checkpoint_verbs();
@@ -52,8 +51,8 @@ std::span<const Verb> all_verbs() {
     };
     add("Locks, elections and scheduled jobs", {lock_verbs(), election_verbs(), once_verbs()});
     add("Upgrades and other work on a few machines at a time",
-        {rollout_start_verbs(), rollout_run_verbs(), rollout_status_verbs(), rollout_set_verbs(),
-         rollout_order_verbs(), semaphore_verbs(), checkpoint_verbs(), fleetlock_verbs()});
+        {rollout_start_verbs(), rollout_run_verbs(), rollout_status_verbs(), rollout_order_verbs(),
+         semaphore_verbs(), checkpoint_verbs(), fleetlock_verbs()});
     add("Services and gateways", {register_verbs(), discover_verbs(), override_verbs(),
                                   catalog_verbs(), render_verbs(), dns_verbs(), xds_verbs()});
     add("Seeing what is going on", {status_verbs(), console_verbs()});
