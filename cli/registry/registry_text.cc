@@ -33,8 +33,8 @@ Json decided_json(const InstanceOverride& decided) {
   return out;
 }
 
-Json instance_json(const KnownInstance& known) {
-  const Instance& instance = known.instance;
+Json instance_json(const InstancePointer& known) {
+  const Instance& instance = known->instance;
   Json out = Json::object().add("id", instance.id).add("address", instance.address);
   out.add("status", name_of(instance.status)).add("weight", instance.weight);
   if (!instance.zone.empty()) out.add("zone", instance.zone);
@@ -45,9 +45,9 @@ Json instance_json(const KnownInstance& known) {
     out.add("metadata", std::move(metadata));
   }
   if (!instance.tags.empty()) out.add("tags", Json::array(instance.tags));
-  if (known.decided) out.add("decided", decided_json(*known.decided));
-  if (known.missing) out.add("missing", true);
-  out.add("revision", known.revision);
+  if (const auto& decided = known->decided) out.add("decided", decided_json(*decided));
+  if (known->missing) out.add("missing", true);
+  out.add("revision", known->revision);
   return out;
 }
 
@@ -94,37 +94,27 @@ Result<std::string> instances_text(const std::string& format, const std::string&
     return out;
   }
   if (format != "json") return no_format(format, "simple, table, json or addr");
-  Json instances = Json::array();
-  for (const InstancePointer& known : shown->instances()) instances.push(instance_json(*known));
-  Json out = json_head(view, status).add("service", service).add("instances", std::move(instances));
-  Json gone = Json::array();
-  for (const auto& [id, address] : missing) {
-    gone.push(Json::object().add("id", id).add("address", address));
-  }
-  if (!missing.empty()) out.add("missing", std::move(gone));
+  Json out = json_head(view, status).add("service", service);
+  out.add("instances", Json::array(shown->instances(), instance_json));
+  const auto missing_json = [](const auto& one) {
+    return Json::object().add("id", one.first).add("address", one.second);
+  };
+  if (!missing.empty()) out.add("missing", Json::array(missing, missing_json));
   return out.line();
 }
 
 Result<std::string> services_text(const std::string& format, const DirectoryView& view,
                                   const DirectoryStatus& status) {
-  std::map<std::string, std::pair<std::size_t, std::size_t>> counts;
-  for (const auto& [name, service] : view.services()) {
-    counts[name] = {service->available().size(), service->instances().size()};
-  }
-  if (format == "json") {
-    Json services = Json::array();
-    for (const auto& [name, count] : counts) {
-      services.push(Json::object()
-                        .add("name", name)
-                        .add("available", count.first)
-                        .add("instances", count.second));
-    }
-    return json_head(view, status).add("services", std::move(services)).line();
-  }
+  Json services = Json::array();
   Rows rows;
-  for (const auto& [name, count] : counts) {
-    rows.push_back({printable(name), std::to_string(count.first), std::to_string(count.second)});
+  for (const auto& [name, service] : std::map(view.services().begin(), view.services().end())) {
+    const std::size_t available = service->available().size();
+    const std::size_t all = service->instances().size();
+    services.push(
+        Json::object().add("name", name).add("available", available).add("instances", all));
+    rows.push_back({printable(name), std::to_string(available), std::to_string(all)});
   }
+  if (format == "json") return json_head(view, status).add("services", std::move(services)).line();
   if (format == "table") return draw_table({"SERVICE", "AVAILABLE", "INSTANCES"}, rows);
   if (format != "simple") return no_format(format, "simple, table or json");
   for (auto& row : rows) row = {row[0], row[1] + " of " + row[2] + " get requests"};
