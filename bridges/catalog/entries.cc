@@ -10,7 +10,7 @@
 
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
-#include "conclave/registry/impossible_host.h"
+#include "conclave/registry/host_match.h"
 
 namespace conclave::catalog {
 namespace {

@@ -10,7 +10,7 @@
 #include "conclave/base/crc32c.h"
 #include "conclave/base/random.h"
 #include "conclave/base/text/letter_case.h"
-#include "conclave/registry/impossible_host.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/registry/other_forms.h"
 
 namespace conclave::dns {

@@ -202,6 +202,11 @@ std::string without_host_decision(const KeyValue& kv, const std::string& host,
   return encode_marked(*top, mark);
 }
 
+Txn replace_override(const KeyValue& kv, const std::string& value) {
+  return {.compares = {modified_at(kv.key, kv.mod_revision)},
+          .success = {value.empty() ? Op(Delete{kv.key}) : Op(Put{kv.key, value})}};
+}
+
 Announcer announcer_of(const KeyValue& kv) {
   const std::optional<Fields> fields = fields_of(kv.value);
   const std::string text = fields ? fields->text("process") : std::string();

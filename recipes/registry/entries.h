@@ -81,6 +81,8 @@ std::string with_host_decision(const KeyValue& kv, const std::string& host,
 // `owner`, the top layer is taken off, whoever made it. Empty: no override is left.
 std::string without_host_decision(const KeyValue& kv, const std::string& host,
                                   const std::string& owner = {});
+// Gives the override `kv` one of those values, unless it has changed since it was read.
+Txn replace_override(const KeyValue& kv, const std::string& value);
 
 // Zeros if the value does not name one: a person or another client has written it.
 Announcer announcer_of(const KeyValue& kv);

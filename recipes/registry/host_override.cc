@@ -17,8 +17,9 @@ using registry::EntryName;
 
 constexpr std::int64_t kKeysOfPage = 2000;
 
-using KeyTest = std::function<bool(const EntryName&, const KeyValue&)>;
-Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is_wanted) {
+using KeyTest = bool (*)(const EntryName&, const KeyValue&, const std::string& host);
+Result<std::vector<InstanceName>> find_instances(Store& store, KeyTest is_wanted,
+                                                 const std::string& host) {
   std::vector<InstanceName> found;
   const std::string prefix = registry::registry_prefix();
   for (std::string from = prefix;;) {
@@ -27,7 +28,7 @@ Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is
     if (!page) return page.error();
     for (const KeyValue& kv : page->kvs) {
       const std::optional<EntryName> name = registry::parse_key(kv.key);
-      if (name && is_wanted(*name, kv)) found.push_back({name->service, name->id});
+      if (name && is_wanted(*name, kv, host)) found.push_back({name->service, name->id});
     }
     if (!page->more || page->kvs.empty()) return found;
     from = page->kvs.back().key + '\0';
@@ -45,22 +46,16 @@ Result<void> edit_override(Store& store, const InstanceName& name, const Overrid
     const KeyValue kv = before->kvs.empty() ? KeyValue{.key = key} : before->kvs.front();
     const std::string value = edit(kv);
     if (value == kv.value) return {};
-    Txn txn;
-    txn.compares.push_back(modified_at(key, kv.mod_revision));
-    if (value.empty()) {
-      txn.success.emplace_back(Delete{.key = key});
-    } else {
-      txn.success.emplace_back(Put{.key = key, .value = value});
-    }
-    const Result<TxnResult> answer = session::commit(store, std::move(txn));
+    const Result<TxnResult> answer = session::commit(store, registry::replace_override(kv, value));
     if (!answer) return answer.error();
     if (answer->succeeded) return {};
   }
 }
 
-Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is_wanted,
+Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted,
+                                                 const std::string& host,
                                                  const OverrideEdit& edit) {
-  Result<std::vector<InstanceName>> names = find_instances(store, is_wanted);
+  Result<std::vector<InstanceName>> names = find_instances(store, is_wanted, host);
   if (!names) return names;
   for (const InstanceName& name : *names) {
     if (Result<void> done = edit_override(store, name, edit); !done) return done.error();
@@ -80,10 +75,7 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
   if (Result<void> good = decided.check(); !good) return good.error();
-  const auto is_there = [&](const EntryName& name, const KeyValue& kv) {
-    return registry::is_instance_on(name, kv, *wanted);
-  };
-  return edit_overrides(store, is_there, [&](const KeyValue& kv) {
+  return edit_overrides(store, registry::is_instance_on, *wanted, [&](const KeyValue& kv) {
     return registry::with_host_decision(kv, *wanted, decided);
   });
 }
@@ -91,10 +83,10 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
-  const auto is_marked = [&](const EntryName& name, const KeyValue& kv) {
-    return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == *wanted;
+  const auto is_marked = [](const EntryName& name, const KeyValue& kv, const std::string& at) {
+    return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == at;
   };
-  return edit_overrides(store, is_marked, [&](const KeyValue& kv) {
+  return edit_overrides(store, is_marked, *wanted, [&](const KeyValue& kv) {
     return registry::without_host_decision(kv, *wanted);
   });
 }
@@ -102,9 +94,7 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
 Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
-  return find_instances(store, [&](const EntryName& name, const KeyValue& kv) {
-    return registry::is_leader_on(name, kv, *wanted);
-  });
+  return find_instances(store, registry::is_leader_on, *wanted);
 }
 
 }  // namespace conclave

@@ -175,13 +175,8 @@ void DrainMachine::edit(Instant now, const Reading& reading) {
     value = registry::with_host_decision(stored, host_, drained_, owner_);
   }
   if (value == stored.value) return next_instance(now);
-  Txn txn{.compares = {modified_at(stored.key, stored.mod_revision),
-                       modified_at(receipt_key_, reading.receipt.mod_revision)}};
-  if (value.empty()) {
-    txn.success.emplace_back(Delete{.key = stored.key});
-  } else {
-    txn.success.emplace_back(Put{.key = stored.key, .value = std::move(value)});
-  }
+  Txn txn = registry::replace_override(stored, value);
+  txn.compares.push_back(modified_at(receipt_key_, reading.receipt.mod_revision));
   is_writing_ = true;
   send(now, std::move(txn));
 }

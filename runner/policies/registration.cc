@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "conclave/registry/health_count.h"
-#include "conclave/registry/impossible_host.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/registry/registry.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"

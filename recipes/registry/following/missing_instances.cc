@@ -6,18 +6,18 @@ namespace conclave::registry {
 
 void MissingInstances::add(Missing missing, std::int64_t available) {
   const std::string id = missing.instance.id;
-  const std::int64_t expected = available + count() + left_;
-  expected_.insert(expected);
+  missing.expected = available + count() + left_;
+  expected_.insert(missing.expected);
   not_kept_.insert(id);
   by_address_.emplace(missing.instance.address, id);
-  by_id_.emplace(id, Row{std::move(missing), expected});
+  by_id_.emplace(id, std::move(missing));
 }
 
 void MissingInstances::remove(const std::string& id) {
-  const Row& row = by_id_.at(id);
-  expected_.erase(expected_.find(row.expected));
+  const Missing& missing = by_id_.at(id);
+  expected_.erase(expected_.find(missing.expected));
   not_kept_.erase(id);
-  by_address_.erase({row.missing.instance.address, id});
+  by_address_.erase({missing.instance.address, id});
   by_id_.erase(id);
 }
 
@@ -28,7 +28,7 @@ void MissingInstances::one_has_left() {
 
 const MissingInstances::Missing* MissingInstances::find(const std::string& id) const {
   const auto found = by_id_.find(id);
-  return found == by_id_.end() ? nullptr : &found->second.missing;
+  return found == by_id_.end() ? nullptr : &found->second;
 }
 
 std::vector<std::string> MissingInstances::ids_at(const std::string& address) const {

@@ -20,6 +20,7 @@ class MissingInstances {
     Instance instance;
     std::int64_t revision = 0;
     Instant since;
+    std::int64_t expected = 0;  // set by add(): expected() plus left_ at that time
   };
 
   // `available`: how many instances got requests just before, this one included. Its id must not be
@@ -46,15 +47,10 @@ class MissingInstances {
   std::int64_t expected() const;
 
  private:
-  struct Row {
-    Missing missing;
-    std::int64_t expected = 0;  // plus left_ at that time
-  };
-
-  std::map<std::string, Row> by_id_;
+  std::map<std::string, Missing> by_id_;
   std::set<std::pair<std::string, std::string>> by_address_;  // address and id
   std::set<std::string> not_kept_;
-  std::multiset<std::int64_t> expected_;  // Row::expected of all
+  std::multiset<std::int64_t> expected_;  // Missing::expected of all
   std::int64_t left_ = 0;
 };
 
