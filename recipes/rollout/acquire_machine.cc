@@ -282,7 +282,7 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
     refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
   if (refusal_ == refusal) return;
   refusal_ = refusal;
-  actions_.emplace_back(Fact(Waiting{std::move(refusal)}));
+  actions_.emplace_back(Fact(std::move(refusal)));
 }
 
 // `is_first`: nobody is ahead, so this host has to notice the ends of soaks and deadlines.

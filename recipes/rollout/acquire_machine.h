@@ -34,12 +34,10 @@ namespace conclave::rollout {
 // promises, so the machine need not know whether its lease is still valid.
 class AcquireMachine {
  public:
-  // Why the host waits. It is reported whenever that changes.
-  struct Waiting {
-    RolloutRefusal refusal;
-  };
   using Value = RolloutAdmission;
-  using Fact = std::variant<Waiting, machine::Outage, machine::OutageOver, machine::Ended<Value>>;
+  // A refusal says why the host waits, and is reported whenever that changes.
+  using Fact =
+      std::variant<RolloutRefusal, machine::Outage, machine::OutageOver, machine::Ended<Value>>;
   using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
                               machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
 

@@ -56,8 +56,8 @@ Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
     return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
   }
   const auto on_fact = [&wait](const AcquireMachine::Fact& fact) {
-    const auto* waiting = std::get_if<AcquireMachine::Waiting>(&fact);
-    if (waiting != nullptr && wait.on_refusal) wait.on_refusal(waiting->refusal);
+    const auto* refusal = std::get_if<RolloutRefusal>(&fact);
+    if (refusal != nullptr && wait.on_refusal) wait.on_refusal(*refusal);
     pass_note(wait, rollout::note_of(fact));
   };
   return machine::run_operation(
