@@ -116,12 +116,10 @@ std::vector<std::string> prefixes_of(const Action& action) {
 }
 
 std::vector<std::int64_t> seen_in(const KeyCache& cached, const Action& action) {
-  const std::vector<std::string> keys = guarded_keys(action);
-  std::vector<std::int64_t> seen(keys.size());
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto found = cached.values.find(keys[i]);
-    if (found == cached.values.end()) continue;
-    seen[i] = is_about_turn(action) ? found->second.create_revision : found->second.mod_revision;
+  std::vector<std::int64_t> seen;
+  for (const std::string& key : guarded_keys(action)) {
+    const KeyValue& kv = cached.entry(key);
+    seen.push_back(is_about_turn(action) ? kv.create_revision : kv.mod_revision);
   }
   return seen;
 }
@@ -133,7 +131,7 @@ std::vector<Compare> guard_of_host(const KeyCache& cached,
   for (const InstancePointer& one : instances) {
     const Action drain{ActionKind::drain, one->instance.service, one->instance.id};
     for (const std::string& key : guarded_keys(drain)) {
-      guard.push_back(modified_at(key, cached.mod_revision(key)));
+      guard.push_back(modified_at(key, cached.entry(key).mod_revision));
     }
   }
   return guard;
@@ -165,10 +163,9 @@ std::string warning_for(const StoreState& state, const KeyCache& cached, const A
   const auto is_drained = [&](const InstancePointer& one) {
     const Instance& instance = one->instance;
     if (!drains_host) return instance.service == action.name && instance.id == action.target;
-    const auto kv = cached.values.find(registry::instance_key(instance.service, instance.id));
-    if (kv == cached.values.end()) return false;
-    const std::optional<registry::EntryName> name = registry::parse_key(kv->first);
-    return name && registry::is_instance_on(*name, kv->second, action.name);
+    const KeyValue& kv = cached.entry(registry::instance_key(instance.service, instance.id));
+    const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
+    return name && registry::is_instance_on(*name, kv, action.name);
   };
   std::string services;
   for (const auto& [name, item] : state[Section::services]) {

@@ -55,9 +55,10 @@ std::optional<Owner> owner_of(const KeyValue& kv) {
   return Owner{Section::locks, kv.key.substr(0, slash)};
 }
 
-std::int64_t KeyCache::mod_revision(std::string_view key) const {
+const KeyValue& KeyCache::entry(std::string_view key) const {
+  static const KeyValue none;
   const auto found = values.find(key);
-  return found == values.end() ? 0 : found->second.mod_revision;
+  return found == values.end() ? none : found->second;
 }
 
 CachedStore::CachedStore(const KeyCache& cached, std::string leased_prefix)

@@ -30,8 +30,8 @@ struct KeyCache {
   std::map<std::string, KeyValue, std::less<>> values{};
   std::uint64_t cluster_id = 0;  // from which they were read
 
-  // Of a key of the recipes; 0: it is absent.
-  std::int64_t mod_revision(std::string_view key) const;
+  // A key of the recipes. If it is absent, it has no value and its revisions are 0.
+  const KeyValue& entry(std::string_view key) const;
 };
 
 // Answers reads from a KeyCache, so that the recipes' own functions decode it. Their blocking calls

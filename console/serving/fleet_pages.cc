@@ -224,9 +224,8 @@ Json host_page(const Model& model, const PageQuery& query) {
   const KeyCache& cached = model.cache.keys();
   const std::vector<InstancePointer> all = instances_on(model.cache.state(), query.name);
   const bool is_drained = std::ranges::any_of(all, [&](const InstancePointer& one) {
-    const auto kv =
-        cached.values.find(registry::override_key(one->instance.service, one->instance.id));
-    return kv != cached.values.end() && !registry::host_mark_of(kv->second).host.empty();
+    const std::string key = registry::override_key(one->instance.service, one->instance.id);
+    return !registry::host_mark_of(cached.entry(key)).host.empty();
   });
   Json out = {{"name", page_text(query.name)},
               {"may", may_do(model, {Action::Kind::drain_host, query.name})},

@@ -2,7 +2,6 @@
 
 #include <array>
 #include <charconv>
-#include <concepts>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -178,10 +177,29 @@ Json job_json(const JobRecord& job) {
   return out;
 }
 
+Json item_json(const Model& model, Section section, const Items::value_type& item,
+               std::size_t rows) {
+  const auto& [name, found] = item;
+  switch (section) {
+    case Section::locks:
+      return lock_json(model, name, found.as<LockRecord>(), rows);
+    case Section::elections:
+      return election_json(model, name, found.as<ElectionRecord>(), rows);
+    case Section::semaphores:
+      return semaphore_json(model, name, found.as<SemaphoreState>(), rows);
+    case Section::rollouts:
+      return rollout_summary(found.as<RolloutRecord>());
+    case Section::jobs:
+      return job_json(found.as<JobRecord>());
+    case Section::services:
+      return service_summary(found.as<ServiceRecord>());
+    default:  // a recipe that has no page of its own
+      return Json::object();
+  }
+}
+
 // The items whose names pass the query, those with a problem first.
-// `to_json` takes a name with its Record, or a Record alone.
-template <class Record, class ToJson>
-Json list_page(const Model& model, const PageQuery& query, Section section, const ToJson& to_json) {
+Json list_page(const Model& model, const PageQuery& query, Section section) {
   const Items& items = model.cache.state()[section];
   std::set<std::string_view> with_problem;
   Json unreadable = Json::array();
@@ -203,13 +221,7 @@ Json list_page(const Model& model, const PageQuery& query, Section section, cons
   const std::size_t rows = query.name.empty() ? kRowsInList : query.limit;
   Json out = {{"all", items.size()}, {"total", chosen.size()}, {"findings", std::move(unreadable)}};
   out["items"] = first_of(chosen, query.limit, [&](const Items::value_type* item) {
-    const auto& record = item->second.as<Record>();
-    Json one;
-    if constexpr (std::invocable<ToJson, const Record&>) {
-      one = to_json(record);
-    } else {
-      one = to_json(model, item->first, record, rows);
-    }
+    Json one = item_json(model, section, *item, rows);
     one["name"] = page_text(item->first);
     one["findings"] = findings_json(model, section, item->first);
     return one;
@@ -257,24 +269,9 @@ Json content_of(const Model& model, const PageQuery& query) {
   if (query.view == "service") return service_page(model, query);
   if (query.view == "host") return host_page(model, query);
   const Section section = section_of_view(query.view).value_or(Section::cluster);
-  switch (section) {
-    case Section::locks:
-      return list_page<LockRecord>(model, query, section, &lock_json);
-    case Section::elections:
-      return list_page<ElectionRecord>(model, query, section, &election_json);
-    case Section::semaphores:
-      return list_page<SemaphoreState>(model, query, section, &semaphore_json);
-    case Section::rollouts:
-      return list_page<RolloutRecord>(model, query, section, &rollout_summary);
-    case Section::jobs:
-      return list_page<JobRecord>(model, query, section, &job_json);
-    case Section::services:
-      return list_page<ServiceRecord>(model, query, section, &service_summary);
-    case Section::keys:
-      return keys_page(model, query);
-    default:  // also for a recipe that has no page of its own
-      return overview_page(model, query);
-  }
+  if (section == Section::keys) return keys_page(model, query);
+  return section == Section::cluster ? overview_page(model, query)
+                                     : list_page(model, query, section);
 }
 
 // The part of the frame that changes.
