@@ -45,7 +45,7 @@ CandidacyEnd end_of(const CandidacyEnding& ending) {
 void Candidacy::inherit_demotion() {
   port_.tell("an earlier process has left a demotion undone; campaigning once it has succeeded");
   ending_.owes_demotion = true;
-  port_.adopt_demotion(term_);
+  port_.order_hooks(clean_up_);
 }
 
 void Candidacy::on_order(const election::Order& order) {
@@ -61,17 +61,14 @@ void Candidacy::on_order(const election::Order& order) {
   follow_report_.reset();
   if (order.kind == Kind::clean_up) {
     port_.tell("an earlier term has left the service promoted; demoting it first");
+  }
+  if (order.kind == Kind::lead || order.kind == Kind::clean_up) {
     ending_.owes_demotion = true;
-    told_stop_ = true;
-    term_ = order;
-    return port_.adopt_demotion(term_);
+    told_stop_ = order.kind == Kind::clean_up;
+    clean_up_ = order;
+    clean_up_.kind = Kind::clean_up;
   }
   if (order.kind == Kind::let_go) ending_.owes_demotion = false;
-  if (order.kind == Kind::lead) {
-    term_ = order;
-    ending_.owes_demotion = true;
-    told_stop_ = false;
-  }
   const bool is_sent = port_.order_hooks(order);
   if (order.kind == Kind::stop && !ending_.command_ended_itself &&
       !std::exchange(told_stop_, true)) {
@@ -115,7 +112,7 @@ void Candidacy::on_guardian_killed() {
     is_unguarded_ = true;
     port_.report(election::Report::demotion_failed);
   } else if (ending_.owes_demotion) {
-    port_.adopt_demotion(term_);
+    port_.order_hooks(clean_up_);
   }
 }
 

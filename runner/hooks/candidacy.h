@@ -44,8 +44,7 @@ const char* stop_reason_text(election::StopReason reason);
 class CandidacyPort {
  public:
   // To the hook guardian. order_hooks() returns false if the guardian cannot be told.
-  virtual bool order_hooks(const election::Order& order) = 0;
-  virtual void adopt_demotion(const election::Order& term) = 0;
+  virtual bool order_hooks(election::Order order) = 0;
   virtual void pass_signal(int signal) = 0;
   // Puts the spare guardian in the place of one that was killed. False: there is no spare.
   virtual bool replace_guardian() = 0;
@@ -80,16 +79,12 @@ class Candidacy {
   void on_order(const election::Order& order);
   // `command`: how COMMAND has ended in this term, if it has.
   void on_report(election::Report report, const CommandEnd& command);
-  // These two are those of ServiceHealth.
-  ServiceHealth::Expectation expectation() const { return health_.expectation(); }
-  std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed) {
-    return health_.on_check(now, serial, has_passed);
-  }
   void on_guardian_killed();
   void on_signal(int signal);
   // The candidate has left the queue for good. `last_term`: nullopt if it has never led.
   CandidacyEnd finish(std::optional<election::StopReason> last_term);
 
+  ServiceHealth& health() { return health_; }
   bool is_signalled() const { return ending_.signal != 0; }
   const CommandEnd& command_end() const { return command_end_; }
 
@@ -98,7 +93,8 @@ class Candidacy {
   Config config_;
   ServiceHealth health_;
   CandidacyEnding ending_;
-  election::Order term_;  // the latest order to lead, or to clean up after a term
+  // The order that demotes the service after the latest term.
+  election::Order clean_up_{.kind = election::Order::Kind::clean_up};
   std::optional<election::Report> follow_report_;  // the latest since the hooks' last order
   CommandEnd command_end_;
   bool told_stop_ = false;

@@ -1,14 +1,15 @@
-#include <algorithm>
-#include <cstddef>
-#include <cstdint>
-#include <string>
+#include "conclave/runner/hooks/demotion_socket.h"
 
+#include <algorithm>
+#include <cerrno>
+#include <cstddef>
+
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "conclave/base/digest.h"
-#include "conclave/runner/hooks/hook_guardian.h"
 
 namespace conclave::runner {
 namespace {
@@ -80,8 +81,12 @@ UniqueFd accept_next_process(const UniqueFd& listener) {
   return if_of_this_user(UniqueFd(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC)));
 }
 
-UniqueFd connect_to_earlier_guardian(const std::string& identity) {
-  return if_of_this_user(demotion_socket(identity, ::connect));
+bool take_over_demotion(const std::string& identity, int cancel_fd) {
+  const UniqueFd guardian = if_of_this_user(demotion_socket(identity, ::connect));
+  if (!guardian.valid()) return false;
+  pollfd sources[2] = {{guardian.get(), POLLIN, 0}, {cancel_fd, POLLIN, 0}};
+  while (::poll(sources, 2, -1) < 0 && errno == EINTR) continue;
+  return sources[0].revents != 0;
 }
 
 }  // namespace conclave::runner

@@ -1,61 +1,294 @@
 #include "conclave/runner/hooks/guarded_hooks.h"
 
+#include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <optional>
+#include <string_view>
+#include <utility>
 
+#include <fcntl.h>
 #include <poll.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include "conclave/base/check.h"
 #include "conclave/runner/guardian/connection.h"
+#include "conclave/runner/guardian/guarded_command.h"
+#include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/process_tree.h"
-#include "conclave/runner/hooks/hook_guardian.h"
+#include "conclave/runner/hooks/demotion_socket.h"
 
 namespace conclave::runner {
+namespace {
+
+// A packet to the hook guardian has four bytes: the serial of the latest order, and an order's
+// kind, reason and `insists`. A ToGuardian follows, whose kind `start` stands for that order.
+// A packet from the guardian has a byte for the latest serial that it has read, a byte for an
+// election::Report, and a CommandEnd.
+
+// poll() does not count the time in which the machine is suspended.
+constexpr std::chrono::milliseconds kLongestHookWait(200);
+
+// Empty: it has succeeded.
+std::string hook_failure(HookJob job, const CommandEnd& end) {
+  if (!end.started) return "cannot be run";
+  if (job == HookJob::demote && end.cause == EndCause::lost) {
+    return "was killed as the lease ran out; it has a tenth of --ttl for that, and 3 s at most";
+  }
+  const bool was_ended = end.cause != EndCause::none && end.cause != EndCause::leftovers;
+  if (was_ended || end.signal != 0) return "was cut short";
+  if (WIFSIGNALED(end.wait_status)) {
+    return "has ended by signal " + std::to_string(WTERMSIG(end.wait_status));
+  }
+  const int status = WEXITSTATUS(end.wait_status);
+  return status == 0 ? "" : "has ended with " + std::to_string(status);
+}
+
+// Each hook and each run of the command gets a guardian of its own, which ends all its processes.
+class HookGuardian {
+ public:
+  HookGuardian(UniqueFd connection, const HookSetting& setting, std::span<char> command_line)
+      : connection_(std::move(connection)),
+        setting_(setting),
+        command_line_(command_line),
+        machine_(setting.rules) {}
+
+  [[noreturn]] void run() {
+    sigset_t signals;
+    sigfillset(&signals);
+    ::pthread_sigmask(SIG_SETMASK, &signals, nullptr);
+    // The supervisor's other guardians end when its ends of their connections are closed in all
+    // processes.
+    for (int fd = STDERR_FILENO + 1; fd < connection_.get(); ++fd) {
+      if (::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
+    }
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    signals_ = UniqueFd(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
+    for (;;) {
+      while (read_request()) act();
+      collect();
+      machine_.on_timer(BootClock::now());
+      act();
+      if (may_end()) ::_exit(0);
+      wait();
+    }
+  }
+
+ private:
+  bool read_request() {
+    if (!connection_.valid()) return false;
+    const std::optional<std::string> packet = receive_packet(connection_);
+    if (!packet) return false;
+    const std::string& bytes = *packet;
+    if (bytes.empty()) {
+      connection_.reset();
+      if (machine_.is_demotion_due() && machine_.insists()) {
+        listener_ = listen_for_next_process(setting_.identity);
+      }
+      machine_.abandon(BootClock::now());
+      return true;
+    }
+    auto body = decode_to_guardian(std::string_view(bytes).substr(4));
+    CONCLAVE_CHECK(body, "the supervisor is of the same program");
+    serial_ = bytes[0];
+    on_request({.kind = static_cast<election::Order::Kind>(bytes[1]),
+                .reason = static_cast<election::StopReason>(bytes[2]),
+                .valid_until = body.value().valid_until,
+                .insists = bytes[3] != 0},
+               body.value());
+    return true;
+  }
+
+  void on_request(const election::Order& order, const ToGuardian& body) {
+    using Kind = election::Order::Kind;
+    if (body.kind == ToGuardian::Kind::signal) {
+      if (command_) command_->pass_signal(body.signal);
+      return;
+    }
+    if (body.kind == ToGuardian::Kind::extend) {
+      valid_until_ = body.valid_until;
+      if (command_) command_->extend(valid_until_);
+      return machine_.extend(BootClock::now(), valid_until_);
+    }
+    if (order.kind == Kind::follow || order.kind == Kind::wait) of_leader_ = body.environment;
+    // An order to guard that only moves the deadline may lack the key.
+    if (order.kind == Kind::lead || order.kind == Kind::clean_up ||
+        (order.kind == Kind::guard && !machine_.is_demotion_due())) {
+      of_term_ = body.environment;
+    }
+    if (order.kind == Kind::lead) {
+      valid_until_ = body.valid_until;
+      command_end_ = {};
+    }
+    machine_.on_order(BootClock::now(), order);
+  }
+
+  void act() {
+    for (auto actions = machine_.take_actions(); !actions.empty();
+         actions = machine_.take_actions()) {
+      for (const HookAction& action : actions) carry_out(action);
+    }
+  }
+
+  void carry_out(const HookAction& action) {
+    using Kind = HookAction::Kind;
+    if (action.kind == Kind::report) {
+      const std::string bytes =
+          std::string{serial_, static_cast<char>(action.report)} + encode(command_end_);
+      send_packet(connection_, bytes, /*may_block=*/true);
+      return;
+    }
+    const bool is_command = action.job == HookJob::command;
+    if (action.kind == Kind::start) return is_command ? start_command() : start_hook(action.job);
+    std::optional<GuardedCommand>& running = is_command ? command_ : hook_;
+    if (!running) return;
+    if (action.kind == Kind::ask) running->pass_signal(SIGTERM);
+    if (action.kind == Kind::terminate) running->terminate();
+    if (action.kind == Kind::kill) running->end_now();
+  }
+
+  void start_hook(HookJob job) {
+    job_ = job;
+    has_tried_ = got_sigterm_;
+    const std::string& line = job == HookJob::promote  ? setting_.on_leader
+                              : job == HookJob::follow ? setting_.on_follower
+                                                       : setting_.on_demote;
+    if (line.empty()) return machine_.on_end(BootClock::now(), job, true);
+    auto hook = GuardedCommand::prepare(
+        {"/bin/sh", "-c", line},
+        {.leave_running = setting_.hooks_leave_running, .outlasts_readers = true}, command_line_);
+    if (!hook) return on_hook_end({});
+    // The machine keeps the deadlines of hooks.
+    start_once(*hook, job == HookJob::follow ? of_leader_ : of_term_);
+    hook_.emplace(*std::move(hook));
+  }
+
+  void start_command() {
+    auto command = GuardedCommand::prepare(setting_.command, setting_.guard, command_line_);
+    if (!command) return on_command_end({.error_number = EAGAIN});
+    command->start(setting_.rules.ttl, valid_until_, of_term_);
+    command_.emplace(*std::move(command));
+  }
+
+  void on_hook_end(const CommandEnd& end) {
+    hook_.reset();
+    const std::string failure = hook_failure(job_, end);
+    if (!failure.empty()) {
+      const std::string name = job_ == HookJob::promote  ? "--on-leader "
+                               : job_ == HookJob::follow ? "--on-follower "
+                                                         : "--on-demote ";
+      if (told_ != name + failure) tell_in_passing("conclave: " + name + failure);
+      told_ = name + failure;
+    } else {
+      told_.clear();
+    }
+    machine_.on_end(BootClock::now(), job_, failure.empty());
+  }
+
+  void on_command_end(const CommandEnd& end) {
+    command_.reset();
+    command_end_ = end;
+    machine_.on_end(BootClock::now(), HookJob::command, end.cause != EndCause::deadline);
+  }
+
+  void collect() {
+    if (const auto end = command_ ? command_->poll_end() : std::nullopt) on_command_end(*end);
+    act();
+    if (const auto end = hook_ ? hook_->poll_end() : std::nullopt) on_hook_end(*end);
+    // What was left running becomes a child of this process.
+    while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
+  }
+
+  bool may_end() {
+    // A service manager signals all processes at once; the supervisor knows what to do then.
+    signalfd_siginfo info{};
+    const bool is_signalled = ::read(signals_.get(), &info, sizeof(info)) == sizeof(info);
+    if (connection_.valid()) return false;
+    got_sigterm_ = got_sigterm_ || is_signalled;
+    if (!next_process_.valid() && listener_.valid()) next_process_ = accept_next_process(listener_);
+    char byte = 0;
+    if (next_process_.valid() && ::recv(next_process_.get(), &byte, 1, MSG_DONTWAIT) == 0)
+      next_process_.reset();
+    if (!machine_.runs_nothing()) return false;
+    return !machine_.is_demotion_due() || next_process_.valid() || has_tried_;
+  }
+
+  void wait() const {
+    const Duration left =
+        std::clamp<Duration>(machine_.timer() - BootClock::now(), Duration(0), kLongestHookWait);
+    pollfd sources[3] = {{connection_.get(), POLLIN, 0},
+                         {hook_ ? hook_->fd() : -1, POLLIN, 0},
+                         {command_ ? command_->fd() : -1, POLLIN, 0}};
+    ::poll(sources, 3,
+           static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count()));
+  }
+
+  UniqueFd connection_;
+  const HookSetting& setting_;
+  std::span<char> command_line_;
+  HookMachine machine_;
+  UniqueFd signals_;
+  char serial_ = 0;
+
+  GuardedHooks::Environment of_term_;
+  GuardedHooks::Environment of_leader_;
+  Instant valid_until_{};
+  std::optional<GuardedCommand> hook_;
+  HookJob job_ = HookJob::promote;  // of that hook
+  std::optional<GuardedCommand> command_;
+  CommandEnd command_end_;
+  std::string told_;  // the last failure
+
+  // Once the supervisor is gone.
+  UniqueFd listener_;
+  UniqueFd next_process_;
+  bool got_sigterm_ = false;
+  // An attempt has begun since SIGTERM, which may have hit the one before it, too.
+  bool has_tried_ = false;
+};
+
+}  // namespace
 
 Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
                                            std::span<char> command_line) {
   UniqueFd ours;
   const auto guardian = fork_connected(ours, "hook-guardian", command_line, [&](UniqueFd theirs) {
-    run_hook_guardian(std::move(theirs), setting, command_line);
+    HookGuardian(std::move(theirs), setting, command_line).run();
   });
   if (!guardian) return guardian.error();
   return GuardedHooks(std::move(ours), *guardian);
 }
 
-bool GuardedHooks::send(HookRequest request, const ToGuardian& body, election::StopReason reason) {
-  const std::string head{static_cast<char>(request), static_cast<char>(reason),
-                         static_cast<char>(serial_)};
+bool GuardedHooks::send(const ToGuardian& body, const election::Order& order) {
+  const std::string head{static_cast<char>(serial_), static_cast<char>(order.kind),
+                         static_cast<char>(order.reason), static_cast<char>(order.insists)};
   // An extension may be dropped, since the next one replaces it.
-  const bool may_block = request != HookRequest::extend;
+  const bool may_block = body.kind != ToGuardian::Kind::extend;
   return send_packet(connection_, head + encode(body), may_block) == 0;
 }
 
-bool GuardedHooks::order(const election::Order& order, Instant valid_until,
-                         Environment environment) {
-  using Kind = election::Order::Kind;
-  const HookRequest request = order.kind == Kind::lead     ? HookRequest::lead
-                              : order.kind == Kind::stop   ? HookRequest::stop
-                              : order.kind == Kind::follow ? HookRequest::follow
-                              : order.kind == Kind::guard  ? HookRequest::guard
-                              : order.kind == Kind::let_go ? HookRequest::let_go
-                                                           : HookRequest::wait;
-  told_until_ = {};
-  ++serial_;
-  return send(request, {.valid_until = valid_until, .environment = std::move(environment)},
-              order.reason);
+bool GuardedHooks::order(const election::Order& order, Environment environment) {
+  // After an order to clean up, the candidate still has to hear how its follow hook has ended.
+  if (order.kind != election::Order::Kind::clean_up) {
+    told_until_ = {};
+    ++serial_;
+  }
+  return send({.kind = ToGuardian::Kind::start,
+               .valid_until = order.valid_until,
+               .environment = std::move(environment)},
+              order);
 }
 
 void GuardedHooks::extend(Instant valid_until) {
   if (valid_until <= told_until_) return;
-  const ToGuardian body{.valid_until = valid_until, .environment = {}};
-  if (send(HookRequest::extend, body)) told_until_ = valid_until;
-}
-
-void GuardedHooks::adopt_demotion(Environment environment, bool insists) {
-  send(insists ? HookRequest::adopt : HookRequest::try_demotion,
-       {.environment = std::move(environment)});
-}
-
-void GuardedHooks::pass_signal(int signal) {
-  send(HookRequest::signal, {.signal = signal, .environment = {}});
+  if (send({.kind = ToGuardian::Kind::extend, .valid_until = valid_until})) {
+    told_until_ = valid_until;
+  }
 }
 
 std::optional<GuardedHooks::Message> GuardedHooks::next() {
@@ -68,19 +301,11 @@ std::optional<GuardedHooks::Message> GuardedHooks::next() {
     connection_.reset();
     return std::nullopt;
   }
-  const auto report = static_cast<election::Report>(packet->at(0));
-  if (is_about_following(report) && static_cast<std::uint8_t>(packet->at(1)) != serial_) {
+  const auto report = static_cast<election::Report>(packet->at(1));
+  if (is_about_following(report) && static_cast<std::uint8_t>(packet->at(0)) != serial_) {
     return next();
   }
   return Message{report, decode_command_end(packet->substr(2)).value_or(CommandEnd{})};
-}
-
-bool take_over_demotion(const std::string& identity, int cancel_fd) {
-  const UniqueFd guardian = connect_to_earlier_guardian(identity);
-  if (!guardian.valid()) return false;
-  pollfd sources[2] = {{guardian.get(), POLLIN, 0}, {cancel_fd, POLLIN, 0}};
-  while (::poll(sources, 2, -1) < 0 && errno == EINTR) continue;
-  return sources[0].revents != 0;
 }
 
 }  // namespace conclave::runner

@@ -17,8 +17,6 @@
 
 namespace conclave::runner {
 
-enum class HookRequest : std::uint8_t;
-
 struct HookSetting {
   // Shell lines; an empty one succeeds at once.
   std::string on_leader{};
@@ -28,7 +26,7 @@ struct HookSetting {
   GuardOptions guard{};                // of the command
   bool hooks_leave_running = false;    // a daemon that a hook starts outlives the hook
   HookRules rules{};
-  // The same for each process of one candidate on this machine: see take_over_demotion().
+  // The same for each process of one candidate on this machine: see demotion_socket.h.
   std::string identity{};
 };
 
@@ -52,12 +50,10 @@ class GuardedHooks {
 
   // `environment` is for the hooks and the command that follow from the order. False: the guardian
   // is gone, or the environment is too large.
-  bool order(const election::Order& order, Instant valid_until, Environment environment);
+  bool order(const election::Order& order, Environment environment);
   void extend(Instant valid_until);
-  // `insists`: see election::Order.
-  void adopt_demotion(Environment environment, bool insists);
   // To the command, if it runs.
-  void pass_signal(int signal);
+  void pass_signal(int signal) { send({.kind = ToGuardian::Kind::signal, .signal = signal}); }
 
   // Becomes readable when next() may have a result.
   int fd() const { return connection_.get(); }
@@ -69,18 +65,12 @@ class GuardedHooks {
  private:
   GuardedHooks(UniqueFd connection, pid_t guardian)
       : connection_(std::move(connection)), guardian_(guardian) {}
-  bool send(HookRequest request, const ToGuardian& body, election::StopReason reason = {});
+  bool send(const ToGuardian& body, const election::Order& order = {});
 
   UniqueFd connection_;
   pid_t guardian_;
   Instant told_until_{};
   std::uint8_t serial_ = 0;  // of the latest order
 };
-
-// Whether the guardian of an earlier process with that identity, and of this user, was still
-// repeating a demotion. If so, it has ended now and the caller must adopt the demotion: otherwise
-// it could hit the caller's term. Blocks until the attempt that is under way has ended, or
-// `cancel_fd` is readable; that leaves the demotion where it is.
-bool take_over_demotion(const std::string& identity, int cancel_fd);
 
 }  // namespace conclave::runner

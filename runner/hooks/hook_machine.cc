@@ -12,73 +12,68 @@ constexpr int kAttemptsWithoutInsisting = 3;
 
 }  // namespace
 
-void HookMachine::lead(Instant now, Instant valid_until) {
-  term_ = Term::due;
-  demotes_silently_ = false;
-  urgency_ = Urgency::patient;
-  // A lost turn is valid until the earliest Instant; subtracting a margin from that would overflow.
-  valid_until_ = std::max(valid_until, Instant{});
+void HookMachine::on_order(Instant now, const election::Order& order) {
+  using election::StopReason;
+  using Kind = election::Order::Kind;
+  switch (order.kind) {
+    case Kind::lead:
+      enter(Term::due, Urgency::patient);
+      // A lost turn is valid until the earliest Instant, from which no margin can be subtracted.
+      valid_until_ = std::max(order.valid_until, Instant{});
+      break;
+    case Kind::stop:
+      begin_stop(order.reason == StopReason::lost          ? Urgency::lost
+                 : order.reason == StopReason::out_of_time ? Urgency::urgent
+                 : order.reason == StopReason::quit        ? Urgency::patient
+                                                           : Urgency::orderly);
+      break;
+    case Kind::follow:
+    case Kind::wait:
+      stop_following();
+      following_due_ = order.kind == Kind::follow;
+      if (order.kind == Kind::wait) ++unanswered_waits_;
+      if (term_ == Term::none) forget_failures();
+      break;
+    case Kind::clean_up:
+      enter(Term::stopping, Urgency::lost);
+      demotion_due_ = true;
+      attempts_left_ = order.insists ? 0 : kAttemptsWithoutInsisting;
+      break;
+    case Kind::guard:
+      if (term_ == Term::none) {
+        enter(Term::guarded, Urgency::patient);
+        demotion_due_ = true;
+      }
+      if (term_ == Term::guarded) valid_until_ = order.valid_until;
+      report(election::Report::guarded);
+      break;
+    case Kind::let_go:
+      let_go();
+      break;
+  }
+  advance(now);
+}
+
+void HookMachine::enter(Term term, Urgency urgency) {
+  term_ = term;
+  urgency_ = urgency;
+  demotes_silently_ = term == Term::guarded;
   stop_following();
   forget_failures();
-  advance(now);
+}
+
+// The term ends without a demotion, unless the demotion has begun.
+void HookMachine::let_go() {
+  // A command must never run without a deadline.
+  const bool may_let_go = (term_ == Term::leading && !command_) || term_ == Term::guarded;
+  if (may_let_go || demotes_silently_) report(election::Report::let_go);
+  if (!may_let_go || CONCLAVE_PLANTED(keeps_deadline_in_pause)) return;
+  term_ = Term::none;
+  demotion_due_ = false;
 }
 
 void HookMachine::extend(Instant now, Instant valid_until) {
   valid_until_ = std::max(valid_until_, valid_until);
-  advance(now);
-}
-
-void HookMachine::stop(Instant now, election::StopReason reason) {
-  using election::StopReason;
-  begin_stop(reason == StopReason::lost          ? Urgency::lost
-             : reason == StopReason::out_of_time ? Urgency::urgent
-             : reason == StopReason::quit        ? Urgency::patient
-                                                 : Urgency::orderly);
-  advance(now);
-}
-
-void HookMachine::follow(Instant now, bool is_due) {
-  stop_following();
-  following_due_ = is_due;
-  if (!is_due) ++unanswered_waits_;
-  if (term_ == Term::none) forget_failures();
-  advance(now);
-}
-
-void HookMachine::guard(Instant now, Instant valid_until) {
-  if (term_ == Term::none) {
-    term_ = Term::guarded;
-    urgency_ = Urgency::patient;
-    demotion_due_ = demotes_silently_ = true;
-    stop_following();
-    forget_failures();
-  }
-  if (term_ == Term::guarded) valid_until_ = valid_until;
-  report(election::Report::guarded);
-  advance(now);
-}
-
-void HookMachine::adopt_demotion(Instant now, bool insists) {
-  attempts_left_ = insists ? 0 : kAttemptsWithoutInsisting;
-  demotes_silently_ = false;
-  term_ = Term::stopping;
-  urgency_ = Urgency::lost;
-  demotion_due_ = true;
-  stop_following();
-  forget_failures();
-  advance(now);
-}
-
-void HookMachine::let_go(Instant now) {
-  // A command must never run without a deadline.
-  if ((term_ == Term::leading && !command_) || term_ == Term::guarded) {
-    report(election::Report::let_go);
-    if (CONCLAVE_PLANTED(keeps_deadline_in_pause)) return advance(now);
-    term_ = Term::none;
-    demotion_due_ = false;
-  } else if (demotes_silently_) {
-    report(election::Report::let_go);
-  }
   advance(now);
 }
 

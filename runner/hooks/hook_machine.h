@@ -47,20 +47,10 @@ class HookMachine {
  public:
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
 
-  void lead(Instant now, Instant valid_until);
+  // An order to lead needs its `valid_until`. Each order that begins a term or names another leader
+  // terminates an attempt to follow the former leader.
+  void on_order(Instant now, const election::Order& order);
   void extend(Instant now, Instant valid_until);
-  void stop(Instant now, election::StopReason reason);
-  // `is_due`: there is a new leader to follow; otherwise there is none. Like every other order,
-  // this terminates an attempt to follow the former leader. Without a new leader, Report::waiting
-  // tells when that attempt has ended.
-  void follow(Instant now, bool is_due);
-  // Another process has left a demotion undone. Ends with Report::demoted, as a term does.
-  // `insists`: see election::Order.
-  void adopt_demotion(Instant now, bool insists = true);
-  // See election::Order::Kind::guard.
-  void guard(Instant now, Instant valid_until);
-  // The election is paused. The term ends without a demotion, unless the demotion has begun.
-  void let_go(Instant now);
   // The candidate's process is gone.
   void abandon(Instant now);
   // Once for each start. A command has `succeeded` unless its own guardian saw the deadline first.
@@ -83,6 +73,8 @@ class HookMachine {
     HookAction::Kind force = HookAction::Kind::start;  // the hardest that it has met
   };
 
+  void enter(Term term, Urgency urgency);
+  void let_go();
   void advance(Instant now);
   void wind_down(Instant now);
   void begin_stop(Urgency urgency);
@@ -108,10 +100,10 @@ class HookMachine {
   std::optional<Running> command_;
   bool demotion_due_ = false;
   int attempts_left_ = 0;  // of the demotion that is due; 0: there is no limit
-  // From guard() until the next term. The candidate awaits no demotion then, and a report of one
-  // could cross its next order.
+  // From an order to guard until the next term. The candidate awaits no demotion then, and a report
+  // of one could cross its next order.
   bool demotes_silently_ = false;
-  int unanswered_waits_ = 0;  // calls of follow() without a leader
+  int unanswered_waits_ = 0;  // orders to wait
   bool following_due_ = false;
   bool follows_newest_ = false;  // the hook that runs is about the present leader
 

@@ -21,7 +21,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
-#include "conclave/runner/hooks/hook_guardian.h"
+#include "conclave/runner/hooks/demotion_socket.h"
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/election_wait.h"
@@ -112,7 +112,7 @@ class ElectionPolicy final : CandidacyPort {
       for (const auto& call : calls_->take()) call();
       if (finished_) return outcome(*finished_);
       attend_hooks();
-      if (checks_) checks_->expect(candidacy_.expectation());
+      if (checks_) checks_->expect(candidacy_.health().expectation());
       if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
       supervisor_.sleep(extend_interval_for(options_.ttl),
                         {calls_->fd(), hooks_ ? hooks_->fd() : -1});
@@ -124,18 +124,14 @@ class ElectionPolicy final : CandidacyPort {
     core_->executor().post([core = core_, call = std::move(call)] { call(*core); });
   }
 
-  bool order_hooks(const Order& order) override {
-    const Instant valid_until =
-        order.kind == Order::Kind::lead ? turn_->valid_until() : order.valid_until;
-    const bool is_sent = hooks_.value().order(order, valid_until, variables(order));
+  bool order_hooks(Order order) override {
+    if (order.kind == Order::Kind::lead) order.valid_until = turn_->valid_until();
+    const bool is_sent = hooks_.value().order(order, variables(order));
     if (order.kind == Order::Kind::follow) {
       followed_ = order.fence;
       tell((is_sent ? "following " : "cannot follow ") + name_text(order.value));
     }
     return is_sent;
-  }
-  void adopt_demotion(const Order& term) override {
-    hooks_.value().adopt_demotion(variables(term), term.insists);
   }
   void pass_signal(int signal) override {
     if (hooks_) hooks_->pass_signal(signal);
@@ -181,7 +177,7 @@ class ElectionPolicy final : CandidacyPort {
   }
   void on_finished(const election::Finished& finished) { finished_ = finished; }
   void on_read_position(std::uint64_t serial) {
-    checks_.value().expect(candidacy_.expectation());
+    checks_.value().expect(candidacy_.health().expectation());
     checks_.value().read_rank_now(serial);
   }
   void on_remark(const std::string& text) { tell(printable(text)); }
@@ -273,7 +269,7 @@ class ElectionPolicy final : CandidacyPort {
 
   void on_check(std::uint64_t serial, const Result<void>& passed) {
     const std::optional<bool> is_healthy =
-        candidacy_.on_check(BootClock::now(), serial, passed.has_value());
+        candidacy_.health().on_check(BootClock::now(), serial, passed.has_value());
     if (!is_healthy) return;
     to_core([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
     tell(passed ? "healthy" : "not healthy: " + passed.error().message);

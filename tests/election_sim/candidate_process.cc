@@ -157,9 +157,9 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
   executor_.post([this, order] { candidacy_ ? candidacy_->on_order(order) : work(); });
 }
 
-bool CandidateProcess::order_hooks(const Order& order) {
-  guardian_.value().order(order,
-                          order.kind == Order::Kind::lead ? turn_->valid_until() : Instant{});
+bool CandidateProcess::order_hooks(Order order) {
+  if (order.kind == Order::Kind::lead) order.valid_until = turn_->valid_until();
+  guardian_.value().order(order);
   return true;
 }
 

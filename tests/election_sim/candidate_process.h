@@ -36,8 +36,7 @@ class CandidateProcess final : public RecipeProcess, runner::CandidacyPort {
  private:
   void take(const election::Order& order, const std::shared_ptr<session::Claim>& turn);
   void on_finished(const election::Finished& finished);
-  bool order_hooks(const election::Order& order) override;
-  void adopt_demotion(const election::Order&) override { guardian_.value().adopt_demotion(); }
+  bool order_hooks(election::Order order) override;
   void pass_signal(int) override {}
   bool replace_guardian() override { return false; }
   void report(election::Report what) override;

@@ -238,8 +238,8 @@ TEST(FailoverRules, AGuardedServiceIsDemotedAtItsDeadlineOrWhenItsCandidateDies)
   for (const bool dies : {false, true}) {
     for (const bool stays_paused : {false, true}) {
       runner::HookMachine hooks({.ttl = 10s, .timeout = 1min, .demotion_timeout = 1min});
-      hooks.guard(start, start + 10s);
-      if (stays_paused) hooks.let_go(start);
+      hooks.on_order(start, {.kind = election::Order::Kind::guard, .valid_until = start + 10s});
+      if (stays_paused) hooks.on_order(start, {.kind = election::Order::Kind::let_go});
       EXPECT_EQ(hooks.take_actions().at(0).report, election::Report::guarded);
       dies ? hooks.abandon(start + 1s) : hooks.on_timer(start + 8500ms);
       EXPECT_EQ(hooks.take_actions(), stays_paused ? std::vector<HookAction>() : demotes);

@@ -23,23 +23,23 @@ ModelGuardian::ModelGuardian(World& world, const Executor& clock, ElectionChecke
           {.ttl = ttl, .timeout = 5s, .demotion_timeout = ttl, .has_command = world.chance(1, 2)}) {
 }
 
-void ModelGuardian::order(const election::Order& order, Instant valid_until) {
+void ModelGuardian::order(const election::Order& order) {
   using Kind = election::Order::Kind;
   if (order.kind == Kind::lead) {
     own_key_ = order.key;
-    valid_until_ = valid_until;
+    valid_until_ = order.valid_until;
     has_deadline_ = true;
-    machine_.lead(clock_.now(), valid_until);
   } else if (order.kind == Kind::stop) {
     if (order.reason == election::StopReason::lost && clock_.now() + kill_margin_ < valid_until_) {
       has_deadline_ = false;
       state_.demotes_on.clear();
     }
-    machine_.stop(clock_.now(), order.reason);
+  } else if (order.kind == Kind::clean_up) {
+    state_.undemoted = true;
   } else {
     leader_key_ = order.key;
-    machine_.follow(clock_.now(), order.kind == Kind::follow);
   }
+  machine_.on_order(clock_.now(), order);
   act();
 }
 
@@ -47,12 +47,6 @@ void ModelGuardian::extend(Instant valid_until) {
   if (valid_until <= valid_until_) return;
   valid_until_ = valid_until;
   machine_.extend(clock_.now(), valid_until);
-  act();
-}
-
-void ModelGuardian::adopt_demotion() {
-  state_.undemoted = true;
-  machine_.adopt_demotion(clock_.now());
   act();
 }
 

@@ -20,9 +20,8 @@ class ModelGuardian {
                 const ServiceFaults& faults, Duration ttl,
                 std::function<void(election::Report)> report);
 
-  void order(const election::Order& order, Instant valid_until);
+  void order(const election::Order& order);
   void extend(Instant valid_until);
-  void adopt_demotion();
   void abandon();
   // With the whole machine.
   void crash();

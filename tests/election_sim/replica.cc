@@ -53,8 +53,8 @@ void ReplicaProcess::kill() {
 
 void ReplicaProcess::check_and_read() {
   const bool passes = replica_.healthy && world_.now() >= replica_.down_until;
-  const std::optional<bool> is_healthy =
-      candidacy_.on_check(executor_.now(), candidacy_.expectation().serial, passes);
+  const std::optional<bool> is_healthy = candidacy_.health().on_check(
+      executor_.now(), candidacy_.health().expectation().serial, passes);
   if (is_healthy) core_->set_healthy(*is_healthy);
   if (!is_reading_) read_position();
   executor_.run_at(executor_.now() + 1s, [this] { check_and_read(); });
@@ -72,23 +72,16 @@ void ReplicaProcess::read_position() {
                    });
 }
 
-bool ReplicaProcess::order_hooks(const Order& order) {
+bool ReplicaProcess::order_hooks(Order order) {
   using Kind = Order::Kind;
-  ++orders_;
+  if (order.kind != Kind::clean_up) ++orders_;
   if (order.kind == Kind::follow) followed_ = order.fence;
-  drive([this, order](Instant now) {
+  drive([this, order = std::move(order)](Instant now) {
     order_ = order;
-    if (order.kind == Kind::lead) return hooks_.lead(now, turn_->valid_until());
-    if (order.kind == Kind::stop) return hooks_.stop(now, order.reason);
-    if (order.kind == Kind::guard) return hooks_.guard(now, order.valid_until);
-    if (order.kind == Kind::let_go) return hooks_.let_go(now);
-    hooks_.follow(now, order.kind == Kind::follow);
+    if (order.kind == Kind::lead) order_.valid_until = turn_->valid_until();
+    hooks_.on_order(now, order_);
   });
   return true;
-}
-
-void ReplicaProcess::adopt_demotion(const Order& term) {
-  drive([this, insists = term.insists](Instant now) { hooks_.adopt_demotion(now, insists); });
 }
 
 void ReplicaProcess::drive(std::function<void(Instant now)> tell) {

@@ -63,8 +63,7 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   bool is_guarded() const { return hooks_.is_demotion_due(); }
 
  private:
-  bool order_hooks(const election::Order& order) override;
-  void adopt_demotion(const election::Order&) override;
+  bool order_hooks(election::Order order) override;
   void pass_signal(int) override {}
   bool replace_guardian() override { return false; }
   void report(election::Report what) override { core_->on_report(what, followed_); }

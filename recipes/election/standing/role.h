@@ -48,7 +48,7 @@ struct Order {
   Fence fence{};
   std::int64_t lease = 0;
   std::int64_t mod_revision = 0;
-  Instant valid_until{};  // of `guard`
+  Instant valid_until{};  // of `guard`; for the hook guardian, also of `lead`
   // Of `clean_up`. If it is false, a few failures end the order with Report::demotion_given_up.
   bool insists = true;
 };

@@ -9,6 +9,7 @@ namespace conclave::runner {
 namespace {
 
 using election::StopReason;
+using Kind = election::Order::Kind;
 using namespace std::chrono_literals;
 
 // With a TTL of 10 s and a turn that is valid until 9 s, demotions start at 7 s and end at 8 s.
@@ -40,7 +41,7 @@ class HookMachineTest : public testing::Test {
     return did();
   }
   std::string stop(Duration time, StopReason reason) {
-    machine_.stop(at(time), reason);
+    machine_.on_order(at(time), {.kind = Kind::stop, .reason = reason});
     return did();
   }
   std::string wake(Duration expected) {
@@ -50,7 +51,7 @@ class HookMachineTest : public testing::Test {
   }
   void begin(bool has_command = false) {
     machine_ = HookMachine({10s, 60s, 10s, has_command});
-    machine_.lead(at(0s), at(9s));
+    machine_.on_order(at(0s), {.kind = Kind::lead, .valid_until = at(9s)});
     EXPECT_EQ(did(), "start promote");
   }
   void promote(bool has_command = false) {
@@ -94,7 +95,7 @@ TEST_F(HookMachineTest, PromotionThatEndsTooLateStartsNoCommand) {
 }
 
 TEST_F(HookMachineTest, TurnThatIsLostAlreadyRunsNothing) {
-  machine_.lead(at(0s), Instant::min());
+  machine_.on_order(at(0s), {.kind = Kind::lead, .valid_until = Instant::min()});
   EXPECT_EQ(did(), "out_of_time, demoted");
 }
 
@@ -122,7 +123,7 @@ TEST_F(HookMachineTest, DemotionAfterALossHasNoDeadline) {
 
 TEST_F(HookMachineTest, PausedLeaderHasNoDeadlineAndIsNotDemotedWhenAbandoned) {
   promote();
-  machine_.let_go(at(1s));
+  machine_.on_order(at(1s), {.kind = Kind::let_go});
   EXPECT_EQ(machine_.timer(), Instant::max());
   machine_.abandon(at(1h));
   EXPECT_EQ(did(), "let_go");
@@ -131,11 +132,11 @@ TEST_F(HookMachineTest, PausedLeaderHasNoDeadlineAndIsNotDemotedWhenAbandoned) {
 
 TEST_F(HookMachineTest, ResumedLeaderIsPromotedAgainAndHasADeadline) {
   promote();
-  machine_.let_go(at(1s));
-  machine_.lead(at(100s), at(109s));
+  machine_.on_order(at(1s), {.kind = Kind::let_go});
+  machine_.on_order(at(100s), {.kind = Kind::lead, .valid_until = at(109s)});
   EXPECT_EQ(end(100s, HookJob::promote), "let_go, start promote, promoted");
   EXPECT_EQ(wake(107s), "out_of_time, start demote");
-  machine_.let_go(at(107s));
+  machine_.on_order(at(107s), {.kind = Kind::let_go});
   EXPECT_EQ(end(107s, HookJob::demote), "demoted");
 }
 
@@ -147,24 +148,24 @@ TEST_F(HookMachineTest, AbandonedLeaderIsDemoted) {
 }
 
 TEST_F(HookMachineTest, OnlyTheNewestLeaderIsFollowedAndAfterTheDemotion) {
-  machine_.adopt_demotion(at(0s));
-  machine_.follow(at(0s), true);
+  machine_.on_order(at(0s), {.kind = Kind::clean_up});
+  machine_.on_order(at(0s), {.kind = Kind::follow});
   EXPECT_EQ(did(), "start demote");
   EXPECT_EQ(end(1s, HookJob::demote), "demoted, start follow");
-  machine_.follow(at(1s), true);
-  machine_.follow(at(1s), true);
+  machine_.on_order(at(1s), {.kind = Kind::follow});
+  machine_.on_order(at(1s), {.kind = Kind::follow});
   EXPECT_EQ(did(), "terminate follow");
   EXPECT_EQ(end(2s, HookJob::follow), "start follow");
   EXPECT_EQ(end(3s, HookJob::follow, false), "following_failed");
   EXPECT_EQ(wake(3200ms), "start follow");
-  machine_.lead(at(4s), at(13s));
+  machine_.on_order(at(4s), {.kind = Kind::lead, .valid_until = at(13s)});
   EXPECT_EQ(did(), "terminate follow");
   EXPECT_EQ(end(5s, HookJob::follow, false), "start promote");
 }
 
 TEST_F(HookMachineTest, FollowingEndsWithItsLeadersTermAndOnlyItsEndIsReported) {
-  machine_.follow(at(0s), true);
-  machine_.follow(at(1s), false);
+  machine_.on_order(at(0s), {.kind = Kind::follow});
+  machine_.on_order(at(1s), {.kind = Kind::wait});
   EXPECT_EQ(did(), "start follow, terminate follow");
   EXPECT_EQ(end(2s, HookJob::follow), "waiting");
   EXPECT_EQ(machine_.timer(), Instant::max());
@@ -172,10 +173,10 @@ TEST_F(HookMachineTest, FollowingEndsWithItsLeadersTermAndOnlyItsEndIsReported) 
 
 TEST_F(HookMachineTest, FollowingHasATimeoutOfItsOwn) {
   machine_ = HookMachine({.ttl = 10s, .timeout = 5s, .demotion_timeout = 5s, .follow_timeout = 1h});
-  machine_.follow(at(0s), true);
+  machine_.on_order(at(0s), {.kind = Kind::follow});
   EXPECT_EQ(wake(1h), "start follow, terminate follow");
   EXPECT_EQ(end(1h, HookJob::follow), "following_failed");
-  machine_.lead(at(1h), at(2h));
+  machine_.on_order(at(1h), {.kind = Kind::lead, .valid_until = at(2h)});
   EXPECT_EQ(wake(1h + 5s), "start promote, terminate promote");
 }
 

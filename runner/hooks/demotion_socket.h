@@ -1,38 +1,23 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 
 #include "conclave/base/os/unique_fd.h"
-#include "conclave/runner/hooks/guarded_hooks.h"
 
+// How the processes of one candidate find each other on a host.
 namespace conclave::runner {
 
-// A packet to the hook guardian is a HookRequest, a StopReason, the serial of the latest order, and
-// a ToGuardian, whose kind means nothing. A packet from it is an election::Report, the latest
-// serial that it has read, and a CommandEnd. All but the last part of a packet are one byte each.
-enum class HookRequest : std::uint8_t {
-  lead,
-  stop,
-  follow,
-  wait,
-  extend,
-  adopt,
-  try_demotion,
-  guard,
-  let_go,
-  signal
-};
-
-[[noreturn]] void run_hook_guardian(UniqueFd connection, const HookSetting& setting,
-                                    std::span<char> command_line);
-
 // The local socket at which a guardian without a candidate waits for the next one. Invalid if that
-// cannot be made, or nobody of this user listens.
+// cannot be made, or no process of this user has connected.
 UniqueFd listen_for_next_process(const std::string& identity);
 UniqueFd accept_next_process(const UniqueFd& listener);
-UniqueFd connect_to_earlier_guardian(const std::string& identity);
+
+// Whether the guardian of an earlier process with that identity, and of this user, was still
+// repeating a demotion. If so, it has ended now and the caller must adopt the demotion: otherwise
+// it could hit the caller's term. Blocks until the attempt that is under way has ended, or
+// `cancel_fd` is readable; that leaves the demotion where it is.
+bool take_over_demotion(const std::string& identity, int cancel_fd);
 
 // While it exists, it shows the other processes in this network namespace that a process of this
 // candidate is running.
