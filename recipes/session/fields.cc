@@ -91,18 +91,18 @@ std::optional<Fields> Fields::decode(std::string_view text) {
 }
 
 void FieldCodec::always(const char* name, std::string& text) {
-  if (!reads_) return fields_.set(name, text);
-  text = fields_.text(name);
+  if (!reads_) return fields_.set(prefix_ + name, text);
+  text = fields_.text(prefix_ + name);
 }
 
 void FieldCodec::always(const char* name, std::int64_t& number) {
-  if (!reads_) return fields_.set(name, number);
-  number = fields_.bounded_number(name);
+  if (!reads_) return fields_.set(prefix_ + name, number);
+  number = fields_.bounded_number(prefix_ + name);
 }
 
 void FieldCodec::always(const char* name, std::chrono::milliseconds& length) {
-  if (!reads_) return fields_.set(name, length.count());
-  length = std::chrono::milliseconds(fields_.bounded_number(name));
+  if (!reads_) return fields_.set(prefix_ + name, length.count());
+  length = std::chrono::milliseconds(fields_.bounded_number(prefix_ + name));
 }
 
 void FieldCodec::if_set(const char* name, std::string& text) {
@@ -114,8 +114,8 @@ void FieldCodec::if_set(const char* name, std::int64_t& number) {
 }
 
 void FieldCodec::if_set(const char* name, std::vector<std::string>& lines) {
-  if (!reads_) return fields_.set_lines(name, lines);
-  lines = fields_.lines(name);
+  if (!reads_) return fields_.set_lines(prefix_ + name, lines);
+  lines = fields_.lines(prefix_ + name);
 }
 
 void FieldCodec::if_set(const char* name, bool& flag) {
@@ -124,8 +124,22 @@ void FieldCodec::if_set(const char* name, bool& flag) {
 }
 
 void FieldCodec::if_set(const char* name, bool& flag, std::string& reason) {
-  if (reads_) flag = fields_.has(name);
+  if (reads_) flag = fields_.has(prefix_ + name);
   if (reads_ || flag) always(name, reason);
+}
+
+void FieldCodec::always_unbounded(const char* name, std::int64_t& number) {
+  if (!reads_) return fields_.set(prefix_ + name, number);
+  number = fields_.number(prefix_ + name).value_or(0);
+}
+
+void FieldCodec::if_set_unbounded(const char* name, std::int64_t& number) {
+  if (reads_ || number != 0) always_unbounded(name, number);
+}
+
+void FieldCodec::if_set_unbounded(const char* name, std::optional<std::int64_t>& number) {
+  if (reads_) number = parse_integer<std::int64_t>(fields_.text(prefix_ + name));
+  if (!reads_ && number) fields_.set(prefix_ + name, *number);
 }
 
 }  // namespace conclave::session

@@ -57,8 +57,9 @@ class FieldCodec {
  public:
   enum class Direction : std::uint8_t { read, write };
 
-  FieldCodec(Fields& fields, Direction direction)
-      : fields_(fields), reads_(direction == Direction::read) {}
+  // `prefix` is put before each name, for one of several records in the same value.
+  FieldCodec(Fields& fields, Direction direction, std::string prefix = {})
+      : fields_(fields), reads_(direction == Direction::read), prefix_(std::move(prefix)) {}
 
   void always(const char* name, std::string& text);
   void always(const char* name, std::int64_t& number);  // see Fields::bounded_number()
@@ -70,10 +71,15 @@ class FieldCodec {
   void if_set(const char* name, bool& flag);
   // The field's value is the reason why the flag is set.
   void if_set(const char* name, bool& flag, std::string& reason);
+  // These keep all 64 bits of a number, as ids and positions need.
+  void always_unbounded(const char* name, std::int64_t& number);
+  void if_set_unbounded(const char* name, std::int64_t& number);
+  void if_set_unbounded(const char* name, std::optional<std::int64_t>& number);
 
  private:
   Fields& fields_;
   bool reads_;
+  std::string prefix_;
 };
 
 // `fields` may have further fields, which describe() does not name.

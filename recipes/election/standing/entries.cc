@@ -22,34 +22,6 @@ std::optional<Mark> mark_about(const Snapshot& snapshot, const KeyValue& kv) {
   return std::nullopt;
 }
 
-// The flags and the term ids of an entry, by their names. Only those that are set are written.
-constexpr std::pair<const char*, bool Entry::*> kEntryFlags[] = {
-    {"changing", &Entry::changing},
-    {"preempts", &Entry::preempts},
-    {"knows_pauses", &Entry::knows_pauses},
-    {"must_follow", &Entry::must_follow},
-    {"may_pause", &Entry::may_pause},
-    {"never_leads", &Entry::never_leads},
-    {"unread", &Entry::is_unread},
-    {"new", &Entry::is_new},
-    {"has_let_go", &Entry::has_let_go},
-    {"follow_runs", &Entry::follow_runs},
-    {"follow_fails", &Entry::follow_fails},
-    {"outdated", &Entry::is_outdated},
-    {"awaits_successor", &Entry::awaits_successor}};
-constexpr std::pair<const char*, TermId Entry::*> kEntryTerms[] = {
-    {"seen", &Entry::seen},
-    {"synced", &Entry::synced},
-    {"failed", &Entry::failed},
-    {"read_after", &Entry::read_after},
-    {"mark_term", &Entry::mark_term}};
-constexpr std::pair<const char*, Rank Entry::*> kEntryNumbers[] = {{"priority", &Entry::rank},
-                                                                   {"position", &Entry::position},
-                                                                   {"mark", &Entry::mark},
-                                                                   {"max_lag", &Entry::max_lag}};
-constexpr std::pair<const char*, std::string Entry::*> kEntryTexts[] = {
-    {"hindrance", &Entry::hindrance}, {"candidate", &Entry::candidate}, {"holds", &Entry::holds}};
-
 // Returns the entry that belongs to a key of the queue. After a pause that may be the entry of a
 // later session, while the entry of a killed process has not expired yet.
 const Entry* entry_for(const Keys& keys, const KeyValue& kv,
@@ -132,35 +104,43 @@ std::optional<std::string> election_of(std::string_view key) {
   return std::string(key.substr(0, last));
 }
 
+void Entry::describe(session::FieldCodec& codec) {
+  codec.if_set_unbounded("priority", rank);
+  codec.if_set("changing", changing);
+  codec.if_set("preempts", preempts);
+  codec.if_set("hindrance", hindrance);
+  codec.if_set("knows_pauses", knows_pauses);
+  codec.if_set("candidate", candidate);
+  codec.if_set("must_follow", must_follow);
+  codec.if_set("may_pause", may_pause);
+  codec.if_set("never_leads", never_leads);
+  codec.if_set_unbounded("max_lag", max_lag);
+  codec.if_set_unbounded("position", position);
+  codec.if_set("unread", is_unread);
+  codec.if_set("outdated", is_outdated);
+  codec.if_set("new", is_new);
+  codec.if_set("has_let_go", has_let_go);
+  codec.if_set("awaits_successor", awaits_successor);
+  codec.if_set("follow_runs", follow_runs);
+  codec.if_set("follow_fails", follow_fails);
+  codec.if_set_unbounded("seen", seen);
+  codec.if_set_unbounded("synced", synced);
+  codec.if_set_unbounded("failed", failed);
+  codec.if_set_unbounded("read_after", read_after);
+  codec.if_set_unbounded("mark_term", mark_term);
+  codec.if_set_unbounded("mark", mark);
+  codec.if_set("holds", holds);
+}
+
 std::string Entry::encode() const {
-  session::Fields fields;
-  for (const auto& [name, flag] : kEntryFlags) {
-    if (this->*flag) fields.set(name, 1);
-  }
-  for (const auto& [name, term] : kEntryTerms) {
-    if (this->*term != 0) fields.set(name, this->*term);
-  }
-  for (const auto& [name, member] : kEntryNumbers) {
-    if (const Rank& number = this->*member) fields.set(name, *number);
-  }
-  for (const auto& [name, text] : kEntryTexts) {
-    if (!(this->*text).empty()) fields.set(name, this->*text);
-  }
-  return process.encode() + fields.encode();
+  return process.encode() + session::encode_record(*this);
 }
 
 std::optional<Entry> Entry::decode(std::string_view value) {
-  const std::optional<session::Fields> fields = session::Fields::decode(value);
+  std::optional<session::Fields> fields = session::Fields::decode(value);
   std::optional<HolderInfo> process = HolderInfo::decode(value);
   if (!fields || !process) return std::nullopt;
-  Entry entry{.process = std::move(*process)};
-  for (const auto& [name, flag] : kEntryFlags) entry.*flag = fields->has(name);
-  for (const auto& [name, term] : kEntryTerms) entry.*term = fields->number(name).value_or(0);
-  for (const auto& [name, number] : kEntryNumbers) {
-    entry.*number = fields->has(name) ? fields->number(name) : std::nullopt;
-  }
-  for (const auto& [name, text] : kEntryTexts) entry.*text = fields->text(name);
-  return entry;
+  return session::decode_record(std::move(*fields), Entry{.process = std::move(*process)});
 }
 
 bool Entry::waits_for_better() const {
@@ -250,7 +230,9 @@ bool Snapshot::take_reading(const KeyValue& kv) {
   const std::optional<Entry> newer = Entry::decode(kv.value);
   if (entry == nullptr || !newer) return false;
   const auto take_numbers = [&](Entry& into) {
-    for (const auto& [name, number] : kEntryNumbers) into.*number = (*newer).*number;
+    for (const auto number : {&Entry::rank, &Entry::position, &Entry::mark, &Entry::max_lag}) {
+      into.*number = (*newer).*number;
+    }
     into.revision = kv.mod_revision;
   };
   Entry updated = *entry;

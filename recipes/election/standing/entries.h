@@ -103,6 +103,7 @@ struct Entry {
   // Whether only the rules that an operator can override keep it out of the queue.
   bool is_fit() const { return hindrance.empty() || waits_for_better() || is_held_by_max_lag(); }
 
+  void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<Entry> decode(std::string_view value);
 };

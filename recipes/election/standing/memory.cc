@@ -14,6 +14,31 @@
 namespace conclave::election {
 namespace {
 
+using session::FieldCodec;
+
+void describe(FieldCodec codec, Pause& pause) {
+  codec.always_unbounded("since_ms", pause.since_ms);
+  codec.if_set("key", pause.key);
+  codec.if_set_unbounded("lease", pause.lease);
+  codec.if_set("resuming", pause.resuming);
+}
+
+void describe(FieldCodec codec, Term& term) {
+  codec.always_unbounded("id", term.id);
+  codec.always("leader", term.leader);
+  codec.always_unbounded("fence", term.fence.revision);
+  codec.always_unbounded("began_ms", term.began_ms);
+  codec.if_set("host", term.host);
+  codec.if_set("candidate", term.candidate);
+  codec.if_set_unbounded("ended_ms", term.ended_ms);
+  codec.if_set("reason", term.reason);
+  codec.if_set("promoted", term.promoted);
+  codec.if_set("demoted", term.demoted);
+  codec.if_set_unbounded("position", term.position);
+  codec.if_set_unbounded("chosen_at", term.chosen_at);
+  codec.if_set("disputed", term.is_disputed);
+}
+
 std::string term_prefix(std::size_t index) {
   return (index < 10 ? "term.0" : "term.") + std::to_string(index) + ".";
 }
@@ -50,62 +75,26 @@ std::int64_t lag_of(std::int64_t position, std::int64_t mark) {
 }
 
 Put Memory::put(const std::string& key) const {
+  constexpr auto kWrite = FieldCodec::Direction::write;
+  Memory memory = *this;
   session::Fields fields;
   fields.set("serial", serial + 1);
-  if (pause) {
-    fields.set("pause.since_ms", pause->since_ms);
-    if (!pause->key.empty()) fields.set("pause.key", pause->key);
-    if (pause->lease != 0) fields.set("pause.lease", pause->lease);
-    if (pause->resuming) fields.set("pause.resuming", 1);
-  }
+  if (memory.pause) describe({fields, kWrite, "pause."}, *memory.pause);
   for (std::size_t i = 0; i < terms.size(); ++i) {
-    const Term& term = terms[i];
-    const std::string prefix = term_prefix(i);
-    fields.set(prefix + "id", term.id);
-    fields.set(prefix + "leader", term.leader);
-    fields.set(prefix + "fence", term.fence.revision);
-    fields.set(prefix + "began_ms", term.began_ms);
-    if (!term.host.empty()) fields.set(prefix + "host", term.host);
-    if (!term.candidate.empty()) fields.set(prefix + "candidate", term.candidate);
-    if (term.has_ended()) fields.set(prefix + "ended_ms", term.ended_ms);
-    if (!term.reason.empty()) fields.set(prefix + "reason", term.reason);
-    if (term.promoted) fields.set(prefix + "promoted", 1);
-    if (term.demoted) fields.set(prefix + "demoted", 1);
-    if (term.position) fields.set(prefix + "position", *term.position);
-    if (term.chosen_at) fields.set(prefix + "chosen_at", *term.chosen_at);
-    if (term.is_disputed) fields.set(prefix + "disputed", 1);
+    describe({fields, kWrite, term_prefix(i)}, memory.terms[i]);
   }
   return {.key = key, .value = fields.encode()};
 }
 
 Memory Memory::decode(std::string_view value) {
+  constexpr auto kRead = FieldCodec::Direction::read;
   Memory memory;
-  const session::Fields fields = session::Fields::of(value);
-  const auto number = [&](const std::string& name) { return fields.number(name).value_or(0); };
-  memory.serial =
-      std::clamp<std::int64_t>(number("serial"), 0, std::numeric_limits<std::int64_t>::max() / 2);
-  if (fields.has("pause.since_ms")) {
-    memory.pause = Pause{.since_ms = number("pause.since_ms"),
-                         .key = fields.text("pause.key"),
-                         .lease = number("pause.lease"),
-                         .resuming = fields.has("pause.resuming")};
-  }
-  for (std::string prefix = term_prefix(0); fields.has(prefix + "id");
-       prefix = term_prefix(memory.terms.size())) {
-    Term& term = memory.terms.emplace_back();
-    term.id = number(prefix + "id");
-    term.leader = fields.text(prefix + "leader");
-    term.fence = {number(prefix + "fence")};
-    term.began_ms = number(prefix + "began_ms");
-    term.host = fields.text(prefix + "host");
-    term.candidate = fields.text(prefix + "candidate");
-    term.ended_ms = number(prefix + "ended_ms");
-    term.reason = fields.text(prefix + "reason");
-    term.promoted = fields.has(prefix + "promoted");
-    term.demoted = fields.has(prefix + "demoted");
-    if (fields.has(prefix + "position")) term.position = fields.number(prefix + "position");
-    if (fields.has(prefix + "chosen_at")) term.chosen_at = fields.number(prefix + "chosen_at");
-    term.is_disputed = fields.has(prefix + "disputed");
+  session::Fields fields = session::Fields::of(value);
+  memory.serial = std::clamp<std::int64_t>(fields.number("serial").value_or(0), 0,
+                                           std::numeric_limits<std::int64_t>::max() / 2);
+  if (fields.has("pause.since_ms")) describe({fields, kRead, "pause."}, memory.pause.emplace());
+  for (std::size_t i = 0; fields.has(term_prefix(i) + "id"); ++i) {
+    describe({fields, kRead, term_prefix(i)}, memory.terms.emplace_back());
   }
   return memory;
 }
