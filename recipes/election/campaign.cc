@@ -81,8 +81,7 @@ void Campaign::start() {
   listener.order = [inbox = inbox_, asked = asked_, core = core_.get()](const Order& order,
                                                                         const Turn& turn) mutable {
     if (order.kind == Order::Kind::lead) {
-      core->executor().post(
-          [self = core->shared_from_this()] { self->on_report(Report::promoted); });
+      core->post([](CandidateCore& self) { self.on_report(Report::promoted); });
       inbox->push(turn);
     } else if (order.kind == Order::Kind::stop && order.reason == StopReason::hand_over) {
       asked.request_stop();
@@ -90,7 +89,7 @@ void Campaign::start() {
   };
   listener.waiting = [inbox = inbox_](const std::string& key) { inbox->push(key); };
   listener.finished = [inbox = inbox_](const Finished& finished) { inbox->push(finished); };
-  core_->executor().post([core = core_, listener = std::move(listener)] { core->start(listener); });
+  core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
 }
 
 Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& options) {
@@ -98,8 +97,7 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
   Executor& executor = core_->executor();
   const Instant started = executor.now();
   start();
-  const std::stop_callback on_stop(options.stop,
-                                   [&] { executor.post([core = core_] { core->quit(); }); });
+  const std::stop_callback on_stop(options.stop, [this] { core_->post(&CandidateCore::quit); });
   session::QueuePlace place;
   Instant read_at{};
   std::optional<Instant> tell_at;
@@ -129,10 +127,7 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
 Result<bool> Campaign::end(Duration timeout) {
   Executor& executor = core_->executor();
   if (std::exchange(ended_, true) || !executor.runs_here()) return false;
-  executor.post([core = core_] {
-    core->quit();
-    core->on_report(Report::demoted);
-  });
+  core_->post(&CandidateCore::resign);
   if (machine::is_own_thread(executor)) return machine::background_error("the resignation");
   for (const Instant deadline = executor.now() + timeout; !finished_;) {
     if (next(deadline)) continue;

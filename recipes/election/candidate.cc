@@ -47,7 +47,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     listener.read_position = [self = shared_from_this()](std::uint64_t serial) {
       self->tell([&] { self->position_serial_ = serial; });
     };
-    post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
+    core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
     on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_client(); });
     thread_ = std::thread([self = shared_from_this()] { self->run(); });
   }
@@ -57,7 +57,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     if (!executor.runs_here() && !executor.shutdown_token().stop_requested()) {
       return forked_child_error();
     }
-    post([](CandidateCore& core) { core.quit(); });
+    core_->post([](CandidateCore& core) { core.quit(); });
     if (machine::is_own_thread(executor) || of_this_thread() == this) {
       return machine::background_error("closing the candidate");
     }
@@ -68,10 +68,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return Error{Errc::refused, "on_demote has failed, and the candidate has left"};
   }
 
-  template <class Call>
-  void post(Call call) {
-    core_->executor().post([core = core_, call = std::move(call)] { call(*core); });
-  }
+  CandidateCore& core() const { return *core_; }
 
   bool leads() const {
     const std::lock_guard lock(mutex_);
@@ -130,7 +127,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   }
 
   void report(Report what, Fence followed = {}) {
-    post([what, followed](CandidateCore& core) { core.on_report(what, followed); });
+    core_->post([what, followed](CandidateCore& core) { core.on_report(what, followed); });
   }
 
   void run() {
@@ -167,7 +164,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       lock.unlock();
       const Result<std::int64_t> position = options_.read_position();
       const Rank rank = position ? Rank(*position) : Rank();
-      post([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
+      core_->post([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
       lock.lock();
       changed_.wait_for(lock, std::chrono::seconds(1),
                         [&] { return finished_ || position_serial_ != serial; });
@@ -291,7 +288,6 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .changing = has_position,
                                    .preempts = options.preempt,
                                    .healthy = options.healthy,
-                                   .awaits_rank = has_position,
                                    .stays = true,
                                    .follows = follows,
                                    .needs_entry = true,
@@ -331,12 +327,12 @@ Candidate::~Candidate() {
 
 void Candidate::set_healthy(bool healthy) {
   if (!thread_) return;
-  thread_->post([healthy](election::CandidateCore& core) { core.set_healthy(healthy); });
+  thread_->core().post([healthy](election::CandidateCore& core) { core.set_healthy(healthy); });
 }
 
 void Candidate::set_priority(std::int64_t priority) {
   if (!thread_) return;
-  thread_->post([priority](election::CandidateCore& core) { core.set_rank(priority); });
+  thread_->core().post([priority](election::CandidateCore& core) { core.set_rank(priority); });
 }
 
 bool Candidate::leads() const {

@@ -94,6 +94,10 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
 struct ElectionRead {
   GetResult queue;
   election::Snapshot snapshot;
+  election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
+
+  // In an election that remembers nothing, the present term alone would be no history.
+  bool has_history() const { return snapshot.memory_revision != 0 || !snapshot.records.empty(); }
 };
 
 // With `may_lack_right`, a user who may read only the queue gets a snapshot without the other keys.
@@ -131,7 +135,7 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
   const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/true);
   if (!read) return read.error();
   const election::Snapshot& snapshot = read->snapshot;
-  const election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
+  const election::Memory& memory = read->memory;
   QueueState state = session::queue_state(name, read->queue);
 
   ElectionStatus status{.name = name, .revision = snapshot.revision};
@@ -157,18 +161,14 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
   for (const election::Entry& entry : snapshot.ineligible) {
     status.aside.push_back(status_outside_queue(entry, memory));
   }
-  // In an election that remembers nothing, the present term alone would be no history.
-  if (snapshot.memory_revision != 0 || !snapshot.records.empty())
-    add_memory(status, snapshot, memory);
+  if (read->has_history()) add_memory(status, snapshot, memory);
   return status;
 }
 
 Result<std::vector<TermRecord>> Election::history(Store& store, const std::string& name) {
   const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
   if (!read) return read.error();
-  const election::Snapshot& snapshot = read->snapshot;
-  if (snapshot.memory_revision == 0 && snapshot.records.empty()) return std::vector<TermRecord>();
-  return history_of(snapshot.observe(snapshot.memory, session::wall_clock_ms()));
+  return read->has_history() ? history_of(read->memory) : std::vector<TermRecord>();
 }
 
 Result<int> Election::forget(Store& store, const std::string& name, const std::string& value) {
@@ -202,8 +202,7 @@ Result<int> Election::forget(Store& store, const std::string& name, const std::s
     }
   } else {
     // The record may have the only copy of the last leader's position.
-    txn.success.emplace_back(
-        snapshot.observe(snapshot.memory, session::wall_clock_ms()).put(keys.memory));
+    txn.success.emplace_back(read->memory.put(keys.memory));
   }
   const Result<TxnResult> done = session::commit(store, std::move(txn));
   if (!done) return done.error();

@@ -104,7 +104,7 @@ class ElectionPolicy final : CandidacyPort {
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
-    to_core([listener = listener()](CandidateCore& core) { core.start(listener); });
+    core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });
     checks_.emplace(request_, processes_, on_main_thread(&ElectionPolicy::on_check),
                     on_main_thread(&ElectionPolicy::on_rank));
     for (;;) {
@@ -120,10 +120,6 @@ class ElectionPolicy final : CandidacyPort {
   }
 
  private:
-  void to_core(std::function<void(CandidateCore&)> call) const {
-    core_->executor().post([core = core_, call = std::move(call)] { call(*core); });
-  }
-
   bool order_hooks(Order order) override {
     if (order.kind == Order::Kind::lead) order.valid_until = turn_->valid_until();
     const bool is_sent = hooks_.value().order(order, variables(order));
@@ -142,9 +138,10 @@ class ElectionPolicy final : CandidacyPort {
     return true;
   }
   void report(election::Report what) override {
-    to_core([what, followed = followed_](CandidateCore& core) { core.on_report(what, followed); });
+    core_->post(
+        [what, followed = followed_](CandidateCore& core) { core.on_report(what, followed); });
   }
-  void quit() override { to_core(&CandidateCore::quit); }
+  void quit() override { core_->post(&CandidateCore::quit); }
   void tell(const std::string& text) override { supervisor_.tell(text); }
   void warn(const std::string& text) override { remark(text); }
 
@@ -159,9 +156,9 @@ class ElectionPolicy final : CandidacyPort {
       pass_on(given, turn);
     };
     return {.order = order,
+            .finished = on_main_thread(&ElectionPolicy::on_finished),
             .waiting = on_main_thread(&ElectionPolicy::on_waiting),
             .trouble = on_main_thread(&ElectionPolicy::on_trouble),
-            .finished = on_main_thread(&ElectionPolicy::on_finished),
             .read_position = on_main_thread(&ElectionPolicy::on_read_position),
             .remark = on_main_thread(&ElectionPolicy::on_remark)};
   }
@@ -193,10 +190,7 @@ class ElectionPolicy final : CandidacyPort {
     if (hooks_) return candidacy_.on_order(order);
     if (order.kind != Order::Kind::lead) return;
     if (!candidacy_.is_signalled()) term_outcome_ = hold_term(order);
-    to_core([](CandidateCore& core) {
-      core.quit();
-      core.on_report(election::Report::demoted);
-    });
+    core_->post(&CandidateCore::resign);
   }
 
   // Without hooks the supervisor holds the leadership as it holds a lock, so that COMMAND has the
@@ -271,12 +265,12 @@ class ElectionPolicy final : CandidacyPort {
     const std::optional<bool> is_healthy =
         candidacy_.health().on_check(BootClock::now(), serial, passed.has_value());
     if (!is_healthy) return;
-    to_core([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
+    core_->post([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
     tell(passed ? "healthy" : "not healthy: " + passed.error().message);
   }
   void on_rank(std::uint64_t serial, const Result<std::int64_t>& number) {
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
-    to_core([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
+    core_->post([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
     if (std::exchange(has_rank_, rank.has_value()) && !number) {
       warn("--priority-from " + number.error().message +
            (request_.candidate.max_lag ? "; not campaigning" : "; ranking last"));

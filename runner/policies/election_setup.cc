@@ -43,7 +43,7 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   election::CandidateConfig config = request.candidate;
   const bool has_hook_guardian = needs_hook_guardian(request);
   config.process = HolderInfo::of_this_process({});
-  config.changing = config.awaits_rank = !request.priority_from.empty();
+  config.changing = !request.priority_from.empty();
   if (config.changing) config.rank.reset();
   config.healthy = !request.check.has_check();
   // The check and --priority-from are told who leads, too.

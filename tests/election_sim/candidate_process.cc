@@ -33,7 +33,7 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
     state_.config.inherits_demotion = world_.chance(1, 8);
     if (state_.config.inherits_demotion) candidacy_.value().inherit_demotion();
   }
-  if (state_.config.awaits_rank) {
+  if (state_.awaits_rank) {
     world_.after(world_.between(0ms, 200ms), [this] { set_rank(state_.config.rank); });
   }
   core_ = std::make_shared<election::CandidateCore>(client_, state_.config, sessions,
@@ -78,7 +78,7 @@ void CandidateProcess::set_healthy(bool healthy) {
 void CandidateProcess::set_rank(election::Rank rank) {
   executor_.post([this, rank] {
     state_.config.rank = rank;
-    state_.config.awaits_rank = false;
+    state_.awaits_rank = false;
     core_->set_rank(rank);
   });
 }

@@ -72,7 +72,7 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
 void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
   const std::string& who = service.config.value;
   if (!service.config.healthy) fail(who + " is promoted although it is not healthy");
-  if (service.config.awaits_rank) fail(who + " is promoted before its priority is known");
+  if (service.awaits_rank) fail(who + " is promoted before its priority is known");
   if (service.config.inherits_demotion) fail(who + " is promoted with an inherited demotion due");
   if (!snapshot_.is_head(order.key) && !excused_.contains(order.key)) {
     fail(who + " is promoted without the turn");

@@ -35,8 +35,9 @@ struct ServiceFaults {
 // The true state of one candidate's service.
 struct ServiceState {
   election::CandidateConfig config;  // with the present health and rank
-  bool gone = false;                 // crashed or finished
-  Instant awake_at{};                // the end of its last pause; Instant::max() during one
+  bool awaits_rank = config.changing;
+  bool gone = false;   // crashed or finished
+  Instant awake_at{};  // the end of its last pause; Instant::max() during one
   // From the order to lead until the demotion has succeeded.
   std::optional<election::Order> term{};
   std::optional<election::StopReason> stop{};  // the latest order to stop in that term

@@ -121,7 +121,6 @@ class ElectionSimulation final : public Simulation {
           candidate->set_rank(world.chance(1, 10) ? std::nullopt : draw_rank());
         }
       } else if (ending || world.chance(1, 2)) {
-        configs_[i].awaits_rank = configs_[i].changing;
         auto process =
             std::make_unique<CandidateProcess>(server, checker_, faults_, weather_, configs_[i]);
         candidate = process.get();

@@ -75,7 +75,6 @@ class FailoverSimulation final : public Simulation {
                                       .preempts = preempts,
                                       .patience = 200ms,
                                       .healthy = false,
-                                      .awaits_rank = true,
                                       .stays = true,
                                       .follows = true,
                                       .needs_entry = true,

@@ -12,24 +12,30 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/election/standing/entry_writer.h"
+#include "conclave/election/standing/entries.h"
 #include "conclave/election/standing/role.h"
 #include "conclave/election/standing/snapshot_reader.h"
 #include "conclave/session/turn/claim_machine.h"
-#include "conclave/session/turn/turn_machine.h"
+#include "conclave/session/turn/turn_config.h"
 
 namespace conclave::election {
+
+// A key that a candidate has for as long as it is in some role, such as an instance of a service.
+// That of the leader is the same for all candidates, so that it cannot name two.
+struct Announcement {
+  std::string key{};  // empty: none
+  std::string value{};
+};
 
 struct CandidateConfig {
   std::string name{};
   std::string value{};
   HolderInfo process{};
   Rank rank = 0;
-  bool changing = false;  // the rank is not fixed
+  bool changing = false;  // the rank is not fixed; it campaigns only after the first set_rank()
   bool preempts = false;
   Duration patience = std::chrono::seconds(2);  // see Preemption
   bool healthy = true;
-  bool awaits_rank = false;  // it campaigns only after the first set_rank()
   // An earlier process has left a demotion undone; it campaigns only after Report::demoted.
   bool inherits_demotion = false;
   bool opens_sessions = true;  // otherwise it has one, and ends with it

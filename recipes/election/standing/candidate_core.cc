@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/session/turn/turn_machine.h"
+
 namespace conclave::election {
 namespace {
 
@@ -14,15 +16,6 @@ CandidateConfig with_sessions(CandidateConfig config, bool opens_sessions) {
 }
 
 }  // namespace
-
-class CandidateCore::SessionWatch final : public session::SessionMember {
- public:
-  explicit SessionWatch(std::function<void(Error)> lost) : lost_(std::move(lost)) {}
-  void on_session_lost(const Error& reason) override { lost_(reason); }
-
- private:
-  std::function<void(Error)> lost_;
-};
 
 CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                              std::uint64_t seed)
@@ -55,6 +48,10 @@ auto CandidateCore::later(const std::uint64_t& serial, Then then) {
   };
 }
 
+void CandidateCore::post(std::function<void(CandidateCore&)> call) {
+  executor().post([self = shared_from_this(), call = std::move(call)] { call(*self); });
+}
+
 void CandidateCore::start(CandidateListener listener) {
   listener_ = std::move(listener);
   self_ = shared_from_this();
@@ -80,6 +77,11 @@ void CandidateCore::on_report(Report report, Fence followed) {
 void CandidateCore::quit() {
   machine_.quit(present());
   run();
+}
+
+void CandidateCore::resign() {
+  quit();
+  on_report(Report::demoted);
 }
 
 session::Moment CandidateCore::present() const {
@@ -110,18 +112,22 @@ void CandidateCore::on_opened(const Result<void>& opened) {
     return machine_.on_opened(present(), opened.error());
   }
   const auto id = static_cast<std::uint32_t>(session_->draw_nonce());
-  const auto lost = later(session_serial_, &CandidateCore::on_session_lost);
-  if (session_->lost().stop_requested()) lost(Error{Errc::session_lost, "the session is lost"});
-  session_watch_ = std::make_shared<SessionWatch>(lost);
-  session_->enlist(session_watch_);
+  if (session_->lost().stop_requested()) {
+    on_session_lost({Errc::session_lost, "the session is lost"});
+  } else {
+    session_->enlist(shared_from_this());
+  }
   machine_.on_opened(present(), CandidateMachine::Link{session_->lease(), id});
 }
 
 void CandidateCore::on_session_lost(const Error& reason) {
+  later(session_serial_, &CandidateCore::drop_session)(reason);
+}
+
+void CandidateCore::drop_session(const Error& reason) {
   ++turn_serial_;
   on_turn_lost_.reset();
   turn_.reset();
-  session_watch_.reset();
   session_.reset();
   machine_.on_session_lost(present(), reason);
 }
@@ -138,7 +144,7 @@ void CandidateCore::report(Enter enter) {
   turn_->start(later(turn_serial_, &CandidateCore::on_turn),
                later(turn_serial_, [](CandidateCore& self) {
                  self.machine_.on_waiting();
-                 if (self.listener_.waiting) self.listener_.waiting(self.turn_->key());
+                 self.listener_.waiting(self.turn_->key());
                }));
 }
 
@@ -166,29 +172,15 @@ void CandidateCore::report(const Order& order) {
   listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
 }
 
-void CandidateCore::report(ReadPosition read) {
-  if (listener_.read_position) listener_.read_position(read.serial);
-}
-
-void CandidateCore::report(const Remark& remark) {
-  if (listener_.remark) listener_.remark(remark.text);
-}
-
-void CandidateCore::report(const Trouble& trouble) {
-  if (listener_.trouble) listener_.trouble(trouble.error);
-}
-
 void CandidateCore::report(const Finished& finished) {
   stop();
   self_.reset();
   on_turn_lost_.reset();
   turn_.reset();
-  const auto tell = [told = std::exchange(listener_, {}).finished, finished] {
-    if (told) told(finished);
-  };
+  const auto tell = [told = std::exchange(listener_, {}).finished, finished] { told(finished); };
   const std::shared_ptr<session::SessionCore> session = std::move(session_);
   if (!session) return tell();
-  session->dismiss(session_watch_);
+  session->dismiss(shared_from_this());
   if (sessions_) {
     return session->close({Errc::session_lost, "the candidate has ended"},
                           [session, tell](const Result<void>&) { tell(); });

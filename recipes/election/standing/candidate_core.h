@@ -14,23 +14,23 @@
 
 namespace conclave::election {
 
-// What a candidate tells its user, in the executor's tasks. None may block; all but the first may
-// be empty.
+// What a candidate tells its user, in the executor's tasks. None may block.
 struct CandidateListener {
   // `turn` is set with Order::Kind::lead.
   std::function<void(const Order&, const std::shared_ptr<session::Claim>& turn)> order{};
-  std::function<void(const std::string& key)> waiting{};  // another is ahead of this key
-  std::function<void(const Error&)> trouble{};
-  std::function<void(const Finished&)> finished{};            // the last call
-  std::function<void(std::uint64_t serial)> read_position{};  // see ReadPosition
-  std::function<void(const std::string& text)> remark{};
+  std::function<void(const Finished&)> finished{};  // the last call
+  // The rest is optional. `waiting` tells that another candidate is ahead of `key`.
+  std::function<void(const std::string& key)> waiting = [](const std::string&) {};
+  std::function<void(const Error&)> trouble = [](const Error&) {};
+  std::function<void(std::uint64_t serial)> read_position = [](std::uint64_t) {};
+  std::function<void(const std::string& text)> remark = [](const std::string&) {};
 };
 
 // Runs a CandidateMachine with its sessions and turns. No call blocks.
 //
-// Threads: the executor's tasks. Lifetime: it keeps itself alive from start() until it has
-// finished, so call quit() and answer each Order::Kind::lead with Report::demoted.
-class CandidateCore final : public machine::Driver<CandidateCore> {
+// Threads: the executor's tasks, except for post(). Lifetime: it keeps itself alive from start()
+// until it has finished, so call quit() and answer each Order::Kind::lead with Report::demoted.
+class CandidateCore final : public machine::Driver<CandidateCore>, public session::SessionMember {
  public:
   // Opens one session after the other. `seed` must never be the same for two candidates.
   CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
@@ -38,6 +38,8 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   // Ends with that session.
   CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config);
 
+  // Makes `call` in a task of the executor.
+  void post(std::function<void(CandidateCore&)> call);
   void start(CandidateListener listener);
   void set_healthy(bool healthy);
   // `serial`: see ReadPosition.
@@ -46,9 +48,10 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   // a fence it is about the latest order.
   void on_report(Report report, Fence followed = {});
   void quit();
+  // quit(), for a service that has stopped already.
+  void resign();
 
  private:
-  class SessionWatch;
   friend Driver;
   CandidateMachine& machine() { return machine_; }
   session::Moment present() const;
@@ -59,13 +62,14 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   void report(Enter enter);
   void report(Leave);
   void report(const Order& order);
-  void report(ReadPosition read);
-  void report(const Remark& remark);
-  void report(const Trouble& trouble);
+  void report(ReadPosition read) { listener_.read_position(read.serial); }
+  void report(const Remark& remark) { listener_.remark(remark.text); }
+  void report(const Trouble& trouble) { listener_.trouble(trouble.error); }
   void report(const Finished& finished);
 
   void on_opened(const Result<void>& opened);
-  void on_session_lost(const Error& reason);
+  void on_session_lost(const Error& reason) override;
+  void drop_session(const Error& reason);
   void on_turn(const Result<void>& granted);
   // Makes a callback that calls `then(core, arguments…)` in a task of its own and runs the machine,
   // unless the candidate has gone on to another session or turn by then.
@@ -78,7 +82,6 @@ class CandidateCore final : public machine::Driver<CandidateCore> {
   std::optional<session::SessionConfig> sessions_;  // nullopt: it opens none
   Random random_;
   std::shared_ptr<session::SessionCore> session_;
-  std::shared_ptr<SessionWatch> session_watch_;
   std::uint64_t session_serial_ = 0;
   std::shared_ptr<session::Claim> turn_;
   std::unique_ptr<std::stop_callback<std::function<void()>>> on_turn_lost_;

@@ -329,7 +329,7 @@ std::vector<CandidateAction> CandidateMachine::take_actions() {
 
 Instant CandidateMachine::timer() const {
   if (finished_) return Instant::max();
-  return std::min({context_.wake_at, context_.reader.timer(), session_.timer()});
+  return std::min(context_.wake_at, context_.reader.timer());
 }
 
 }  // namespace conclave::election

@@ -26,7 +26,7 @@ CandidateMerit::CandidateMerit(CandidateContext& context, const CandidateMemory&
   facts_.may_pause = config.may_pause;
   facts_.never_leads = config.never_leads;
   facts_.max_lag = config.max_lag;
-  facts_.is_unread = config.awaits_rank || !config.rank;
+  facts_.is_unread = config.changing || !config.rank;
   if (!facts_.is_unread) facts_.position = config.rank;
 }
 

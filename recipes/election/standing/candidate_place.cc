@@ -18,11 +18,7 @@ constexpr Duration kGivingTimeout = std::chrono::seconds(1);
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
 
 session::TurnConfig turn_of(const CandidateConfig& config) {
-  session::TurnConfig turn;
-  turn.name = config.name;
-  turn.kind = "elect";
-  turn.value = config.value;
-  return turn;
+  return {.name = config.name, .kind = "elect", .value = config.value};
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ CandidateRole::CandidateRole(CandidateContext& context)
       health_(context.config.healthy ? Health::passing : Health::unchecked),
       rank_(context.config.rank),
       is_changing_(context.config.changing),
-      awaits_rank_(context.config.awaits_rank),
+      awaits_rank_(context.config.changing),
       inherits_demotion_(context.config.inherits_demotion),
       preemption_(context.config.patience) {}
 

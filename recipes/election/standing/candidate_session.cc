@@ -11,14 +11,12 @@ void CandidateSession::open_if_due(Instant now) {
 }
 
 void CandidateSession::on_opened(Instant now, const Result<Link>& link) {
-  const CandidateConfig& config = context_.config;
   phase_ = link ? Phase::open : Phase::closed;
   if (link) {
     link_ = *link;
     context_.reader.want(now, SnapshotReader::Interest::none);
     if (is_foreign_) return;
-    writer_.emplace(context_.keys, context_.keys.entry(link->lease, link->id), link->lease,
-                    config.as_leader, config.as_follower);
+    writer_.emplace(context_, context_.keys.entry(link->lease, link->id), link->lease);
   } else if (machine::is_transient(link.error().code)) {
     context_.warn({Errc::unavailable, link.error().message, link.error().reason});
     open_at_ = now + kPauseAfterLoss;
@@ -35,7 +33,6 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
   phase_ = Phase::closed;
   open_at_ = now + kPauseAfterLoss;
   writer_.reset();
-  request_ = 0;
   read_revision_ = 0;
   // The store may be another one by now, so the snapshot and the watches begin anew.
   context_.reader.want(now, SnapshotReader::Interest::none);
@@ -92,9 +89,7 @@ void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded
     if (own != nullptr && (!own->entry || lacks_ready)) invalidate();
   }
   const std::string record_key = is_recorded ? context_.keys.records + entry.candidate : "";
-  if (std::optional<Txn> write = writer.keep(now, entry.encode(), record_key, role)) {
-    request_ = context_.send(now, std::move(*write));
-  }
+  writer.keep(now, entry.encode(), record_key, role);
   if (announced != watched_key_ && writer.is_published()) {
     watched_key_ = announced;
     context_.actions.emplace_back(machine::StartWatch{
@@ -104,8 +99,7 @@ void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded
 }
 
 void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
-  if (!writer_ || request != request_) return;
-  request_ = 0;
+  if (!writer_ || request != writer_->request()) return;
   const std::int64_t written_at = writer_->revision();
   const Result<void> written = writer_->on_txn(now, answer);
   if (written) {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/entry_writer.h"
 
 namespace conclave::election {
 
@@ -54,7 +55,6 @@ class CandidateSession {
   bool is_withdrawn() const { return !writer_ || writer_->is_withdrawn(); }
   bool is_written() const { return writer_ && writer_->is_written(); }
   std::string entry_key() const { return writer_ ? writer_->entry_key() : ""; }
-  Instant timer() const { return writer_ ? writer_->timer() : Instant::max(); }
 
  private:
   enum class Phase : std::uint8_t { closed, opening, open, rolled_back };
@@ -68,7 +68,6 @@ class CandidateSession {
   Link link_;                          // valid while is_open()
   bool is_foreign_ = false;            // never reset
   std::optional<EntryWriter> writer_;  // set while is_open(), unless is_foreign_
-  std::uint64_t request_ = 0;          // the writer's unanswered one; 0: none
   std::string watched_key_;            // the announcement that is watched; empty: none
   std::int64_t read_revision_ = 0;     // of this session's latest snapshot
   std::optional<LeaseId> lost_lease_;  // of a lost session, until it is revoked

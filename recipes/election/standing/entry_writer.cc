@@ -4,24 +4,15 @@
 
 namespace conclave::election {
 
-EntryWriter::EntryWriter(Keys keys, std::string entry_key, LeaseId lease, Announcement as_leader,
-                         Announcement as_follower)
-    : keys_(std::move(keys)),
-      entry_key_(std::move(entry_key)),
-      lease_(lease),
-      as_leader_(std::move(as_leader)),
-      as_follower_(std::move(as_follower)) {}
-
-std::optional<Txn> EntryWriter::keep(Instant now, const std::string& entry,
-                                     const std::string& record_key, const PublishedRole& role) {
+void EntryWriter::keep(Instant now, const std::string& entry, const std::string& record_key,
+                       const PublishedRole& role) {
   if (role != wanted_) {
     wanted_ = role;
     ++wanted_serial_;
-    retry_at_ = Instant::max();
+    retry_at_ = {};
   }
-  if (now >= retry_at_) retry_at_ = Instant::max();
-  if (pending_ || retry_at_ != Instant::max()) return std::nullopt;
-  if (is_published() && entry + record_key == stored_entry_) return std::nullopt;
+  if (!context_.is_due(now, retry_at_) || request_ != 0) return;
+  if (is_published() && entry + record_key == stored_entry_) return;
   Txn txn;
   only_removes_ = is_full_ && !is_withdrawn();
   // The first write has all removals, too, so a missing right shows before the campaign.
@@ -32,15 +23,14 @@ std::optional<Txn> EntryWriter::keep(Instant now, const std::string& entry,
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     txn.failure.emplace_back(Get{.key = entry_key_});
     // etcd 3.4 does not look into nested transactions for missing rights. These keys never exist.
-    for (const Announcement* what : {&as_leader_, &as_follower_}) {
+    for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
     if (!is_published()) add_announcements(txn);
   }
   sent_entry_ = entry + record_key;
   sent_serial_ = wanted_serial_;
-  pending_ = true;
-  return txn;
+  request_ = context_.send(now, std::move(txn));
 }
 
 // Another process may have written the key since, so each removal compares the lease.
@@ -53,10 +43,10 @@ void EntryWriter::add_removals(Txn& txn) const {
     txn.success.emplace_back(std::move(own));
   };
   if (wanted_.kind != PublishedRole::Kind::leader) {
-    remove(keys_.ready);
-    remove(as_leader_.key);
+    remove(context_.keys.ready);
+    remove(context_.config.as_leader.key);
   }
-  if (wanted_.kind != PublishedRole::Kind::follower) remove(as_follower_.key);
+  if (wanted_.kind != PublishedRole::Kind::follower) remove(context_.config.as_follower.key);
 }
 
 void EntryWriter::add_announcements(Txn& txn) const {
@@ -64,18 +54,18 @@ void EntryWriter::add_announcements(Txn& txn) const {
     if (what.key.empty()) return;
     to.success.emplace_back(Put{.key = what.key, .value = what.value, .lease = lease_});
   };
-  if (wanted_.kind == PublishedRole::Kind::follower) announce(txn, as_follower_);
+  if (wanted_.kind == PublishedRole::Kind::follower) announce(txn, context_.config.as_follower);
   if (wanted_.kind != PublishedRole::Kind::leader) return;
   Txn guarded;
   guarded.compares.push_back(created_at(wanted_.key, wanted_.fence.revision));
-  if (!wanted_.ready.empty()) announce(guarded, {keys_.ready, wanted_.ready});
-  announce(guarded, as_leader_);
-  guarded.success.emplace_back(Delete{.key = keys_.given});
+  if (!wanted_.ready.empty()) announce(guarded, {context_.keys.ready, wanted_.ready});
+  announce(guarded, context_.config.as_leader);
+  guarded.success.emplace_back(Delete{.key = context_.keys.given});
   txn.success.emplace_back(std::move(guarded));
 }
 
 Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
-  pending_ = false;
+  request_ = 0;
   if (!answer) {
     const Error& error = answer.error();
     // It may have been carried out all the same.

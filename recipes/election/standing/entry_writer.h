@@ -1,25 +1,17 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/standing/candidate_context.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/fence.h"
 
 namespace conclave::election {
-
-// A key that a candidate has for as long as it is in some role, such as an instance of a service.
-// That of the leader is the same for all candidates, so that it cannot name two.
-struct Announcement {
-  std::string key{};  // empty: none
-  std::string value{};
-};
 
 // What a candidate tells others of its role.
 struct PublishedRole {
@@ -39,16 +31,16 @@ struct PublishedRole {
 // one cannot undo a later one.
 class EntryWriter {
  public:
-  EntryWriter(Keys keys, std::string entry_key, LeaseId lease, Announcement as_leader,
-              Announcement as_follower);
+  EntryWriter(CandidateContext& context, std::string entry_key, LeaseId lease)
+      : context_(context), entry_key_(std::move(entry_key)), lease_(lease) {}
 
-  // Returns the transaction to send, if the store has something else and none is under way.
+  // Sends a transaction, if the store has something else and none is under way.
   // `record_key`: where a copy of the entry is kept without a lease; empty: nowhere.
-  std::optional<Txn> keep(Instant now, const std::string& entry, const std::string& record_key,
-                          const PublishedRole& role);
+  void keep(Instant now, const std::string& entry, const std::string& record_key,
+            const PublishedRole& role);
   // Somebody may have deleted one of the keys, so the next write has them all.
   void invalidate() { ++wanted_serial_; }
-  // Errors: the store has refused; the writer tries again all the same.
+  // For the answer to request(). Errors: the store has refused; the writer tries again even so.
   Result<void> on_txn(Instant now, const Result<TxnResult>& answer);
 
   const std::string& entry_key() const { return entry_key_; }
@@ -59,19 +51,17 @@ class EntryWriter {
   // Whether it has no other role at least; a full store takes only that half.
   bool is_withdrawn() const { return withdrawn_serial_ == wanted_serial_; }
   // Whether the store has everything that was last given to keep().
-  bool is_written() const { return is_published() && !pending_ && !stored_entry_.empty(); }
+  bool is_written() const { return is_published() && request_ == 0 && !stored_entry_.empty(); }
   std::int64_t revision() const { return entry_revision_; }
-  Instant timer() const { return retry_at_; }
+  std::uint64_t request() const { return request_; }  // the unanswered one; 0: none
 
  private:
   void add_removals(Txn& txn) const;
   void add_announcements(Txn& txn) const;
 
-  Keys keys_;
+  CandidateContext& context_;
   std::string entry_key_;
   LeaseId lease_;
-  Announcement as_leader_;
-  Announcement as_follower_;
   PublishedRole wanted_;
   // Counts the changes of `wanted_`. The other three say which of them was last sent, is in the
   // store, and has had its removals carried out.
@@ -83,10 +73,10 @@ class EntryWriter {
   std::string stored_entry_;
   std::int64_t entry_revision_ = 0;
   bool is_answered_ = false;
-  bool pending_ = false;
+  std::uint64_t request_ = 0;
   bool only_removes_ = false;  // the request that is under way
   bool is_full_ = false;
-  Instant retry_at_ = Instant::max();
+  Instant retry_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
 };
 

@@ -117,10 +117,8 @@ const Term* Memory::last_promoted(std::size_t skipped) const {
 }
 
 const Term* Memory::last_of(std::string_view candidate) const {
-  for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
-    if (term->candidate == candidate) return &*term;
-  }
-  return nullptr;
+  const auto found = std::ranges::find(terms.rbegin(), terms.rend(), candidate, &Term::candidate);
+  return found == terms.rend() ? nullptr : &*found;
 }
 
 const Term* Memory::paused_term() const {

@@ -46,6 +46,7 @@ struct Pause {
   LeaseId lease = 0;  // the long lease of that key; 0: the store has lost it
   bool resuming = false;
 
+  Pause with_resuming(bool value) const { return {since_ms, key, lease, value}; }
   friend bool operator==(const Pause&, const Pause&) = default;
 };
 

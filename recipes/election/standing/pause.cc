@@ -43,9 +43,7 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
   if (const std::optional<Pause>& pause = snapshot.memory.pause) {
     if (pause->resuming) {
       has_begun_ = true;
-      Pause again = *pause;
-      again.resuming = false;
-      return write(clocks, snapshot, again);
+      return write(clocks, snapshot, pause->with_resuming(false));
     }
     const Place* head = snapshot.queue.empty() ? nullptr : &snapshot.queue.front();
     const bool may_confirm = head != nullptr && head->entry && head->entry->may_pause;
@@ -84,15 +82,11 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   const Term* term = snapshot.memory.paused_term();
   const bool is_promoted = term != nullptr && !term->demoted;
   if (is_promoted && snapshot.holder_of(pause->key) != nullptr) {
-    Pause ending = *pause;
-    ending.resuming = true;
-    if (!pause->resuming) write(clocks, snapshot, ending);
+    if (!pause->resuming) write(clocks, snapshot, pause->with_resuming(true));
     return;
   }
   if (is_promoted && !config_.force && !CONCLAVE_PLANTED(resumes_without_leader)) {
-    Pause again = *pause;
-    again.resuming = false;
-    if (pause->resuming) return write(clocks, snapshot, again);
+    if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
     return end(Error{Errc::refused,
                      "the leader " + term->leader + " has no process on " + term->host +
                          ", and its service was never demoted; start that candidate again, or "
