@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -26,27 +27,15 @@ constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
 
 // The flags of `elect`, but for those that supervisor_options() reads.
 struct ElectFlags {
-  enum class Action : std::uint8_t {
-    campaign,
-    listen,
-    leader,
-    list,
-    history,
-    hand_over,
-    step_down,
-    pause,
-    resume,
-    forget,
-    take_away
-  };
-  Action action = Action::campaign;
-  std::string name{};  // empty only for --list
+  std::string action{};  // the flag that chooses what to do; empty: it campaigns
+  std::string name{};    // empty only for --list
   std::string format{};
-  runner::ElectionRequest request{};  // to campaign
+  Result<PrintOptions> printing = PrintOptions();  // to campaign and to listen
+  runner::ElectionRequest request{};               // to campaign
   bool shows_vacancies = false;
   std::string candidate{};  // the VALUE of --hand-over or --forget
   bool force = false;
-  std::optional<Instant> deadline{};  // of the actions from `hand_over` to `resume`
+  std::optional<Instant> deadline{};  // of a hand-over, a pause or its end
   std::int64_t fence = 0;             // of --break
 };
 
@@ -130,69 +119,6 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
   return request;
 }
 
-// The flag that chooses what `elect` does, if it does not campaign.
-std::pair<std::string, ElectFlags::Action> election_action_of(const Arguments& arguments) {
-  using Action = ElectFlags::Action;
-  if (arguments.operands.empty()) return {"list", Action::list};
-  for (const auto& [flag, action] :
-       {std::pair("listen", Action::listen), std::pair("leader", Action::leader),
-        std::pair("list", Action::list), std::pair("history", Action::history),
-        std::pair("step-down", Action::step_down), std::pair("pause", Action::pause),
-        std::pair("resume", Action::resume)}) {
-    if (arguments.is_set(flag)) return {flag, action};
-  }
-  for (const auto& [flag, action] :
-       {std::pair("hand-over", Action::hand_over), std::pair("forget", Action::forget),
-        std::pair("break", Action::take_away)}) {
-    if (arguments.has(flag)) return {flag, action};
-  }
-  return {"", Action::campaign};
-}
-
-Result<ElectFlags> elect_flags(const Arguments& arguments) {
-  using Action = ElectFlags::Action;
-  const auto lines = hook_lines(arguments);
-  if (!lines) return lines.error();
-  if (const auto used = refuse_unused_check_flags(arguments, *lines); !used) return used.error();
-  const auto [flag, action] = election_action_of(arguments);
-  ElectFlags flags{.action = action,
-                   .format = arguments.text("write-out"),
-                   .shows_vacancies = arguments.is_set("vacancies"),
-                   .force = arguments.is_set("force")};
-  if (!arguments.operands.empty()) {
-    flags.name = arguments.operands.front();
-    if (flags.name.empty()) return usage_error("NAME must not be empty");
-  } else if (!arguments.is_set("list")) {
-    return usage_error("elect needs a NAME; only --list goes without one");
-  }
-  if (flags.force && action != Action::hand_over && action != Action::step_down &&
-      action != Action::resume) {
-    return usage_error("--force needs --hand-over, --step-down or --resume");
-  }
-  if (action == Action::campaign) {
-    if (arguments.operands.size() < 2) {
-      return usage_error(
-          "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
-    }
-    const auto request = candidate_flags(arguments, *lines);
-    if (!request) return request.error();
-    flags.request = *request;
-  } else if (action == Action::take_away) {
-    flags.fence = arguments.number("break");
-  } else if (action != Action::listen) {
-    if (const Result<bool> json = wants_json(arguments, "--" + flag); !json) return json.error();
-  }
-  if (action == Action::hand_over || action == Action::forget)
-    flags.candidate = arguments.text(flag);
-  if (action >= Action::hand_over && action <= Action::resume && arguments.has("timeout")) {
-    if (arguments.duration("timeout").count() <= 0) {
-      return usage_error("--timeout of --" + flag + " must be longer than 0");
-    }
-    flags.deadline = BootClock::now() + arguments.duration("timeout");
-  }
-  return flags;
-}
-
 // The leader's key as the store has it at a revision (0: the newest). If the key cannot be read, or
 // the format shows only key and value, makes the reply from `leader`.
 etcdserverpb::RangeResponse leader_reply(Client& client, const ElectFlags& flags,
@@ -213,19 +139,17 @@ etcdserverpb::RangeResponse leader_reply(Client& client, const ElectFlags& flags
 }
 
 int campaign(const Arguments& arguments, const ElectFlags& flags) {
-  const auto printing = print_options(arguments);
-  if (!printing) return fail(printing.error());
+  if (!flags.printing) return fail(flags.printing.error());
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   const auto print_leader = [&](Client& client, const Leader& leader) {
-    return print(formatted(*printing, leader_reply(client, flags, leader, 0)));
+    return print(formatted(*flags.printing, leader_reply(client, flags, leader, 0)));
   };
   return finish(arguments, runner::run_candidate(*options, flags.request, print_leader));
 }
 
-int listen(Client& client, const Arguments& arguments, const ElectFlags& flags) {
-  auto printing = print_options(arguments);
-  if (!printing) return fail(printing.error());
+int listen_to_election(Client& client, const ElectFlags& flags) {
+  if (!flags.printing) return fail(flags.printing.error());
   const bool simple = flags.format == "simple";
   // The observer would wait for ever for an unreachable store. This read comes first, so that a
   // wrong endpoint gives an error.
@@ -241,13 +165,14 @@ int listen(Client& client, const Arguments& arguments, const ElectFlags& flags) 
       // A reply without a key; as text, two empty lines in the place of key and value.
       etcdserverpb::RangeResponse nobody;
       nobody.mutable_header()->set_revision(change->revision);
-      const int status = simple ? print(std::string("\n\n")) : print(formatted(*printing, nobody));
+      const int status =
+          simple ? print(std::string("\n\n")) : print(formatted(*flags.printing, nobody));
       if (status != 0) return status;
       continue;
     }
     auto reply = leader_reply(client, flags, *change->leader, change->leader->mod_revision);
     reply.clear_count();
-    if (const int status = print(formatted(*printing, reply)); status != 0) return status;
+    if (const int status = print(formatted(*flags.printing, reply)); status != 0) return status;
   }
 }
 
@@ -299,7 +224,7 @@ int show_history(Client& client, const ElectFlags& flags) {
 }
 
 int pause_or_resume(Client& client, const ElectFlags& flags) {
-  const bool pauses = flags.action == ElectFlags::Action::pause;
+  const bool pauses = flags.action == "pause";
   const PauseOptions options{.force = flags.force, .deadline = flags.deadline};
   const auto done = pauses ? Election::pause(client, flags.name, options)
                            : Election::resume(client, flags.name, options);
@@ -330,7 +255,7 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
       .force = flags.force, .deadline = flags.deadline, .on_warning = [](const std::string& text) {
         say("warning: " + printable(text));
       }};
-  const auto done = flags.action == ElectFlags::Action::step_down
+  const auto done = flags.action == "step-down"
                         ? Election::step_down(client, flags.name, options)
                         : Election::hand_over(options, client, flags.name, flags.candidate);
   if (!done) return fail_in_election(flags, done.error());
@@ -345,24 +270,94 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
                " to " + who + fence);
 }
 
+int break_leader(Client& client, const ElectFlags& flags) {
+  return break_holder(client, flags.name, flags.fence);
+}
+
+// What `elect` does instead of campaigning.
+struct ElectAction {
+  std::string_view flag{};
+  int (*run)(Client&, const ElectFlags&) = nullptr;
+  bool has_value = false;
+  bool takes_timeout = false;
+  bool takes_force = false;
+};
+constexpr ElectAction kElectActions[] = {
+    {.flag = "listen", .run = listen_to_election},
+    {.flag = "leader", .run = show_leader},
+    {.flag = "list", .run = list_elections},
+    {.flag = "history", .run = show_history},
+    {.flag = "step-down", .run = hand_over_election, .takes_timeout = true, .takes_force = true},
+    {.flag = "pause", .run = pause_or_resume, .takes_timeout = true},
+    {.flag = "resume", .run = pause_or_resume, .takes_timeout = true, .takes_force = true},
+    {.flag = "hand-over",
+     .run = hand_over_election,
+     .has_value = true,
+     .takes_timeout = true,
+     .takes_force = true},
+    {.flag = "forget", .run = forget_candidate, .has_value = true},
+    {.flag = "break", .run = break_leader, .has_value = true}};
+
+// Without a flag for one, the action has no function.
+ElectAction elect_action_of(const Arguments& arguments) {
+  for (const ElectAction& action : kElectActions) {
+    if (arguments.operands.empty() && action.flag != "list") continue;
+    if (action.has_value ? arguments.has(action.flag) : arguments.is_set(action.flag))
+      return action;
+  }
+  return {};
+}
+
+Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& action) {
+  const auto lines = hook_lines(arguments);
+  if (!lines) return lines.error();
+  if (const auto used = refuse_unused_check_flags(arguments, *lines); !used) return used.error();
+  ElectFlags flags{.action = std::string(action.flag),
+                   .format = arguments.text("write-out"),
+                   .printing = print_options(arguments),
+                   .shows_vacancies = arguments.is_set("vacancies"),
+                   .force = arguments.is_set("force")};
+  if (!arguments.operands.empty()) {
+    flags.name = arguments.operands.front();
+    if (flags.name.empty()) return usage_error("NAME must not be empty");
+  } else if (flags.action != "list") {
+    return usage_error("elect needs a NAME; only --list goes without one");
+  }
+  if (flags.force && !action.takes_force) {
+    return usage_error("--force needs --hand-over, --step-down or --resume");
+  }
+  if (flags.action.empty()) {
+    if (arguments.operands.size() < 2) {
+      return usage_error(
+          "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
+    }
+    const auto request = candidate_flags(arguments, *lines);
+    if (!request) return request.error();
+    flags.request = *request;
+  } else if (flags.action == "break") {
+    flags.fence = arguments.number("break");
+  } else if (flags.action != "listen") {
+    if (const auto json = wants_json(arguments, "--" + flags.action); !json) return json.error();
+    if (action.has_value) flags.candidate = arguments.text(action.flag);
+  }
+  if (action.takes_timeout && arguments.has("timeout")) {
+    if (arguments.duration("timeout").count() <= 0) {
+      return usage_error("--timeout of --" + flags.action + " must be longer than 0");
+    }
+    flags.deadline = BootClock::now() + arguments.duration("timeout");
+  }
+  return flags;
+}
+
 }  // namespace
 
 int run_elect(const Arguments& arguments) {
-  using Action = ElectFlags::Action;
-  const auto flags = elect_flags(arguments);
+  const ElectAction action = elect_action_of(arguments);
+  const auto flags = elect_flags(arguments, action);
   if (!flags) return fail(flags.error());
-  if (flags->action == Action::campaign) return campaign(arguments, *flags);
+  if (action.run == nullptr) return campaign(arguments, *flags);
   auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  if (flags->action == Action::listen) return listen(*client, arguments, *flags);
-  if (flags->action == Action::leader) return show_leader(*client, *flags);
-  if (flags->action == Action::list) return list_elections(*client, *flags);
-  if (flags->action == Action::history) return show_history(*client, *flags);
-  if (flags->action == Action::forget) return forget_candidate(*client, *flags);
-  if (flags->action == Action::take_away) return break_holder(*client, flags->name, flags->fence);
-  if (flags->action == Action::pause || flags->action == Action::resume)
-    return pause_or_resume(*client, *flags);
-  return hand_over_election(*client, *flags);
+  return client ? action.run(*client, *flags) : fail(client.error());
 }
 
 }  // namespace conclave::cli

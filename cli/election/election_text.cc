@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/election/summary.h"
@@ -93,9 +94,6 @@ std::string election_text(const ElectionStatus& status) {
     }
   }
   if (status.pause) text += "The election is paused.\n";
-  const auto is_held = [](const CandidateStatus& one) {
-    return one.held_by_max_lag || one.waits_for_better;
-  };
   if (!status.leader_acts && std::ranges::any_of(status.aside, is_held)) {
     text += "Nobody leads: " + printable(vacancy_text(status)) + ".\n";
   }
@@ -115,18 +113,9 @@ Json election_json(const ElectionStatus& status) {
 }
 
 std::string history_text(const std::vector<TermRecord>& terms) {
-  std::vector<std::vector<std::string>> rows = {
-      {"FENCE", "LEADER", "HOST", "BEGAN", "ENDED", "REASON", "DEMOTED", "POSITION"}};
+  Rows rows = {{"FENCE", "LEADER", "HOST", "BEGAN", "ENDED", "REASON", "DEMOTED", "POSITION"}};
   for (const TermRecord& term : terms) rows.push_back(term_cells(term));
-  std::vector<std::string> lines(rows.size());
-  for (std::size_t column = 0, width = 0; column < rows.front().size(); ++column) {
-    const std::size_t indent = column == 0 ? 0 : width + 2;
-    for (std::size_t row = 0; row < rows.size(); ++row) {
-      lines[row].resize(indent, ' ');
-      width = std::max(width, lines[row].append(rows[row][column]).size());
-    }
-  }
-  return joined(lines, "\n") + "\n";
+  return aligned(rows);
 }
 
 Json history_json(const std::string& name, const std::vector<TermRecord>& terms) {

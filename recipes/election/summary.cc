@@ -24,10 +24,6 @@ CandidateList running_with(const ElectionStatus& status, Predicate holds) {
   return found;
 }
 
-bool is_held(const CandidateStatus& candidate) {
-  return candidate.held_by_max_lag || candidate.waits_for_better;
-}
-
 bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
   return status.leader_acts && candidate.contender.position == 1;
 }
@@ -112,6 +108,10 @@ void ElectionRecord::update(ElectionStatus newest, std::int64_t now_ms) {
        .fence = leader->fence,
        .began_ms = terms.empty() && leader->age ? now_ms - leader->age->count() : now_ms});
   if (terms.size() > kTermsMax) terms.erase(terms.begin());
+}
+
+bool is_held(const CandidateStatus& candidate) {
+  return candidate.held_by_max_lag || candidate.waits_for_better;
 }
 
 bool is_in_use(const ElectionStatus& status) {

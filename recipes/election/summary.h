@@ -28,6 +28,8 @@ summary::Summary summarize(ElectionRecord election);
 // Whether an election deserves to be shown. The cluster also remembers elections that were shut
 // down long ago; of those, only one with a maximum lag has data that somebody waits for.
 bool is_in_use(const ElectionStatus& status);
+// Whether a healthy candidate may not lead: it exceeds its maximum lag, or waits for a better one.
+bool is_held(const CandidateStatus& candidate);
 // Says in words what an operator should know about a candidate: "300 behind, out of sync". The
 // text is empty if there is nothing.
 std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate);
