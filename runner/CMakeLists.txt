@@ -3,13 +3,13 @@ conclave_room(runner
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc
           health/check_options.cc health/grpc_probe.cc
           health/http_probe.cc health/probe.cc health/probe_connection.cc health/shell_line.cc
-          hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc hooks/hook_folder.cc
+          hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc
           hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc
           permit/drain_machine.cc permit/pin_keeper.cc
           permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_policy.cc
           permit/rollout_run.cc permit/semaphore_host.cc permit/semaphore_policy.cc permit/settling.cc
           permit/state_directory.cc
-          policies/election.cc policies/election_checks.cc policies/election_setup.cc policies/election_wait.cc
+          policies/election.cc policies/election_checks.cc policies/election_setup.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
           supervisor/wait_machine.cc

@@ -2,12 +2,19 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <filesystem>
+#include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <utility>
 #include <vector>
 
+#include <unistd.h>
+
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/election/election_text.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -16,7 +23,6 @@
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/election/election.h"
-#include "conclave/runner/hooks/hook_folder.h"
 #include "conclave/runner/policies/election.h"
 
 namespace conclave::cli {
@@ -39,11 +45,46 @@ struct ElectFlags {
   std::int64_t fence = 0;             // of --break
 };
 
+// The files of a folder for --hooks. Each is named as the flag that it stands for.
+constexpr const char* kHookFiles[] = {"check", "priority-from", "on-leader", "on-follower",
+                                      "on-demote"};
+
+// For each of those files, the shell line that runs it. A file that is absent has no entry.
+using HookLines = std::map<std::string, std::string, std::less<>>;
+
+// Errors: invalid_argument: the folder has none of the files, or has one that cannot be run.
+Result<HookLines> read_hook_folder(const std::string& folder) {
+  namespace fs = std::filesystem;
+  const auto wrong = [](const std::string& why) {
+    return Error{Errc::invalid_argument, "--hooks: " + printable(why)};
+  };
+  std::error_code error;
+  const fs::path root = fs::absolute(folder, error);
+  if (!fs::is_directory(root, error)) {
+    return wrong(shell_word(folder) + (error ? ": " + error.message() : " is not a folder"));
+  }
+  HookLines lines;
+  for (const std::string name : kHookFiles) {
+    const std::string file = root / name;
+    if (fs::symlink_status(file, error).type() == fs::file_type::not_found) {
+      // The user would believe that this script runs.
+      if (!fs::exists(file + ".sh", error)) continue;
+      return wrong(std::string(file).append(".sh would not run; rename it to ").append(name));
+    }
+    if (!fs::is_regular_file(file, error) || ::access(file.c_str(), X_OK) != 0) {
+      return wrong(file + (error ? ": " + error.message() : " is not an executable file"));
+    }
+    lines[name] = "exec " + shell_word(file);
+  }
+  if (lines.empty()) return wrong(folder + " has none of the files " + joined(kHookFiles, ", "));
+  return lines;
+}
+
 // The shell lines of the hooks and of --priority-from, and the check of a folder. A flag overrides
 // the file of its name.
-Result<runner::HookLines> hook_lines(const Arguments& arguments) {
-  Result<runner::HookLines> lines = runner::HookLines();
-  if (arguments.has("hooks")) lines = runner::read_hook_folder(arguments.text("hooks"));
+Result<HookLines> hook_lines(const Arguments& arguments) {
+  Result<HookLines> lines = HookLines();
+  if (arguments.has("hooks")) lines = read_hook_folder(arguments.text("hooks"));
   if (!lines) return lines;
   if (arguments.has("check")) lines->erase("check");
   for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
@@ -60,7 +101,7 @@ Result<runner::HookLines> hook_lines(const Arguments& arguments) {
 }
 
 // A flag of a check that never runs would let the user believe that something is checked.
-Result<void> refuse_unused_check_flags(const Arguments& arguments, const runner::HookLines& lines) {
+Result<void> refuse_unused_check_flags(const Arguments& arguments, const HookLines& lines) {
   if (arguments.has("check") || lines.contains("check")) return {};
   for (const Flag& flag : kCheckFlags) {
     const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
@@ -72,8 +113,7 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const runner:
 }
 
 // The part of elect_flags() that reads a candidate's flags.
-Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments,
-                                                runner::HookLines lines) {
+Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, HookLines lines) {
   auto check = check_options(arguments);
   if (!check) return check.error();
   const bool has_folder = arguments.has("hooks");

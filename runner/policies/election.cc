@@ -3,6 +3,7 @@
 
 #include "conclave/runner/policies/election.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -24,10 +25,10 @@
 #include "conclave/runner/hooks/demotion_socket.h"
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
-#include "conclave/runner/policies/election_wait.h"
 #include "conclave/runner/policies/lock.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/queue_place.h"
 
 namespace conclave::runner {
 namespace {
@@ -56,6 +57,80 @@ class MainThreadCalls {
   std::mutex mutex_;
   std::vector<std::function<void()>> calls_;
   UniqueFd event_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+};
+
+// Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the
+// queue. The candidate's machine waits out every fault of the store, and this class asks a
+// WaitMachine when the process should give up instead.
+class ElectionWait {
+ public:
+  ElectionWait(Supervisor& supervisor, std::string name, const std::string& what)
+      : supervisor_(supervisor),
+        name_(std::move(name)),
+        machine_(what, supervisor.options().ttl, BootClock::now(), supervisor.options().timeout),
+        queue_options_(supervisor.wait_options(machine_, {}).queue_options(name_)) {}
+
+  // Another candidate is ahead of `key`.
+  void on_waiting(const std::string& key) {
+    on_store_answers();
+    key_ = key;
+    show_place_at_ = {};
+  }
+  void on_elected() {
+    on_store_answers();
+    key_.clear();
+    was_elected_ = true;
+  }
+
+  // Returns false if the wait should end.
+  bool on_trouble(const Error& error) {
+    const bool is_unreachable = error.code == Errc::unavailable;
+    const bool is_refused_login =
+        error.reason == ErrorReason::login_refused || error.reason == ErrorReason::login_required;
+    // After other errors the candidate keeps its place, and only goes without its entry.
+    const bool is_out_of_queue = is_unreachable || is_refused_login ||
+                                 error.code == Errc::session_lost || machine::is_store_full(error);
+    if (!is_out_of_queue || was_elected_) return true;
+    key_.clear();
+    const WaitMachine::Step step = is_unreachable ? machine_.on_no_session(BootClock::now(), error)
+                                                  : machine_.on_no_turn(BootClock::now(), error);
+    supervisor_.tell(step.notice);
+    fault_ = step.error;
+    return step.pause.has_value();
+  }
+
+  // Call it often. It may block for a read from the store.
+  void show_place() {
+    if (!queue_options_.on_wait || key_.empty()) return;
+    if (BootClock::now() < show_place_at_) return;
+    const auto read =
+        session::read_place(supervisor_.client(), name_, key_, place_.status.position);
+    place_ = read ? *read : session::QueuePlace{};
+    if (place_.status.position > 1) queue_options_.on_wait(place_.status);
+    show_place_at_ = BootClock::now() + std::max<Duration>(queue_options_.status_interval,
+                                                           session::status_lifetime(place_.keys));
+  }
+
+  // Why the wait has failed, given the error with which the candidate's machine has ended.
+  Error cause_of(const Error& error) const {
+    return fault_ && machine::is_transient(error.code) ? *fault_ : error;
+  }
+
+ private:
+  void on_store_answers() {
+    fault_.reset();
+    supervisor_.tell(machine_.on_session(BootClock::now()).notice);
+  }
+
+  Supervisor& supervisor_;
+  std::string name_;
+  WaitMachine machine_;
+  AcquireOptions queue_options_;
+  std::optional<Error> fault_;  // what keeps the candidate out of the queue
+  std::string key_;             // empty: the candidate is not waiting in the queue
+  session::QueuePlace place_;
+  Instant show_place_at_{};
+  bool was_elected_ = false;
 };
 
 class ElectionPolicy final : CandidacyPort {
