@@ -141,7 +141,7 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
   ElectionStatus status{.name = name, .revision = snapshot.revision};
   status.strays = std::move(state.strays);
   status.leader_acts = snapshot.acting_leader() != nullptr;
-  if (const election::Mark* request = snapshot.pending_request()) {
+  if (const election::Signal* request = snapshot.pending_request()) {
     if (const election::Place* to = snapshot.find(request->to)) status.successor = to->kv.value;
   }
   status.candidates.reserve(state.contenders.size());

@@ -25,7 +25,7 @@ struct PlantedBugs {
   // A candidate campaigns while its demotion is being repeated.
   bool stands_undemoted = false;
   // A leader that fails its check goes on.
-  bool ill_leader_stays = false;
+  bool unhealthy_leader_stays = false;
   // Followers do not wait for the leader's promotion.
   bool follows_unpromoted = false;
   // The leader is announced before its promotion has succeeded.

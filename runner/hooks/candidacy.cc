@@ -11,7 +11,7 @@ const char* stop_reason_text(election::StopReason reason) {
       return "a hand-over was asked for";
     case election::StopReason::quit:
       return "the candidate ends";
-    case election::StopReason::ill:
+    case election::StopReason::unhealthy:
       return "the check fails";
     case election::StopReason::promotion_failed:
       return "--on-leader has failed";

@@ -7,9 +7,9 @@
 namespace conclave::sim {
 
 using namespace std::chrono_literals;
-using election::Mark;
 using election::Order;
 using election::Place;
+using election::Signal;
 using election::Snapshot;
 using election::StopReason;
 
@@ -203,7 +203,7 @@ void ElectionChecker::on_revision() {
 
 void ElectionChecker::note_request(const ModelStore& store) {
   const KeyValue* stored = store.find(keys_.request);
-  request_ = stored != nullptr ? Mark::decode(stored->value) : std::nullopt;
+  request_ = stored != nullptr ? Signal::decode(stored->value) : std::nullopt;
   if (request_ && !request_->outcome.empty()) request_.reset();
 }
 
@@ -231,14 +231,14 @@ void ElectionChecker::on_removed(const Place& place, const Snapshot& before) {
     if (service->demotion_failed && service->stop != StopReason::hand_over) return;
     return fail(who + " loses the turn before its demotion has succeeded");
   }
-  const Mark* request = before.is_head(key) ? before.pending_request() : nullptr;
+  const Signal* request = before.is_head(key) ? before.pending_request() : nullptr;
   if (smooth_ && request != nullptr && stopped_for_[key] == before.request_revision &&
       snapshot_.find(request->to) != nullptr && !snapshot_.is_head(request->to)) {
     fail(who + " has stopped for a hand-over, and the successor does not get the turn");
   }
 }
 
-void ElectionChecker::on_request(const Mark& request) {
+void ElectionChecker::on_request(const Signal& request) {
   asked_.insert(request.key);
   if (request.by_operator) {
     chosen_.erase(request.key);
@@ -274,7 +274,7 @@ void ElectionChecker::on_new_head(const Snapshot& before) {
     count("turns passed");
     if (given_.contains(former.kv.key)) fail(former.kv.value + " passes on a turn it was given");
   }
-  const Mark* request = before.pending_request();
+  const Signal* request = before.pending_request();
   if (request == nullptr || request->to != key) return;
   if (request->by_operator) {
     chosen_.insert(key);

@@ -84,7 +84,7 @@ class ElectionChecker {
   void on_lead(const ServiceState& service, const election::Order& order);
   void on_stop(const ServiceState& service, election::StopReason reason);
   void on_revision();
-  void on_request(const election::Mark& request);
+  void on_request(const election::Signal& request);
   void on_new_head(const election::Snapshot& before);
   void on_removed(const election::Place& place, const election::Snapshot& before);
   void note_rivals();
@@ -104,7 +104,7 @@ class ElectionChecker {
   election::Keys keys_{kElectionName};
   std::deque<ServiceState> services_;
   election::Snapshot snapshot_;
-  std::optional<election::Mark> request_;  // pending, to whichever leader
+  std::optional<election::Signal> request_;  // pending, to whichever leader
   // Sets of keys in the queue.
   std::set<std::string> excused_;
   std::set<std::string> foreigners_;

@@ -295,7 +295,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(election, preempts_without_end), "round and round"},
        {PLANTED_BUG(election, hands_over_undemoted), "loses the turn before its demotion"},
        {PLANTED_BUG(election, stands_undemoted), "stands before its demotion"},
-       {PLANTED_BUG(election, ill_leader_stays), "goes on leading"},
+       {PLANTED_BUG(election, unhealthy_leader_stays), "goes on leading"},
        {PLANTED_BUG(election, follows_unpromoted), "whose promotion has not succeeded"},
        {PLANTED_BUG(election, announces_unpromoted), "announced before its promotion"},
        {PLANTED_BUG(election, demotes_announced), "demoted while it is announced"},

@@ -6,9 +6,9 @@
 namespace conclave::sim {
 
 using namespace std::chrono_literals;
-using election::Mark;
 using election::Order;
 using election::Place;
+using election::Signal;
 
 const Place* FailoverChecker::place_of(const Replica& replica) const {
   for (const Place& place : snapshot_.queue) {
@@ -50,7 +50,7 @@ void FailoverChecker::on_lead(const Replica& replica, const Order& order) {
   if (replica.config.never_leads) simulation_.fail(replica.config.value + " must never lead");
   if (!led_.insert(order.key).second) return simulation_.count("terms resumed");
   simulation_.count("terms");
-  const Mark given = given_[order.key];
+  const Signal given = given_[order.key];
   if (leader_ == nullptr || !snapshot_.is_head(order.key)) return;
   if (given.force) return simulation_.count("terms forced");
   if (replica.config.max_lag) check_max_lag(replica, order.key);
@@ -77,7 +77,7 @@ void FailoverChecker::check_max_lag(const Replica& replica, const std::string& k
   }
 }
 
-void FailoverChecker::check_preference(const Replica& replica, const Mark& given) {
+void FailoverChecker::check_preference(const Replica& replica, const Signal& given) {
   const std::string& who = replica.config.value;
   const Instant ended_at = ended_at_.value_or(now());
   const LeaseId lease = snapshot_.queue.front().kv.lease;
@@ -161,7 +161,7 @@ void FailoverChecker::check() {
     simulation_.fail("the leader loses its key in a pause");
   }
   if (snapshot_.request_revision == before.request_revision || !snapshot_.request) return;
-  const Mark& request = *snapshot_.request;
+  const Signal& request = *snapshot_.request;
   if (request.outcome == election::kRequestBehind)
     simulation_.count("hand-overs cancelled for lag");
   if (request.by_operator || !request.outcome.empty() || request.key != leader_key_) return;

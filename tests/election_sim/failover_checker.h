@@ -36,7 +36,7 @@ class FailoverChecker {
  private:
   void on_lead(const Replica& replica, const election::Order& order);
   void check_max_lag(const Replica& replica, const std::string& key);
-  void check_preference(const Replica& replica, const election::Mark& given);
+  void check_preference(const Replica& replica, const election::Signal& given);
   void note_leader();
   bool is_in_sync(const Replica& replica) const;
   const election::Place* place_of(const Replica& replica) const;
@@ -54,7 +54,7 @@ class FailoverChecker {
   std::map<LeaseId, Instant> opened_at_;           // when a session's first key came
   std::map<std::string, Instant> queued_at_;       // by key
   std::map<const Replica*, Instant> last_queued_;  // the last time that it had a key
-  std::map<std::string, election::Mark> given_;    // by key
+  std::map<std::string, election::Signal> given_;  // by key
   std::set<std::string> handed_over_;  // the keys to which a demoted leader has given the turn
 
   // The last term that the store has shown as promoted.

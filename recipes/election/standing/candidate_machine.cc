@@ -23,7 +23,7 @@ const char* recorded_reason(StopReason reason, bool is_preempted) {
       return is_preempted ? "preempted" : "hand-over";
     case StopReason::quit:
       return "quit";
-    case StopReason::ill:
+    case StopReason::unhealthy:
       return "unhealthy";
     case StopReason::promotion_failed:
       return "promotion-failed";
@@ -122,7 +122,7 @@ Entry CandidateMachine::entry() const {
 void CandidateMachine::note_stop() {
   if (role_.state() < RoleState::withdrawing || role_.is_cleaning_up()) return;
   const Snapshot* snapshot = context_.reader.snapshot();
-  const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   memory_.on_stopping(
       recorded_reason(role_.stop_reason(), request != nullptr && !request->by_operator));
 }
@@ -167,7 +167,8 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   const Term* own = memory_.view().find(memory_.own_term());
   if (own != nullptr && own->is_disputed) return StopReason::lost;
   if (context_.is_out_of_time(moment)) return StopReason::out_of_time;
-  if (!role_.is_healthy() && !CONCLAVE_PLANTED(ill_leader_stays)) return StopReason::ill;
+  if (!role_.is_healthy() && !CONCLAVE_PLANTED(unhealthy_leader_stays))
+    return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
   if (role_.state() == RoleState::leading && place_.is_asked()) return StopReason::hand_over;
   return std::nullopt;
@@ -232,11 +233,9 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();
   if (report == Report::demotion_given_up) memory_.waive_demotion();
-  if (is_of_term) {
-    if (report == Report::demotion_failed) place_.on_demotion_failed();
-    if (report == Report::demoted) {
-      place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);
-    }
+  if (report == Report::demotion_failed && is_of_term) place_.on_demotion_failed();
+  if (report == Report::demoted && is_of_term) {
+    place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);
   }
   advance(moment);
 }

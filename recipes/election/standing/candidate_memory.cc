@@ -28,9 +28,8 @@ void CandidateMemory::update(session::Moment moment) {
   if (const Rank& max_lag = context_.config.max_lag) view.find_disputes(snapshot->memory, *max_lag);
   // A short term may reach the store only after the next has begun, and must not count as later.
   // Under a maximum lag, a head that has yet to be promoted chooses again instead.
-  if (const Term* head =
-          snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
-      head != nullptr && !head->has_ended() && snapshot->memory.find(head->id) == nullptr &&
+  const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
+  if (head != nullptr && !head->has_ended() && snapshot->memory.find(head->id) == nullptr &&
       (head->promoted || !context_.config.max_lag) && !CONCLAVE_PLANTED(late_term_comes_last)) {
     view.make_latest(*head);
   }

@@ -67,7 +67,7 @@ void CandidateMerit::advance(Instant now, const Placement& placement) {
 void CandidateMerit::judge(Instant now, const Snapshot& snapshot, const Placement& placement) {
   const CandidateConfig& config = context_.config;
   if (config.remembers) note_terms();
-  const Mark* request = snapshot.pending_request();
+  const Signal* request = snapshot.pending_request();
   const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
                             request->to == placement.queue_key &&
                             memory_.view().vacant_after() == 0;
@@ -209,7 +209,7 @@ std::string CandidateMerit::find_hindrance(Instant now, const Snapshot& snapshot
                   !(first_ttl_ends_ && context_.is_due(now, *first_ttl_ends_));
 
   const Term* last = view.last_promoted();
-  const Mark* invitation = snapshot.invitation_for(placement.entry_key);
+  const Signal* invitation = snapshot.invitation_for(placement.entry_key);
   if (config.max_lag &&
       (invitation == nullptr || !invitation->force || CONCLAVE_PLANTED(ignores_force))) {
     if (last != nullptr && last->is_disputed) return std::string(kDisputed);

@@ -119,7 +119,8 @@ void CandidatePause::keep(Instant now, const Snapshot& snapshot, const Pause& pa
   const Place* own = snapshot.find(pause.key);
   txn.compares.push_back(created_at(pause.key, own != nullptr ? own->kv.create_revision : 0));
   add_leaders_keys(txn, pause.key, lease);
-  const Mark ready = snapshot.ready.value_or(Mark{.key = pause.key, .since_ms = pause.since_ms});
+  const Signal ready =
+      snapshot.ready.value_or(Signal{.key = pause.key, .since_ms = pause.since_ms});
   txn.success.emplace_back(
       Put{.key = context_.keys.ready, .value = ready.encode(), .lease = lease});
   request_ = context_.send(now, std::move(txn));
@@ -138,7 +139,7 @@ void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   const bool takes_back = may_recover && role_.may_lead() && has_data;
   if (!takes_back) {
     const Duration patience =
-        role_.is_ill() || lacks_data ? std::min(kRecoveryTime, config.ttl) : config.ttl;
+        role_.is_unhealthy() || lacks_data ? std::min(kRecoveryTime, config.ttl) : config.ttl;
     if (may_recover && !context_.is_due(now, since + patience)) return;
     clean_up();
     if (!role_.has_stopped()) return;
@@ -180,16 +181,15 @@ bool CandidatePause::take_back(const Snapshot& snapshot) {
 void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   revoke_long_lease(now);
   if (!memory_.owes_demotion()) return;
-  if (!snapshot.queue.empty()) {
-    const Place& head = snapshot.queue.front();
-    const bool is_of_candidate = head.term() == memory_.own_term() ||
-                                 (head.entry && head.entry->candidate == context_.candidate);
-    if (is_of_candidate && head.kv.lease != session_.link().lease && head.kv.lease != taken_to_) {
-      if (head.entry) other_entry_ = head.entry->key;
-      if (snapshot.memory_revision != taken_over_) taken_to_ = 0;
-      if (head.entry) clean_up_if_absent(head.entry->process);
-      return;
-    }
+  const Place* head = snapshot.head();
+  const bool is_of_candidate =
+      head != nullptr && (head->term() == memory_.own_term() ||
+                          (head->entry && head->entry->candidate == context_.candidate));
+  if (is_of_candidate && head->kv.lease != session_.link().lease && head->kv.lease != taken_to_) {
+    if (snapshot.memory_revision != taken_over_) taken_to_ = 0;
+    if (!head->entry) return;
+    other_entry_ = head->entry->key;
+    return clean_up_if_absent(head->entry->process);
   }
   // A process that has ended its term itself, and has outlived its key, sees to its own demotion.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;

@@ -30,7 +30,7 @@ const Snapshot* CandidatePlace::snapshot_as_head() const {
 
 bool CandidatePlace::is_asked() const {
   const Snapshot* snapshot = snapshot_as_head();
-  const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   return request != nullptr && snapshot->request_revision != cancelled_request_ &&
          !memory_.view().pause && request->to != key_ && snapshot->find(request->to) != nullptr &&
          obstacle_before(*snapshot, request->to) == nullptr;
@@ -166,7 +166,7 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
 // Every rule by which the head of the queue yields to another candidate belongs here.
 bool CandidatePlace::decide(session::Moment moment) {
   const bool resumes = state_ == State::resuming;
-  Mark given;
+  Signal given;
   if (!session_.is_foreign()) {
     const Snapshot* snapshot = snapshot_as_head();
     if (snapshot == nullptr) {
@@ -188,7 +188,7 @@ bool CandidatePlace::decide(session::Moment moment) {
       give(moment.now);
       return false;
     }
-    given = snapshot->given.value_or(Mark{});
+    given = snapshot->given.value_or(Signal{});
   }
   // The store has just answered, so a renewal that is overdue comes soon.
   if (context_.is_out_of_time(moment)) {
@@ -244,7 +244,7 @@ const Place* CandidatePlace::better_waiter(const Snapshot& snapshot) const {
 // Whether the pending hand-over has to wait until the successor has caught up.
 bool CandidatePlace::is_lag_guarded() const {
   const Snapshot* snapshot = snapshot_as_head();
-  const Mark* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   return context_.config.max_lag && (request == nullptr || !request->force) &&
          !CONCLAVE_PLANTED(hands_over_at_once);
 }
@@ -287,17 +287,18 @@ void CandidatePlace::give(Instant now) {
   if (context_.reader.snapshot() == nullptr || !may_send(now)) return;
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr) return leave();
-  const Mark* request = is_asked() ? snapshot->pending_request() : nullptr;
+  const Signal* request = is_asked() ? snapshot->pending_request() : nullptr;
   const Place* successor = request != nullptr         ? snapshot->find(request->to)
                            : state_ == State::passing ? better_waiter(*snapshot)
                                                       : nullptr;
   const bool is_unchecked = state_ == State::handing_over && is_lag_guarded() &&
                             snapshot->request_revision != caught_up_request_;
   if (successor == nullptr || is_unchecked) return leave();
-  std::optional<Mark> mark;
-  if (!is_store_full_) mark = request != nullptr ? *request : Mark{};
-  if (mark) mark->has_caught_up = state_ == State::handing_over && is_lag_guarded();
-  request_ = context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(mark)));
+  std::optional<Signal> signal;
+  if (!is_store_full_) signal = request != nullptr ? *request : Signal{};
+  if (signal) signal->has_caught_up = state_ == State::handing_over && is_lag_guarded();
+  request_ =
+      context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(signal)));
 }
 
 void CandidatePlace::leave() {
@@ -359,7 +360,7 @@ void CandidatePlace::on_quit(Instant now) {
 void CandidatePlace::answer_request(Instant now) {
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr || state_ != State::holding || snapshot->request_revision == 0) return;
-  const Mark* request = snapshot->pending_request();
+  const Signal* request = snapshot->pending_request();
   if (request != nullptr && role_.state() == CandidateRole::State::demotion_failed) {
     cancelled_request_ = snapshot->request_revision;
     cancelled_as_ = kRequestCancelled;
@@ -376,7 +377,7 @@ void CandidatePlace::answer_request(Instant now) {
   if (request == nullptr || is_store_full_) {
     txn.success.emplace_back(Delete{.key = key});
   } else {
-    Mark answer = *request;
+    Signal answer = *request;
     answer.outcome = is_cancelled ? cancelled_as_ : kRequestRefused;
     txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
   }
@@ -391,7 +392,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Place* own = snapshot->find(key_);
   const bool may_ask = state_ == State::waiting && !view.pause && own != nullptr && own->entry &&
                        (has_followed(view, *own->entry) || CONCLAVE_PLANTED(preempts_out_of_sync));
-  const std::optional<Mark> request =
+  const std::optional<Signal> request =
       preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
   context_.is_due(now, preemption.timer());
   if (!may_ask || !request || !may_send(now)) return;

@@ -78,7 +78,7 @@ class CandidatePlace {
   bool is_asked() const;
   const std::string& key() const { return key_; }
   Fence fence() const { return fence_; }
-  const Mark& ready() const { return ready_; }
+  const Signal& ready() const { return ready_; }
   Instant deadline() const { return has_led_ ? Instant::max() : context_.config.deadline; }
   std::optional<StopReason> last_term() const { return last_term_; }
 
@@ -106,7 +106,7 @@ class CandidatePlace {
   std::uint32_t keys_made_ = 0;          // makes each key differ from all earlier ones
   std::string key_;                      // the latest, also after it has left the queue
   Fence fence_;                          // of `key_`, once that has had the turn
-  Mark ready_;                           // what the leader publishes; valid while holding
+  Signal ready_;                         // what the leader publishes; valid while holding
   bool has_led_ = false;                 // never reset
   std::optional<StopReason> last_term_;  // why the last term ended, unless it was resumed
   Instant enter_at_{};                   // it does not enter earlier

@@ -115,7 +115,7 @@ void CandidateRole::demote(Instant now, StopReason reason) {
     state_ = State::withdrawing;
     stop_reason_ = reason;
     withdraw_by_ = is_announced ? now + kWithdrawalTimeout : now;
-    if (reason == StopReason::ill || reason == StopReason::out_of_time) {
+    if (reason == StopReason::unhealthy || reason == StopReason::out_of_time) {
       preemption_.on_broken_term(now);
     }
     return;

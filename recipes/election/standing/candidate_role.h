@@ -51,7 +51,7 @@ class CandidateRole {
   bool has_stopped() const { return state_ == State::idle || state_ == State::demotion_failed; }
   StopReason stop_reason() const { return stop_reason_; }
   bool is_healthy() const { return health_ == Health::passing; }
-  bool is_ill() const { return health_ == Health::failing; }
+  bool is_unhealthy() const { return health_ == Health::failing; }
   // Whether the service has yet to confirm let_go().
   bool is_letting_go() const { return is_letting_go_; }
   // Whether guard() is in force, and whether the service has confirmed it.

@@ -16,9 +16,9 @@ namespace {
 
 constexpr std::string_view kCandidateTag = "+elect-";
 
-std::optional<Mark> mark_about(const Snapshot& snapshot, const KeyValue& kv) {
-  std::optional<Mark> mark = Mark::decode(kv.value);
-  if (mark && snapshot.is_head(mark->key)) return mark;
+std::optional<Signal> signal_about(const Snapshot& snapshot, const KeyValue& kv) {
+  std::optional<Signal> signal = Signal::decode(kv.value);
+  if (signal && snapshot.is_head(signal->key)) return signal;
   return std::nullopt;
 }
 
@@ -41,7 +41,7 @@ const Entry* entry_for(const Keys& keys, const KeyValue& kv,
 
 void take_request(Snapshot& snapshot, const KeyValue& kv) {
   snapshot.request_revision = kv.mod_revision;
-  std::optional<Mark> request = Mark::decode(kv.value);
+  std::optional<Signal> request = Signal::decode(kv.value);
   if (!request) return;
   if (const Place* invited = snapshot.place_of(request->entry)) request->to = invited->kv.key;
   if (snapshot.is_head(request->key)) snapshot.request = request;
@@ -49,7 +49,7 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
     snapshot.invitation = request;
   }
-  // The former leader has died over the request, or the store was too full for the mark.
+  // The former leader has died over the request, or the store was too full for the signal.
   if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
 }
 
@@ -152,7 +152,7 @@ bool Entry::is_held_by_max_lag() const {
          hindrance == kDisputed;
 }
 
-Mark Mark::given() const {
+Signal Signal::given() const {
   return {.key = to,
           .by_operator = by_operator,
           .round = round,
@@ -161,7 +161,7 @@ Mark Mark::given() const {
           .has_caught_up = has_caught_up};
 }
 
-void Mark::describe(session::FieldCodec& codec) {
+void Signal::describe(session::FieldCodec& codec) {
   std::string asker = "operator";
   codec.always("key", key);
   codec.if_set("to", to);
@@ -174,13 +174,13 @@ void Mark::describe(session::FieldCodec& codec) {
   codec.if_set("caught_up", has_caught_up);
 }
 
-std::string Mark::encode() const {
+std::string Signal::encode() const {
   return session::encode_record(*this);
 }
 
-std::optional<Mark> Mark::decode(std::string_view value) {
+std::optional<Signal> Signal::decode(std::string_view value) {
   const std::optional<session::Fields> fields = session::Fields::decode(value);
-  return fields ? std::optional(session::decode_record<Mark>(*fields)) : std::nullopt;
+  return fields ? std::optional(session::decode_record<Signal>(*fields)) : std::nullopt;
 }
 
 Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
@@ -213,8 +213,8 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     if (!standing.contains(key)) snapshot.ineligible.push_back(std::move(entry));
   }
   for (const KeyValue& kv : own_kvs) {
-    if (kv.key == keys.ready) snapshot.ready = mark_about(snapshot, kv);
-    if (kv.key == keys.given) snapshot.given = mark_about(snapshot, kv);
+    if (kv.key == keys.ready) snapshot.ready = signal_about(snapshot, kv);
+    if (kv.key == keys.given) snapshot.given = signal_about(snapshot, kv);
     // The keys are sorted, so the request comes after the two above.
     if (kv.key == keys.request) take_request(snapshot, kv);
     if (kv.key == keys.memory) {
@@ -270,7 +270,7 @@ bool Snapshot::may_enter(std::string_view entry_key) const {
   return found != ineligible.end() && found->is_fit();
 }
 
-const Mark* Snapshot::pending_request() const {
+const Signal* Snapshot::pending_request() const {
   return request && request->outcome.empty() ? &*request : nullptr;
 }
 
@@ -289,7 +289,7 @@ const Entry* Snapshot::holder_of(std::string_view queue_key) const {
   return find_entry(*this, [&](const Entry& entry) { return entry.holds == queue_key; });
 }
 
-const Mark* Snapshot::invitation_for(std::string_view entry_key) const {
+const Signal* Snapshot::invitation_for(std::string_view entry_key) const {
   if (entry_key.empty()) return nullptr;
   if (given && given->entry == entry_key) return &*given;
   return invitation && invitation->entry == entry_key ? &*invitation : nullptr;

@@ -19,9 +19,9 @@ namespace conclave::election {
 // "name=value" a line; in <name> the characters / + % stand as %2f %2b %25.
 //
 //   +elect/<name>/c/<lease>-<id>   a native candidate, on its lease: an Entry
-//   +elect/<name>/s/ready          the leader's promotion has succeeded, on its lease: a Mark
-//   +elect/<name>/s/request        somebody asks the leader to hand over: a Mark
-//   +elect/<name>/s/given          the turn was passed or handed over: a Mark
+//   +elect/<name>/s/ready          the leader's promotion has succeeded, on its lease: a Signal
+//   +elect/<name>/s/request        somebody asks the leader to hand over: a Signal
+//   +elect/<name>/s/given          the turn was passed or handed over: a Signal
 //   +elect/<name>/s/memory         the last terms and a pause, without a lease: a Memory
 //   +elect/<name>/m/<candidate>    a candidate's *record*: its last Entry, without a lease
 //
@@ -124,7 +124,7 @@ inline constexpr std::string_view kNeverLeads = "it never leads";
 inline constexpr std::string_view kPaused = "the election is paused";
 
 // What a request, a given turn and a ready leader say.
-struct Mark {
+struct Signal {
   std::string key{};  // in the queue: of the leader, or of the one that was given the turn
   std::string to{};   // of a request: the successor's key
   bool by_operator = false;
@@ -137,10 +137,10 @@ struct Mark {
   bool has_caught_up = false;  // that successor has reached the leader's final position
 
   // Of a request: what its successor is told with the turn.
-  Mark given() const;
+  Signal given() const;
   void describe(session::FieldCodec& codec);
   std::string encode() const;
-  static std::optional<Mark> decode(std::string_view value);
+  static std::optional<Signal> decode(std::string_view value);
 };
 // The successor could not be given the turn; the leader has not stopped.
 inline constexpr std::string_view kRequestRefused = "refused";
@@ -170,12 +170,12 @@ struct Snapshot {
   std::vector<Place> queue{};          // the head leads
   std::vector<Entry> ineligible{};     // candidates that are not in the queue
   // Each is set only if it is about the head's term.
-  std::optional<Mark> ready{};
-  std::optional<Mark> given{};
-  std::optional<Mark> request{};
+  std::optional<Signal> ready{};
+  std::optional<Signal> given{};
+  std::optional<Signal> request{};
   std::int64_t request_revision = 0;  // of the request's key, whatever it says; 0: there is none
   // A pending request that names an entry. It is also set while nobody leads.
-  std::optional<Mark> invitation{};
+  std::optional<Signal> invitation{};
   Memory memory{};                         // as it is stored; see observe()
   std::int64_t memory_revision = 0;        // 0: there is none
   std::map<std::string, Entry> records{};  // by Entry::candidate
@@ -191,12 +191,13 @@ struct Snapshot {
   Version version() const { return {revision, readings_revision}; }
   bool is_head(std::string_view key) const { return !queue.empty() && queue.front().kv.key == key; }
   // Null: none.
+  const Place* head() const { return queue.empty() ? nullptr : &queue.front(); }
   const Place* find(std::string_view key) const;
   const Place* place_of(std::string_view entry_key) const;
   const Entry* entry_at(std::string_view entry_key) const;
   // Whether that entry's candidate is not in the queue, but could enter it if it were invited.
   bool may_enter(std::string_view entry_key) const;
-  const Mark* pending_request() const;
+  const Signal* pending_request() const;
   // The head, if others may act on it: its promotion has succeeded, or it is foreign.
   const Place* acting_leader() const;
   // The entry of a running process of that candidate; of several, one in the queue.
@@ -204,7 +205,7 @@ struct Snapshot {
   // The entry of a running process for which a pause keeps that key.
   const Entry* holder_of(std::string_view queue_key) const;
   // The request or the given turn with which an operator has invited that entry's candidate.
-  const Mark* invitation_for(std::string_view entry_key) const;
+  const Signal* invitation_for(std::string_view entry_key) const;
   // Adds to `known` what this snapshot shows, and nobody may have recorded yet: that a term has
   // ended, that a leader acts, and the leader's position.
   Memory observe(Memory known, std::int64_t now_ms) const;

@@ -84,7 +84,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   if (successor == nullptr) return invite(now, snapshot);
   invited_.clear();
   const Place& head = snapshot.queue.front();
-  const Mark* pending = snapshot.pending_request();
+  const Signal* pending = snapshot.pending_request();
   if (pending != nullptr && pending->to != successor->kv.key &&
       (pending->by_operator || successor == &head)) {
     const Place* other = snapshot.find(pending->to);
@@ -114,7 +114,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     may_be_stored_ = is_stored_ = true;
     return judge(now, snapshot);
   }
-  Mark request{.by_operator = true, .force = config_.force};
+  Signal request{.by_operator = true, .force = config_.force};
   if (config_.force && successor->entry) request.entry = successor->entry->key;
   send_request(now, snapshot, request_txn(keys_, snapshot, *successor, std::move(request)));
 }
@@ -155,7 +155,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     return fail(Errc::mismatch, place.label() + " cannot let " + best->process.label +
                                     " pass: it is another client or an older release");
   }
-  const Mark* pending = snapshot.pending_request();
+  const Signal* pending = snapshot.pending_request();
   if (pending != nullptr && pending->by_operator && pending->entry != best->key) {
     return fail(Errc::would_block, "another hand-over is under way");
   }
@@ -163,7 +163,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   if (config_.steps_down) config_.successor = best->process.label;
   invited_ = best->key;
   successor_key_.clear();
-  Mark request{.by_operator = true, .entry = invited_, .force = config_.force};
+  Signal request{.by_operator = true, .entry = invited_, .force = config_.force};
   Txn txn;
   txn.compares = {exists(invited_), modified_at(keys_.request, snapshot.request_revision)};
   if (!snapshot.queue.empty()) {
@@ -232,7 +232,7 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
         snapshot.queue.empty() ? "nobody leads" : "the turn is with " + snapshot.queue[0].label();
     return end(Error{Errc::refused, config_.successor + what + "; " + next});
   }
-  const std::optional<Mark>& request = snapshot.request;
+  const std::optional<Signal>& request = snapshot.request;
   const bool is_ours =
       request && request->by_operator &&
       (invited_.empty() ? request->to == successor_key_ : request->entry == invited_);

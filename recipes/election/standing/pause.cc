@@ -11,7 +11,7 @@ namespace {
 // Empty: the election can be paused.
 std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
   for (const Place& place : snapshot.queue) {
-    const bool is_head = &place == &snapshot.queue.front();
+    const bool is_head = &place == snapshot.head();
     const bool is_ours = session::has_our_tag(keys.queue, place.kv.key);
     if ((is_head || is_ours) && !(place.entry && place.entry->knows_pauses)) {
       return place.label() + " would ignore a pause: it is an older release or another client";
@@ -45,7 +45,7 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
       has_begun_ = true;
       return write(clocks, snapshot, pause->with_resuming(false));
     }
-    const Place* head = snapshot.queue.empty() ? nullptr : &snapshot.queue.front();
+    const Place* head = snapshot.head();
     const bool may_confirm = head != nullptr && head->entry && head->entry->may_pause;
     if (!may_confirm || head->entry.value().has_let_go) return succeed(snapshot);
     has_begun_ = true;

@@ -14,7 +14,7 @@ namespace conclave::election {
 enum class StopReason : std::uint8_t {
   hand_over,
   quit,
-  ill,
+  unhealthy,
   promotion_failed,
   out_of_time,  // the lease is about to end
   lost,         // the key or the session is gone; another may lead already

@@ -44,7 +44,7 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   for (const Place& place : snapshot.queue) {
     const bool is_last = place.kv.key == key;
     // A foreign candidate can be given the turn: nothing is asked of it, and it loses nothing.
-    if (is_last && &place != &snapshot.queue.front()) break;
+    if (is_last && &place != snapshot.head()) break;
     if (!is_native(place)) return &place;
     if (is_last) break;
   }
@@ -142,7 +142,8 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
   return best;
 }
 
-Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Mark request) {
+Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
+                Signal request) {
   request.key = snapshot.queue.front().kv.key;
   request.to = successor.kv.key;
   Txn txn = while_unchanged(keys, snapshot, successor);
@@ -151,7 +152,7 @@ Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& success
 }
 
 Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
-               std::optional<Mark> mark) {
+               std::optional<Signal> signal) {
   Txn txn = while_unchanged(keys, snapshot, successor);
   const std::ptrdiff_t between = &successor - snapshot.queue.data() - 1;
   for (std::ptrdiff_t i = 1; i <= std::min(between, kDisplacedAtOnceMax); ++i) {
@@ -159,16 +160,16 @@ Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successo
   }
   if (between > kDisplacedAtOnceMax) return txn;
   txn.success.emplace_back(Delete{.key = snapshot.queue.front().kv.key});
-  if (mark) {
+  if (signal) {
     txn.success.emplace_back(Delete{.key = keys.request});
-    mark->to = successor.kv.key;
-    txn.success.emplace_back(Put{.key = keys.given, .value = mark->given().encode()});
+    signal->to = successor.kv.key;
+    txn.success.emplace_back(Put{.key = keys.given, .value = signal->given().encode()});
   }
   return txn;
 }
 
-std::optional<Mark> Preemption::consider(Instant now, const Snapshot& snapshot,
-                                         const std::string& key) {
+std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot,
+                                           const std::string& key) {
   ask_at_ = Instant::max();
   const Place* own = snapshot.find(key);
   const Place* leader = snapshot.acting_leader();
@@ -202,7 +203,7 @@ std::optional<Mark> Preemption::consider(Instant now, const Snapshot& snapshot,
   const std::int64_t round = (was_calm_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
   if (round > kRoundsMax && !CONCLAVE_PLANTED(preempts_without_end)) return std::nullopt;
   const Instant due = higher_since + std::max(penalty_, changing ? patience_ : Duration(0));
-  if (now >= due) return Mark{.round = round};
+  if (now >= due) return Signal{.round = round};
   ask_at_ = due;
   return std::nullopt;
 }

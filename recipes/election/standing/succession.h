@@ -57,13 +57,13 @@ bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry&
 
 // Asks the head to hand over, if it still leads, the successor is still queued, and no other
 // request has come since the snapshot.
-Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Mark request);
+Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Signal request);
 
 // The head's transaction that deletes its key and all others ahead of the successor's. With very
-// many ahead it deletes only some of those, and has to be made again. `mark` tells the successor
+// many ahead it deletes only some of those, and has to be made again. `signal` tells the successor
 // that it keeps the turn; a full store takes none, and the request then stays in its place.
 Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
-               std::optional<Mark> mark);
+               std::optional<Signal> signal);
 
 // Decides when a candidate asks a working leader of a lower rank for the turn.
 //
@@ -80,7 +80,7 @@ class Preemption {
   explicit Preemption(Duration patience) : patience_(patience) {}
 
   // The request to make now, if any. `key`: this candidate's in the queue.
-  std::optional<Mark> consider(Instant now, const Snapshot& snapshot, const std::string& key);
+  std::optional<Signal> consider(Instant now, const Snapshot& snapshot, const std::string& key);
   Instant timer() const { return ask_at_; }
 
   void on_promoted(Instant now);

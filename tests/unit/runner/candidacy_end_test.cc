@@ -29,7 +29,7 @@ TEST(CandidacyEnd, EachWayToEndHasItsOutcome) {
       {{.last_term = hand_over}, plain},
       {{.last_term = hand_over, .has_command = true, .command_started = true}, gave_up, 121},
       {{.last_term = promotion_failed}, gave_up, 1},
-      {{.last_term = ill}, gave_up, 121},
+      {{.last_term = unhealthy}, gave_up, 121},
       {{.last_term = out_of_time}, gave_up, 121},
       {{.last_term = lost}, gave_up, 121},
   };
