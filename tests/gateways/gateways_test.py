@@ -71,7 +71,8 @@ class Gateways(ManualGateways):
         backends["b"].wait()
         killed_at = time.monotonic()
         backends["c"].kill()
-        self.until("the death", lambda: get(self.backend_ports["c"], "/")[0] == 0)
+        # A dying process may reset one connection and still accept the next.
+        self.until("the death", lambda: get(self.backend_ports["c"], "/")[1].startswith("ConnectionRefused"))
         dead_at = time.monotonic()
         [leader] = [port for port in self.members if "\netcd_server_is_leader 1" in get(port, "/metrics")[1]]
         self.members[leader].kill()
