@@ -108,13 +108,14 @@ TEST_F(AbsenceTest, ACommandOutlivesAnAbsenceOfHalfItsTtl) {
   const std::string url = store.endpoints()[0];
   ASSERT_TRUE(wait_until([&] { return succeeds(url, {"put", "k", "v"}); })) << store.log(0);
   const std::string ready = file("ready");
-  Process& lock = conclave(url, {"lock", "job", "--ttl", "8", "--", "sh", "-c",
-                                 "touch " + ready + "; sleep 12; exit 7"});
+  // The store has to start within a tenth or two of the TTL, also on a loaded machine.
+  Process& lock = conclave(url, {"lock", "job", "--ttl", "24", "--", "sh", "-c",
+                                 "touch " + ready + "; sleep 27; exit 7"});
   ASSERT_TRUE(wait_until([&] { return std::filesystem::exists(ready); })) << lock.output();
   // A client that renewed only every third of the TTL would do so now.
-  std::this_thread::sleep_for(2400ms);
+  std::this_thread::sleep_for(7400ms);
   store.kill(0);
-  std::this_thread::sleep_for(3500ms);  // and then the store needs time to start
+  std::this_thread::sleep_for(11500ms);  // and then the store needs time to start
   store.start(0);
   EXPECT_EQ(status_of(lock), 7) << lock.output();
 }
