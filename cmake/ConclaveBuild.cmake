@@ -113,8 +113,8 @@ function(conclave_test name)
   if(NOT TEST_TIMEOUT)
     set(TEST_TIMEOUT 120)
   endif()
-  if(CONCLAVE_SANITIZE STREQUAL "thread")
-    # Tests that copy much memory, such as LMDB's, take several times as long as under ASan.
+  if(CONCLAVE_SANITIZE)
+    # Simulations, and tests that copy much memory, take several times as long.
     math(EXPR TEST_TIMEOUT "${TEST_TIMEOUT} * 5")
   endif()
   if(core IN_LIST TEST_LABELS)
