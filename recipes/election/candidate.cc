@@ -14,6 +14,7 @@
 #include "conclave/base/backoff.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/election/standing/candidate_core.h"
+#include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/requeue_delay.h"
 
@@ -34,19 +35,17 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   void start() {
     CandidateListener listener;
-    listener.order = [self = shared_from_this()](const Order& order, const auto& turn) {
-      self->take(order, turn);
-    };
-    listener.trouble = [self = shared_from_this()](const Error& error) {
-      self->tell([&] { self->trouble_ = error; });
-    };
-    listener.finished = [self = shared_from_this()](const Finished& finished) {
-      self->following_.request_stop();
-      self->tell([&] { self->finished_ = finished; });
-    };
-    listener.read_position = [self = shared_from_this()](std::uint64_t serial) {
-      self->tell([&] { self->position_serial_ = serial; });
-    };
+    // The thread owns this object until the core has finished, and this object owns the core.
+    listener.order = machine::if_alive(
+        *this, [this](const Order& order, const auto& turn) { take(order, turn); });
+    listener.trouble =
+        machine::if_alive(*this, [this](const Error& error) { tell([&] { trouble_ = error; }); });
+    listener.finished = machine::if_alive(*this, [this](const Finished& finished) {
+      following_.request_stop();
+      tell([&] { finished_ = finished; });
+    });
+    listener.read_position = machine::if_alive(
+        *this, [this](std::uint64_t serial) { tell([&] { position_serial_ = serial; }); });
     core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
     on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_client(); });
     thread_ = std::thread([self = shared_from_this()] { self->run(); });

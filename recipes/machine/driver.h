@@ -1,7 +1,10 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <stop_token>
 #include <utility>
 #include <variant>
 
@@ -101,6 +104,12 @@ class Driver : public std::enable_shared_from_this<Host> {
     if (waits_) waits_->wake();
   }
 
+  // The host needs no other owner until stop(), or until its client is destroyed.
+  void keep_alive() {
+    self_ = this->shared_from_this();
+    on_shutdown_.emplace(executor().shutdown_token(), if_alive(*this, [this] { self_.reset(); }));
+  }
+
   // Cancels the watches, the timer and the waits. The driver then gives the machine no more input,
   // and ignores its actions.
   void stop() {
@@ -108,6 +117,7 @@ class Driver : public std::enable_shared_from_this<Host> {
     watches_.clear();
     executor().cancel(std::exchange(timer_, 0));
     if (waits_) waits_->close();
+    self_.reset();
   }
   bool stopped() const { return stopped_; }
 
@@ -197,6 +207,8 @@ class Driver : public std::enable_shared_from_this<Host> {
   Executor::TimerId timer_ = 0;
   std::shared_ptr<WaitList> waits_;  // made for the first wait
   bool stopped_ = false;
+  std::shared_ptr<Host> self_;
+  std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
 };
 
 }  // namespace conclave::machine

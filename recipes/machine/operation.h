@@ -60,7 +60,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   }
   // Like start(), but the driver keeps itself alive until the operation has ended.
   void start_detached() {
-    self_ = this->shared_from_this();
+    this->keep_alive();
     start();
   }
   void give_up(bool cancelled) {
@@ -78,7 +78,6 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   void report(Fact fact) {
     if (auto* ended = std::get_if<Ended<Value>>(&fact)) {
       this->stop();
-      self_.reset();
       on_end_(std::move(ended->result));
     } else if (on_fact_) {
       on_fact_(std::move(fact));
@@ -88,7 +87,6 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   std::shared_ptr<Operation> operation_;
   std::function<void(Result<Value>)> on_end_;
   std::function<void(Fact)> on_fact_;
-  std::shared_ptr<OperationDriver> self_;
 };
 
 // Blocks until the operation has ended. `on_fact` gets its other facts on the calling thread, so it

@@ -256,6 +256,23 @@ TEST_F(HandlesTest, AllMayOutliveTheirClientAndAreThenLost) {
   EXPECT_EQ(all->watcher.next().error().code, Errc::invalid_argument);
 }
 
+TEST_F(HandlesTest, CandidatesThatOutliveTheirClientFreeItAndTheirCallbacks) {
+  auto client = connect();
+  auto all = handles(*client);
+  const std::weak_ptr<void> memory = client->store().executor().keep_in_memory();
+  auto captured = std::make_shared<int>();
+  const std::weak_ptr<int> callback = captured;
+  CandidateOptions options;
+  options.on_demote = [captured = std::move(captured)] { return Result<void>(); };
+  {
+    const Candidate candidate = Candidate::start(*client, "e", "me", std::move(options)).value();
+    ASSERT_TRUE(test::wait_until([&] { return candidate.leads(); }));
+    client.reset();
+  }
+  all.reset();
+  EXPECT_TRUE(test::wait_until([&] { return callback.expired() && memory.expired(); }));
+}
+
 TEST_F(HandlesTest, AClientMayBeDestroyedOnItsOwnThread) {
   auto client = connect();
   const auto all = handles(*client);

@@ -54,7 +54,7 @@ void CandidateCore::post(std::function<void(CandidateCore&)> call) {
 
 void CandidateCore::start(CandidateListener listener) {
   listener_ = std::move(listener);
-  self_ = shared_from_this();
+  keep_alive();
   machine_.on_timer(present());
   run();
 }
@@ -174,7 +174,6 @@ void CandidateCore::report(const Order& order) {
 
 void CandidateCore::report(const Finished& finished) {
   stop();
-  self_.reset();
   on_turn_lost_.reset();
   turn_.reset();
   const auto tell = [told = std::exchange(listener_, {}).finished, finished] { told(finished); };

@@ -78,7 +78,6 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
 
   CandidateMachine machine_;
   CandidateListener listener_;
-  std::shared_ptr<CandidateCore> self_;
   std::optional<session::SessionConfig> sessions_;  // nullopt: it opens none
   Random random_;
   std::shared_ptr<session::SessionCore> session_;
