@@ -22,7 +22,8 @@ endif()
 conclave_test(known_bugs_test SOURCES known_bugs_test.cc stall_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
 add_test(NAME sim_cluster COMMAND sim --seeds 200)
-set_tests_properties(sim_cluster PROPERTIES TIMEOUT 600 LABELS sim PROCESSORS 2)
+# Under AddressSanitizer a seed takes over 4 s.
+set_tests_properties(sim_cluster PROPERTIES TIMEOUT 1800 LABELS sim PROCESSORS 2)
 add_test(NAME sim_same_twice
   COMMAND ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -DWORK=${CMAKE_CURRENT_BINARY_DIR}
           -P ${CMAKE_CURRENT_SOURCE_DIR}/same_twice.cmake)
