@@ -188,11 +188,24 @@ void RegistryChecker::check_not_dropped(const Shown& before, const DirectoryView
       // A restore also takes an operator's decisions back, and directories believe `draining`.
       if (known->decided || (present && present->decided)) continue;
       if (present && present->instance.status == InstanceStatus::draining) continue;
+      if (!present && was_restored_as_draining(known->instance, before.cluster)) continue;
       if (!present || !present->gets_requests()) {
         fail("a directory has dropped " + name + "/" + id + ", whose keys nobody has changed");
       }
     }
   }
+}
+
+// If a wipe follows at once, a directory has believed that backup without publishing a view of it.
+bool RegistryChecker::was_restored_as_draining(const Instance& instance, std::size_t after) const {
+  const std::string key = registry::instance_key(instance.service, instance.id);
+  for (std::size_t cluster = after + 1; cluster + 1 < histories_.size(); ++cluster) {
+    const Keys& backup = histories_[cluster].at(0);
+    if (!backup.contains(key)) continue;
+    const auto stored = registry::decode_instance(*parse_key(key), backup.at(key));
+    if (stored && stored->status == InstanceStatus::draining) return true;
+  }
+  return false;
 }
 
 // Searches the histories of all clusters, since a view may match more than one.

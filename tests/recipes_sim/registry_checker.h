@@ -71,6 +71,7 @@ class RegistryChecker {
   bool fits(const Shown& shown, const DirectoryView& view, std::size_t cluster) const;
   void check_not_emptied(const Shown& before, const DirectoryView& view);
   void check_not_dropped(const Shown& before, const DirectoryView& view);
+  bool was_restored_as_draining(const Instance& instance, std::size_t after) const;
   bool said_goodbye(const Instance& instance, std::int64_t after) const;
 
   ModelServer& server_;
