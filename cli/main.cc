@@ -36,6 +36,7 @@ int main(int argc, char** argv) {
   using namespace conclave::cli;  // NOLINT: the command's own main
   conclave::serve_as_first_process();
   conclave::client::turn_off_deadlock_search();
+  conclave::client::keep_openssl_at_exit();
   const std::vector<std::string> words(argv + 1, argv + argc);
   auto arguments = parse_arguments(words, all_verbs(), variable);
   if (!arguments) return fail(arguments.error());

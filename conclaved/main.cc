@@ -23,6 +23,7 @@
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/display.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/conclaved/certificate_monitor.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
@@ -374,6 +375,7 @@ int main(int argc, char** argv, char** envp) {
   const int signal_fd = take_signals();
   // Debian's gRPC searches for deadlocks in every lock, which costs a tenth of a call.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  conclave::client::keep_openssl_at_exit();
   umask(077);
   raise_open_file_limit();
   Environment environment;

@@ -17,9 +17,12 @@ void turn_off_deadlock_search() {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
 }
 
-void keep_grpc_until_exit() {
-  // One of those threads may still be closing a TLS connection while the process exits.
+void keep_openssl_at_exit() {
   OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+}
+
+void keep_grpc_until_exit() {
+  keep_openssl_at_exit();
   // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
   // Without `volatile` the compiler drops the pointer, and leak checkers report the channel.
   [[maybe_unused]] static const auto* const volatile idle = new std::shared_ptr<grpc::Channel>(
