@@ -8,8 +8,7 @@ conclave_room(conclaved
             cpp-jwt::cpp-jwt)
 target_compile_definitions(conclave_conclaved PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")
 
-conclave_program(conclaved SOURCES main.cc LINKS conclave_conclaved conclave_node
-                 absl::synchronization)
+conclave_program(conclaved SOURCES main.cc LINKS conclave_conclaved conclave_node)
 conclave_optimize_lightly(conclave_conclaved conclaved)
 # glibc's allocator takes a tenth of a call's processor time. The sanitizers have allocators of their own.
 if(NOT CONCLAVE_SANITIZE)

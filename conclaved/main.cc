@@ -10,7 +10,6 @@
 #include <mutex>
 #include <string_view>
 
-#include <absl/synchronization/mutex.h>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -374,7 +373,7 @@ int main(int argc, char** argv, char** envp) {
   conclave::serve_as_first_process();
   const int signal_fd = take_signals();
   // Debian's gRPC searches for deadlocks in every lock, which costs a tenth of a call.
-  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  conclave::client::turn_off_deadlock_search();
   conclave::client::keep_openssl_at_exit();
   umask(077);
   raise_open_file_limit();
