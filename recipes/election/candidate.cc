@@ -35,7 +35,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   void start() {
     CandidateListener listener;
-    // The thread owns this object until the core has finished, and this object owns the core.
+    // This object owns the core, so the core's callbacks must not own this object in turn. The
+    // thread keeps it alive until the core has finished.
     listener.order = machine::if_alive(
         *this, [this](const Order& order, const auto& turn) { take(order, turn); });
     listener.trouble =

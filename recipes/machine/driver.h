@@ -104,7 +104,7 @@ class Driver : public std::enable_shared_from_this<Host> {
     if (waits_) waits_->wake();
   }
 
-  // The host needs no other owner until stop(), or until its client is destroyed.
+  // Keeps the host alive, even without an owner, until it calls stop() or its client is destroyed.
   void keep_alive() {
     self_ = this->shared_from_this();
     on_shutdown_.emplace(executor().shutdown_token(), if_alive(*this, [this] { self_.reset(); }));

@@ -196,7 +196,8 @@ void RegistryChecker::check_not_dropped(const Shown& before, const DirectoryView
   }
 }
 
-// If a wipe follows at once, a directory has believed that backup without publishing a view of it.
+// A restore may bring an instance back as draining. If the store is wiped before the next view, no
+// view ever shows that status, so this searches the backups themselves.
 bool RegistryChecker::was_restored_as_draining(const Instance& instance, std::size_t after) const {
   const std::string key = registry::instance_key(instance.service, instance.id);
   for (std::size_t cluster = after + 1; cluster + 1 < histories_.size(); ++cluster) {
