@@ -7,3 +7,8 @@ conclave_room(front
           memory/response_bounds.cc memory/call_room.cc calls/unary_call.cc http/web_access.cc calls/renewal_rounds.cc calls/txn_stream_call.cc
   DEPENDS base api tls
   LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
+
+# Every call passes through this room. Its batch is so large that gcc would stop inlining halfway, even comparisons of
+# header names. A precompiled header would bring gcc's default limit back.
+target_compile_options(conclave_front PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=100>)
+set_target_properties(conclave_front PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
