@@ -5,6 +5,8 @@ conclave_test(conclaved_test
   LINKS conclave_client
   LABELS processes
   TIMEOUT 300)
-add_dependencies(conclaved_test conclaved conclave)
-target_compile_definitions(conclaved_test PRIVATE
+add_library(openssl_probe MODULE openssl_probe.cc)
+target_link_libraries(openssl_probe PRIVATE conclave_warnings OpenSSL::Crypto)
+add_dependencies(conclaved_test conclaved conclave openssl_probe)
+target_compile_definitions(conclaved_test PRIVATE OPENSSL_PROBE="$<TARGET_FILE:openssl_probe>"
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")

@@ -67,6 +67,29 @@ TEST_F(CertificatesTest, AServerMakesItsOwn) {
   EXPECT_NE(curl({}, port_).find("self-signed certificate"), std::string::npos);
 }
 
+// gRPC's threads outlive main, and one of them may still be closing a TLS connection.
+TEST_F(CertificatesTest, NeitherProgramFreesOpensslWhenItExits) {
+  const auto probed = [](std::vector<std::string> words) {
+    // AddressSanitizer otherwise insists on being the first library.
+    words.insert(words.begin(), {"/usr/bin/env", std::string("LD_PRELOAD=") + OPENSSL_PROBE,
+                                 "ASAN_OPTIONS=verify_asan_link_order=0"});
+    return words;
+  };
+  const std::string bin = CONCLAVE_BIN_DIR;
+  const std::string ca = install("ca", ca_);
+  const std::string own = install("own", issue_for_loopback("server"));
+  Process server(probed({bin + "/conclaved", "--data-dir", data_dir(), "--listen-client-urls",
+                         url(port_), "--cert-file", own, "--key-file", own}),
+                 log_path());
+  ASSERT_TRUE(comes_to_log(server, "ready to serve")) << server.output();
+  EXPECT_EQ(
+      run(probed({bin + "/conclave", "--endpoints", url(port_), "--cacert", ca, "put", "k", "v"})),
+      "OK\nOpenSSL is usable\n");
+  server.kill(SIGTERM);
+  EXPECT_EQ(server.wait(), 0);
+  EXPECT_TRUE(server.output().ends_with("OpenSSL is usable\n")) << server.output();
+}
+
 TEST_F(CertificatesTest, AnExpiryIsAnnouncedAndAnExpiredRenewalIsNotUsed) {
   const std::string ca = install("ca", ca_);
   const std::string own = install("own", issue_for_loopback("server", 1200));
