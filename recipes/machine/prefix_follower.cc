@@ -24,7 +24,9 @@ PrefixFollower::PrefixFollower(FollowOptions options)
     : options_(std::move(options)),
       phase_(options_.after != 0 ? Phase::resuming : Phase::loading),
       revision_(options_.after),
-      digest_(options_.key, options_.range_end, options_.detail) {}
+      // Only probes compare keys and values.
+      digest_(options_.key, options_.range_end,
+              options_.probe_interval > Duration(0) ? options_.detail : Detail::count) {}
 
 void PrefixFollower::assume(std::span<const KeyValue> kvs) {
   assumes_keys_ = true;

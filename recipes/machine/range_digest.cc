@@ -38,6 +38,7 @@ RangeDigest::Entry RangeDigest::entry_of(const KeyValue& kv) const {
 void RangeDigest::assign(std::span<const KeyValue> kvs, std::int64_t count) {
   size_ = count;
   entries_.clear();
+  if (range_.count_only) return;
   for (const KeyValue& kv : kvs) entries_.emplace_hint(entries_.end(), kv.key, entry_of(kv));
 }
 
