@@ -129,6 +129,7 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
                                       "damaged and has to be deleted by force"};
     }
   }
+  snapshot.holders.reserve(entries.size());
   std::vector<KeyValue> timer_keys;
   for (const KeyValue* kv : entries) {
     if (kv->key.starts_with(keys.timers)) timer_keys.push_back(*kv);

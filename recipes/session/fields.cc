@@ -24,6 +24,7 @@ std::string escape(std::string_view text) {
 }
 
 std::string unescape(std::string_view text) {
+  if (text.find('\\') == std::string_view::npos) return std::string(text);
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '\\' && i + 1 < text.size()) {
@@ -85,24 +86,31 @@ std::optional<Fields> Fields::decode(std::string_view text) {
     const std::string_view line = take_until(text, '\n');
     const std::size_t equals = line.find('=');
     if (equals == std::string_view::npos) return std::nullopt;
-    fields.set(std::string(line.substr(0, equals)), unescape(line.substr(equals + 1)));
+    // encode() has sorted the names, so the end is nearly always the right place.
+    fields.fields_.insert_or_assign(fields.fields_.end(), std::string(line.substr(0, equals)),
+                                    unescape(line.substr(equals + 1)));
   }
   return fields;
 }
 
+std::string_view FieldCodec::full_name(std::string_view name) {
+  if (prefix_size_ == 0) return name;
+  return prefixed_name_.erase(prefix_size_).append(name);
+}
+
 void FieldCodec::always(const char* name, std::string& text) {
-  if (!reads_) return fields_.set(prefix_ + name, text);
-  text = fields_.text(prefix_ + name);
+  if (!reads_) return fields_.set(std::string(full_name(name)), text);
+  text = fields_.text(full_name(name));
 }
 
 void FieldCodec::always(const char* name, std::int64_t& number) {
-  if (!reads_) return fields_.set(prefix_ + name, number);
-  number = fields_.bounded_number(prefix_ + name);
+  if (!reads_) return fields_.set(std::string(full_name(name)), number);
+  number = fields_.bounded_number(full_name(name));
 }
 
 void FieldCodec::always(const char* name, std::chrono::milliseconds& length) {
-  if (!reads_) return fields_.set(prefix_ + name, length.count());
-  length = std::chrono::milliseconds(fields_.bounded_number(prefix_ + name));
+  if (!reads_) return fields_.set(std::string(full_name(name)), length.count());
+  length = std::chrono::milliseconds(fields_.bounded_number(full_name(name)));
 }
 
 void FieldCodec::if_set(const char* name, std::string& text) {
@@ -114,23 +122,23 @@ void FieldCodec::if_set(const char* name, std::int64_t& number) {
 }
 
 void FieldCodec::if_set(const char* name, std::vector<std::string>& lines) {
-  if (!reads_) return fields_.set_lines(prefix_ + name, lines);
-  lines = fields_.lines(prefix_ + name);
+  if (!reads_) return fields_.set_lines(std::string(full_name(name)), lines);
+  lines = fields_.lines(full_name(name));
 }
 
 void FieldCodec::if_set(const char* name, bool& flag) {
-  std::string value = "1";
-  if_set(name, flag, value);
+  if (reads_) flag = fields_.has(full_name(name));
+  if (!reads_ && flag) fields_.set(std::string(full_name(name)), 1);
 }
 
 void FieldCodec::if_set(const char* name, bool& flag, std::string& reason) {
-  if (reads_) flag = fields_.has(prefix_ + name);
+  if (reads_) flag = fields_.has(full_name(name));
   if (reads_ || flag) always(name, reason);
 }
 
 void FieldCodec::always_unbounded(const char* name, std::int64_t& number) {
-  if (!reads_) return fields_.set(prefix_ + name, number);
-  number = fields_.number(prefix_ + name).value_or(0);
+  if (!reads_) return fields_.set(std::string(full_name(name)), number);
+  number = fields_.number(full_name(name)).value_or(0);
 }
 
 void FieldCodec::if_set_unbounded(const char* name, std::int64_t& number) {
@@ -138,8 +146,8 @@ void FieldCodec::if_set_unbounded(const char* name, std::int64_t& number) {
 }
 
 void FieldCodec::if_set_unbounded(const char* name, std::optional<std::int64_t>& number) {
-  if (reads_) number = parse_integer<std::int64_t>(fields_.text(prefix_ + name));
-  if (!reads_ && number) fields_.set(prefix_ + name, *number);
+  if (reads_) number = parse_integer<std::int64_t>(fields_.text(full_name(name)));
+  if (!reads_ && number) fields_.set(std::string(full_name(name)), *number);
 }
 
 }  // namespace conclave::session

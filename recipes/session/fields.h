@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -59,7 +60,10 @@ class FieldCodec {
 
   // `prefix` is put before each name, for one of several records in the same value.
   FieldCodec(Fields& fields, Direction direction, std::string prefix = {})
-      : fields_(fields), reads_(direction == Direction::read), prefix_(std::move(prefix)) {}
+      : fields_(fields),
+        reads_(direction == Direction::read),
+        prefix_size_(prefix.size()),
+        prefixed_name_(std::move(prefix)) {}
 
   void always(const char* name, std::string& text);
   void always(const char* name, std::int64_t& number);  // see Fields::bounded_number()
@@ -77,9 +81,13 @@ class FieldCodec {
   void if_set_unbounded(const char* name, std::optional<std::int64_t>& number);
 
  private:
+  // The name with its prefix. Valid until the next call.
+  std::string_view full_name(std::string_view name);
+
   Fields& fields_;
   bool reads_;
-  std::string prefix_;
+  std::size_t prefix_size_;
+  std::string prefixed_name_;
 };
 
 // `fields` may have further fields, which describe() does not name.
