@@ -8,6 +8,7 @@ namespace {
 machine::FollowOptions candidates_of(const std::string& name, std::int64_t after) {
   auto options = machine::FollowOptions::of_prefix(session::queue_prefix(name));
   options.after = after;
+  options.waits_for_watch = true;
   return options;
 }
 

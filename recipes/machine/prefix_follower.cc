@@ -201,7 +201,13 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
     if (is_of_present && sent.probe.get.count_only) sample_if_due(now);
     return;
   }
-  if (!is_of_present || mismatch_revision_ == revision_) return reload(now);
+  if (!is_of_present) return reload(now);
+  if (mismatch_revision_ == revision_) {
+    if (!options_.waits_for_watch) return reload(now);
+    actions_.emplace_back(StopWatch{});
+    retry_at_ = Instant::max();
+    start_watch();
+  }
   // Events may be on their way. The store's past cannot change, so the same probe of it decides.
   mismatch_revision_ = sent.revision;
   probes_until_count_ = 0;

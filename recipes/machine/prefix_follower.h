@@ -32,6 +32,9 @@ struct FollowOptions {
   Detail detail = Detail::values;  // of Loaded; events always have their values
   // Try again once a second after the store has refused a request, instead of ending.
   bool retries_refusals = false;
+  // If probes find changes that a silent watch has not delivered, start the watch again instead of
+  // reading the range. That suits an owner that needs every change more than the latest state.
+  bool waits_for_watch = false;
   // 0: no probes. That suits an owner with a lease, which learns of a replaced store by losing it.
   Duration probe_interval = std::chrono::seconds(5);
   // How much the probes may read, on average, to compare keys and values.
@@ -69,7 +72,8 @@ using FollowAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanc
 // - the watch ends because the store lacks its revisions,
 // - the cluster id changes, or the store's revision is below the follower's,
 // - a probe at the follower's own revision finds other keys than the follower has,
-// - two probes of the present find other keys, and the watch has delivered nothing between them, or
+// - two probes of the present find other keys, and the watch has delivered nothing between them,
+//   unless `waits_for_watch` is set, or
 // - the watch does not deliver the owner's own write; see expect_write().
 //
 // A host can run a follower directly (driver.h, blocking_follower.h), or a machine can derive from

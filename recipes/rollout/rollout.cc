@@ -338,6 +338,7 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   Executor& executor = store_->executor();
   auto options = machine::FollowOptions::of_prefix(keys.shared);
   options.after = plan->revision;
+  options.waits_for_watch = true;
   machine::BlockingFollower follower(*store_, std::move(options));
   if (wait.on_note) wait.on_note("watching " + name_);
   EventReader reader(keys);

@@ -350,6 +350,40 @@ TEST(PrefixFollower, ReadsTheChangesWhileTheStoreRefusesEveryWatch) {
   }
 }
 
+TEST(PrefixFollower, AnOwnerThatWaitsForALateWatchMissesNothing) {
+  for (const bool is_replaced : {false, true}) {
+    Range range(1, {});
+    Range other(2, {});
+    fill(range.server.store(), 2);
+    for (const int count : {1, 1, 9}) fill(other.server.store(), count);
+    sim::ModelStore* store = &range.server.store();
+    FollowOptions options = FollowOptions::of_prefix("r/");
+    options.waits_for_watch = true;
+    PrefixFollower follower(options);
+    std::vector<bool> gaps;  // of each load
+    int watches = 0;
+    Instant now{};
+    for (follower.start(now); now < Instant{} + 30s;) {
+      const std::vector<FollowAction> actions = follower.take_actions();
+      if (actions.empty()) follower.on_timer(now = std::max(now, follower.timer()));
+      for (const FollowAction& action : actions) {
+        if (const auto* send = std::get_if<SendGet>(&action)) {
+          follower.on_get(now, send->request, store->get(send->get));
+        } else if (std::holds_alternative<StartWatch>(action)) {
+          ++watches;
+          follower.on_watch(now, {.kind = WatchNotice::Kind::created});
+        } else if (const auto* loaded = std::get_if<Loaded>(&action)) {
+          if (gaps.empty()) fill(*store, 3);
+          if (is_replaced) store = &other.server.store();
+          gaps.push_back(loaded->gap);
+        }
+      }
+    }
+    EXPECT_EQ(gaps, (is_replaced ? std::vector{false, true} : std::vector{false}));
+    EXPECT_GT(watches, 1);
+  }
+}
+
 TEST(PrefixFollower, ACountAloneFollowsEventsAndFindsAReplacedStore) {
   Range range(1, {});
   fill(range.server.store(), 20);
