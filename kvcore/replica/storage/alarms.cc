@@ -1,6 +1,5 @@
 #include "conclave/replica/storage/alarms.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -73,8 +72,12 @@ bool Alarms::raised_by_quota(std::uint64_t member) const {
   return found != alarms_.end() && found->second;
 }
 
-bool Alarms::any_by_quota() const {
-  return std::ranges::any_of(alarms_, [](const auto& alarm) { return alarm.second; });
+std::vector<std::uint64_t> Alarms::members_over_quota() const {
+  std::vector<std::uint64_t> members;
+  for (const auto& [key, by_quota] : alarms_) {
+    if (by_quota) members.push_back(key.second);
+  }
+  return members;
 }
 
 void Alarms::list(AlarmType type, AlarmResponse& response) const {

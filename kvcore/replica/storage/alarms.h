@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "conclave/api/errors.h"
 #include "conclave/api/rpc.pb.h"
@@ -39,7 +40,8 @@ class Alarms {
   }
   // Whether that member's quota raised it, and no operator has raised it since.
   bool raised_by_quota(std::uint64_t member) const;
-  bool any_by_quota() const;
+  // The members for which raised_by_quota() holds.
+  std::vector<std::uint64_t> members_over_quota() const;
   // Lists the alarms of one type, or of all (NONE), ordered by type and member.
   void list(etcdserverpb::AlarmType type, etcdserverpb::AlarmResponse& response) const;
 

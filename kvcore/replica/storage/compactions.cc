@@ -24,7 +24,8 @@ void Compactions::propose_if_due(Instant now) {
   const std::uint64_t quota = core_.options.quota_bytes;
   // A member that is out of space raises the alarm for the whole cluster. Then keep as little
   // history as if this store were full.
-  const std::uint64_t used = core_.state.alarms().any_by_quota() ? quota : quota_.size_in_use();
+  const bool is_any_full = !core_.state.alarms().members_over_quota().empty();
+  const std::uint64_t used = is_any_full ? quota : quota_.size_in_use();
   const auto revision =
       compactor_.due(core_.clock.now_ms(), core_.state.revision_times(),
                      {store.current_revision(), store.compact_revision(), used, quota});

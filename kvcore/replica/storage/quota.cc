@@ -37,8 +37,9 @@ bool Quota::has_spare_room() const {
 }
 
 void Quota::refuse(RequestId id, Instant now) {
-  const bool raised = core_.state.alarms().raised(etcdserverpb::NOSPACE, core_.options.self.id);
-  if (!raised && !has_spare_room() && alarm_sequence_ == 0 && propose_alarm(true, now)) {
+  const std::uint64_t self = core_.options.self.id;
+  const bool raised = core_.state.alarms().raised(etcdserverpb::NOSPACE, self);
+  if (!raised && !has_spare_room() && alarm_sequence_ == 0 && propose_alarm(self, true, now)) {
     proposals_.await(alarm_sequence_, id, now);
   } else {
     core_.answer(id, Refusal::no_space);
@@ -48,12 +49,18 @@ void Quota::refuse(RequestId id, Instant now) {
 void Quota::watch(Instant now) {
   if (alarm_sequence_ != 0 || core_.draining || !core_.may_send() || !core_.is_ready()) return;
   const Alarms& alarms = core_.state.alarms();
+  // A member's alarm can follow its removal in the log, and then that member cannot clear it.
+  for (const std::uint64_t member : alarms.members_over_quota()) {
+    if (core_.state.membership().find(member) != nullptr) continue;
+    propose_alarm(member, false, now);
+    return;
+  }
   const std::uint64_t self = core_.options.self.id;
   if (!alarms.raised(etcdserverpb::NOSPACE, self)) {
     const bool full = size_in_use() >= core_.options.quota_bytes;
-    if (full && !CONCLAVE_PLANTED(quota_alarm_needs_a_request)) propose_alarm(true, now);
+    if (full && !CONCLAVE_PLANTED(quota_alarm_needs_a_request)) propose_alarm(self, true, now);
   } else if (alarms.raised_by_quota(self) && has_spare_room()) {
-    propose_alarm(false, now);
+    propose_alarm(self, false, now);
   }
 }
 
@@ -62,10 +69,10 @@ void Quota::tick(Instant now) {
   if (now - alarm_proposed_ > core_.options.election_timeout()) alarm_sequence_ = 0;
 }
 
-bool Quota::propose_alarm(bool raise, Instant now) {
+bool Quota::propose_alarm(std::uint64_t member, bool raise, Instant now) {
   Proposal proposal;
   AlarmChange& change = *proposal.mutable_alarm_change();
-  change = alarm_change(etcdserverpb::NOSPACE, core_.options.self.id, raise);
+  change = alarm_change(etcdserverpb::NOSPACE, member, raise);
   change.set_by_quota(true);
   const auto sequence = proposals_.propose_own(std::move(proposal), now);
   if (!sequence) return false;

@@ -27,7 +27,8 @@ class Quota {
   // member raises the alarm first, so that the refused client finds the alarm in the list.
   void refuse(RequestId id, Instant now);
   // Raises the alarm if writes that came through other members, whose quota may be larger, have
-  // filled the store. Clears it once there is room again.
+  // filled the store. Clears it once there is room again. It also clears the alarm of a member that
+  // has been removed.
   void watch(Instant now);
 
   void tick(Instant now);
@@ -40,7 +41,7 @@ class Quota {
 
  private:
   std::uint64_t bytes_under_way() const;
-  bool propose_alarm(bool raise, Instant now);
+  bool propose_alarm(std::uint64_t member, bool raise, Instant now);
 
   Core& core_;
   Proposals& proposals_;

@@ -249,13 +249,22 @@ class SmallQuotaTest : public OneOfThreeTest {
     start(std::move(options));
   }
 
-  // The leader commits a put of this size; returns the alarms that the member then proposes.
   std::vector<AlarmRequest> asked_after_put(std::uint64_t value_bytes) {
     Proposal proposal;
-    proposal.set_version(kProposalVersion);
-    proposal.set_member(2);
     proposal.mutable_put()->set_key("k");
     proposal.mutable_put()->set_value(std::string(value_bytes, 'x'));
+    return asked_after(std::move(proposal));
+  }
+  std::vector<AlarmRequest> asked_after_alarm(std::uint64_t member, bool by_quota) {
+    Proposal proposal;
+    *proposal.mutable_alarm_change() = alarm_change(NOSPACE, member);
+    proposal.mutable_alarm_change()->set_by_quota(by_quota);
+    return asked_after(std::move(proposal));
+  }
+  // The leader commits the proposal; returns the alarms that the member then proposes.
+  std::vector<AlarmRequest> asked_after(Proposal proposal) {
+    proposal.set_version(kProposalVersion);
+    proposal.set_member(2);
     const raft::Index index = replica_->raft().log().last_index() + 1;
     const raft::Term before = index == 2 ? 1 : 3;
     receive({.kind = raft::MessageKind::append,
@@ -289,6 +298,15 @@ TEST_F(SmallQuotaTest, RaisesTheAlarmForAll) {
   EXPECT_EQ(asked[0].action(), AlarmRequest::ACTIVATE);
   EXPECT_EQ(asked[0].alarm(), NOSPACE);
   EXPECT_EQ(asked[0].memberid(), 1U);
+}
+
+TEST_F(SmallQuotaTest, ClearsAQuotasAlarmThatCameAfterItsMemberWasRemoved) {
+  EXPECT_EQ(asked_after_alarm(3, /*by_quota=*/true).size(), 0U) << "3 is a member";
+  EXPECT_EQ(asked_after_alarm(8, /*by_quota=*/false).size(), 0U) << "an operator raised it";
+  const std::vector<AlarmRequest> asked = asked_after_alarm(9, /*by_quota=*/true);
+  ASSERT_EQ(asked.size(), 1U);
+  EXPECT_EQ(asked[0].action(), AlarmRequest::DEACTIVATE);
+  EXPECT_EQ(asked[0].memberid(), 9U);
 }
 
 // Many requests are refused at the same time, but raise the alarm with one entry.
