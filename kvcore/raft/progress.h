@@ -85,6 +85,8 @@ class Progress {
   bool active_before = false;    // between that check and the one before
   // The last ReadIndex round that the node confirmed in this term.
   std::uint64_t read_round_acked = 0;
+  // Whether an answer to a heartbeat has caused a probe in this heartbeat interval.
+  bool probe_repeated = false;
   bool voteless = false;  // whether the node last said that it is voteless
 
  private:

@@ -19,6 +19,7 @@ void Node::tick_leader() {
   }
   if (heartbeat_elapsed_ < options_.heartbeat_ticks) return;
   heartbeat_elapsed_ = 0;
+  for (auto& [id, progress] : progress_) progress.probe_repeated = false;
   if (reads_.any_pending()) {
     // The last round's messages may be lost, so ask again.
     begin_read_round();
@@ -152,10 +153,13 @@ void Node::handle_append_rejection(Progress& progress, const Message& message) {
 
 void Node::handle_heartbeat_response(const Message& message) {
   Progress& progress = progress_.at(message.from);
-  progress.resume();
-  // Earlier appends may all be lost. The response to another one, even if empty, reveals that.
-  if (progress.match() < log_.last_index() || progress.state() == ProgressState::probe) {
-    send_append(message.from);
+  const bool is_probing = progress.state() == ProgressState::probe;
+  // Reads send heartbeats too, so thousands of answers can arrive together after a stall. A probe
+  // for each would copy the same entries until the other followers give the leader up.
+  if (!is_probing || !std::exchange(progress.probe_repeated, true)) {
+    progress.resume();
+    // Earlier appends may all be lost. The response to another one, even if empty, reveals that.
+    if (progress.match() < log_.last_index() || is_probing) send_append(message.from);
   }
   if (message.round > progress.read_round_acked && message.round <= reads_.round()) {
     progress.read_round_acked = message.round;

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include <gtest/gtest.h>
 
 #include "tests/unit/raft/test_group.h"
@@ -270,6 +272,25 @@ TEST(Replication, UnreachableFollowerIsProbedAgain) {
   EXPECT_EQ(group[1].progress().at(2).state, ProgressState::probe);
   group.tick_all(2);
   EXPECT_EQ(group[1].progress().at(2).state, ProgressState::replicate);
+}
+
+// Each read sends a heartbeat, and a link that stalled delivers all their answers together.
+TEST(Replication, ABacklogOfHeartbeatAnswersRepeatsAProbeOnce) {
+  TestGroup group = TestGroup::of(3);
+  group.elect(1);
+  group.isolate(3);
+  Node& leader = group[1];
+  leader.report_unreachable(3);
+  ASSERT_TRUE(leader.propose({"a"}));
+  group.settle();
+  for (int interval = 0; interval < 3; ++interval) {
+    for (int answer = 0; answer < 100; ++answer) {
+      leader.step(
+          {.kind = MessageKind::heartbeat_response, .from = 3, .to = 1, .term = leader.term()});
+    }
+    EXPECT_EQ(std::ranges::count(run_once(leader), MessageKind::append, &Message::kind), 1);
+    group.tick_all();
+  }
 }
 
 TEST(CommitNotice, IsNotAnsweredButALostAnswerIsAskedForAgain) {
