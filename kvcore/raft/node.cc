@@ -91,10 +91,11 @@ void Node::tick() {
     return;
   }
   ++election_elapsed_;
-  if (votes() && election_elapsed_ >= randomized_election_ticks_) {
-    election_elapsed_ = 0;
-    campaign();
-  }
+  if (election_elapsed_ < randomized_election_ticks_) return;
+  // A node without a vote cannot campaign, but its clients must learn that it is cut off.
+  if (!votes()) return forget_leader();
+  election_elapsed_ = 0;
+  campaign();
 }
 
 void Node::step(Message message) {

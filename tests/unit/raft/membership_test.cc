@@ -30,6 +30,21 @@ TEST(Membership, NewNodeGetsEverythingAndCounts) {
   EXPECT_NE(group.applied(1).back(), "b") << "two of two are needed now";
 }
 
+TEST(Membership, LearnerForgetsASilentLeader) {
+  const std::set<NodeId> voters{1};
+  TestGroup group(
+      {{test_options(1), first_state(voters, {2})}, {test_options(2), first_state(voters, {2})}});
+  group.elect(1);
+  group.isolate(2);
+  group.tick(2, kElectionTicks - 1);
+  EXPECT_EQ(group[2].leader(), 1U);
+  group.tick(2, kElectionTicks);
+  EXPECT_EQ(group[2].leader(), 0U);
+  group.heal();
+  group.tick_all();
+  EXPECT_EQ(group[2].leader(), 1U);
+}
+
 TEST(Membership, LearnerFollowsButDoesNotCountNorCampaign) {
   const std::set<NodeId> voters{1};
   TestGroup group(
