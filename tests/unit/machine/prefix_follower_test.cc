@@ -313,6 +313,16 @@ TEST(PrefixFollower, ProbesTakeNoEventInFlightForAReplacedStore) {
   }
 }
 
+// Starts the follower and fires its timers. `carry_out` plays the store and the owner.
+void run_for(Duration length, PrefixFollower& follower, const auto& carry_out) {
+  Instant now{};
+  for (follower.start(now); now < Instant{} + length;) {
+    const std::vector<FollowAction> actions = follower.take_actions();
+    if (actions.empty()) follower.on_timer(now = std::max(now, follower.timer()));
+    for (const FollowAction& action : actions) carry_out(now, action);
+  }
+}
+
 TEST(PrefixFollower, ReadsTheChangesWhileTheStoreRefusesEveryWatch) {
   struct Case {
     Errc refusal;
@@ -329,22 +339,16 @@ TEST(PrefixFollower, ReadsTheChangesWhileTheStoreRefusesEveryWatch) {
     options.probe_interval = each.probe_interval;
     PrefixFollower follower(options);
     std::vector<std::size_t> loads;  // the number of keys in each
-    Instant now{};
-    for (follower.start(now); now < Instant{} + 30s;) {
-      const std::vector<FollowAction> actions = follower.take_actions();
-      if (actions.empty()) follower.on_timer(now = std::max(now, follower.timer()));
-      for (const FollowAction& action : actions) {
-        if (const auto* send = std::get_if<SendGet>(&action)) {
-          follower.on_get(now, send->request, store.get(send->get));
-        } else if (std::holds_alternative<StartWatch>(action)) {
-          follower.on_watch(now,
-                            {.kind = WatchNotice::Kind::failed, .error = {each.refusal, "no"}});
-        } else if (const auto* loaded = std::get_if<Loaded>(&action)) {
-          if (loads.empty()) fill(store, 3);
-          loads.push_back(loaded->kvs.size());
-        }
+    run_for(30s, follower, [&](Instant now, const FollowAction& action) {
+      if (const auto* send = std::get_if<SendGet>(&action)) {
+        follower.on_get(now, send->request, store.get(send->get));
+      } else if (std::holds_alternative<StartWatch>(action)) {
+        follower.on_watch(now, {.kind = WatchNotice::Kind::failed, .error = {each.refusal, "no"}});
+      } else if (const auto* loaded = std::get_if<Loaded>(&action)) {
+        if (loads.empty()) fill(store, 3);
+        loads.push_back(loaded->kvs.size());
       }
-    }
+    });
     EXPECT_EQ(loads.back(), 3U);
     EXPECT_LE(std::ssize(loads), each.loads_max);
   }
@@ -362,23 +366,18 @@ TEST(PrefixFollower, AnOwnerThatWaitsForALateWatchMissesNothing) {
     PrefixFollower follower(options);
     std::vector<bool> gaps;  // of each load
     int watches = 0;
-    Instant now{};
-    for (follower.start(now); now < Instant{} + 30s;) {
-      const std::vector<FollowAction> actions = follower.take_actions();
-      if (actions.empty()) follower.on_timer(now = std::max(now, follower.timer()));
-      for (const FollowAction& action : actions) {
-        if (const auto* send = std::get_if<SendGet>(&action)) {
-          follower.on_get(now, send->request, store->get(send->get));
-        } else if (std::holds_alternative<StartWatch>(action)) {
-          ++watches;
-          follower.on_watch(now, {.kind = WatchNotice::Kind::created});
-        } else if (const auto* loaded = std::get_if<Loaded>(&action)) {
-          if (gaps.empty()) fill(*store, 3);
-          if (is_replaced) store = &other.server.store();
-          gaps.push_back(loaded->gap);
-        }
+    run_for(30s, follower, [&](Instant now, const FollowAction& action) {
+      if (const auto* send = std::get_if<SendGet>(&action)) {
+        follower.on_get(now, send->request, store->get(send->get));
+      } else if (std::holds_alternative<StartWatch>(action)) {
+        ++watches;
+        follower.on_watch(now, {.kind = WatchNotice::Kind::created});
+      } else if (const auto* loaded = std::get_if<Loaded>(&action)) {
+        if (gaps.empty()) fill(*store, 3);
+        if (is_replaced) store = &other.server.store();
+        gaps.push_back(loaded->gap);
       }
-    }
+    });
     EXPECT_EQ(gaps, (is_replaced ? std::vector{false, true} : std::vector{false}));
     EXPECT_GT(watches, 1);
   }
