@@ -154,8 +154,8 @@ void Node::handle_append_rejection(Progress& progress, const Message& message) {
 void Node::handle_heartbeat_response(const Message& message) {
   Progress& progress = progress_.at(message.from);
   const bool is_probing = progress.state() == ProgressState::probe;
-  // Reads send heartbeats too, so thousands of answers can arrive together after a stall. A probe
-  // for each would copy the same entries until the other followers give the leader up.
+  // Reads send heartbeats too, so thousands of answers can arrive together after a stall. Sending a
+  // probe for each would keep the leader busy for so long that the others elect a new one.
   if (!is_probing || !std::exchange(progress.probe_repeated, true)) {
     progress.resume();
     // Earlier appends may all be lost. The response to another one, even if empty, reveals that.
