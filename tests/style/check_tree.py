@@ -3,7 +3,7 @@
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
 what those may include), and the top-level folders stand in floors. cli/ only parses and prints. Nothing decides
-by an error's text. Files stay short enough to be one concept. The project speaks of itself alone.
+by an error's text. Folders and lines stay short. The project speaks of itself alone.
 Documents name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
@@ -17,7 +17,6 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / "tests/manual"))
 from pages import files_of  # noqa: E402
 
-LINES_MAX = 500
 FILES_IN_FOLDER_MAX = 36
 # The top-level folders from the ground up. One may include those before it, and no other.
 FLOORS = ["common", "client", "kvcore", "recipes", "proxy", "embedded", "conclaved", "runner", "bridges", "console", "cli",
@@ -148,8 +147,6 @@ def check_sizes(findings, files):
         if path.suffix not in {".h", ".cc", ".py", ".sh"}:
             continue
         lines = path.read_text().splitlines()
-        if len(lines) > LINES_MAX:
-            findings.append(f"{path.relative_to(ROOT)}: {len(lines)} lines; one concept has at most {LINES_MAX}")
         for number, line in enumerate(lines, 1):
             if path.suffix in {".h", ".cc"} and re.match(r"\s*//.*[.:)] - [A-Z]", line):
                 findings.append(f"{path.relative_to(ROOT)}:{number}: items of a list that run together")

@@ -77,9 +77,9 @@ class NewFiles(unittest.TestCase):
             self.write(name, (ROOT / name).read_text())
         self.write("CMakeLists.txt", "project(conclave VERSION 1.0.0)\nconclave_add_rooms(common/base)\n")
         self.write("CHANGELOG.md", "## 1.0.0\n")
-        self.write("common/base/up.h", '#include <conclave/cli/a.h>\n#include "../../cli/a.h"\n' + "\n" * 500)
+        self.write("common/base/up.h", '#include <conclave/cli/a.h>\n#include "../../cli/a.h"\n' + "x" * 101)
         found = self.call(sys.executable, "tests/style/check_tree.py").stdout
-        for finding in ["up.h:1:", "up.h:2:", "502 lines"]:
+        for finding in ["up.h:1:", "up.h:2:", "101 columns"]:
             self.assertIn(finding, found)
 
 
