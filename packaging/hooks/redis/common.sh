@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2034  # The hooks use the variables.
-# What the hooks share. docs/postgresql.md lists the variables.
+# What the hooks share. docs/redis.md lists the variables.
 
 fail() {
   printf 'redis: %s\n' "$*" >&2

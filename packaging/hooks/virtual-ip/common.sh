@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
-# What the hooks share. docs/postgresql.md lists the variables.
+# What the hooks share. docs/virtual-ip.md lists the variables.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
