@@ -38,6 +38,11 @@ void SessionCore::close(Error reason, Done done) {
   run();
 }
 
+void SessionCore::vouch(Instant until) {
+  machine_.vouch(executor().now(), until);
+  run();
+}
+
 SessionState SessionCore::state() const {
   if (ended_.load()) return SessionState::lost;
   const Duration::rep now = executor().now().time_since_epoch().count();

@@ -55,6 +55,9 @@ class SessionCore : public machine::Driver<SessionCore> {
   void open(Done done);
   void close(Error reason, Done done);
   bool is_lost() const { return ended_; }
+  // Both as in SessionMachine.
+  void vouch(Instant until);
+  Instant renewed_until() const { return machine_.renewed_until(); }
   // Ends the session if the last response came from a cluster that did not grant the lease. Members
   // call this before they act on a response, because a key missing from another cluster proves
   // nothing.

@@ -64,6 +64,10 @@ void SessionMachine::set_relaxed(Instant now, bool relaxed) {
   catching_up_ = renewal_due_ <= now;
 }
 
+void SessionMachine::vouch(Instant now, Instant until) {
+  if (phase_ == Phase::open && !expire(now)) vouched_until_ = until;
+}
+
 void SessionMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   if (cluster_id == 0 || cluster_id == cluster_id_) return;
   if (phase_ == Phase::opening) cluster_id_ = cluster_id;
@@ -137,7 +141,7 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
 }
 
 bool SessionMachine::expire(Instant now) {
-  if (phase_ != Phase::open || now < valid_until_ || CONCLAVE_PLANTED(ignore_expiry)) return false;
+  if (phase_ != Phase::open || now < valid_until() || CONCLAVE_PLANTED(ignore_expiry)) return false;
   Error reason{Errc::session_lost, "no renewal was acknowledged in time"};
   if (last_error_.reason == ErrorReason::login_refused) {
     reason.message = "the store refuses the login that a renewal needs: " + last_error_.message;
@@ -150,6 +154,7 @@ bool SessionMachine::expire(Instant now) {
 void SessionMachine::lose(Instant now, Error reason) {
   phase_ = Phase::lost;
   valid_until_ = std::min(valid_until_, now);
+  vouched_until_ = Instant::min();
   next_send_ = Instant::max();
   actions_.emplace_back(Lost{std::move(reason)});
   if (config_.leave_lost_lease) return;
@@ -176,6 +181,7 @@ void SessionMachine::close(Instant now, Error reason) {
     case Phase::open:
       phase_ = Phase::closing;
       valid_until_ = std::min(valid_until_, now);
+      vouched_until_ = Instant::min();
       close_deadline_ = now + config_.close_timeout;
       next_send_ = Instant::max();
       actions_.emplace_back(Lost{std::move(reason)});
@@ -221,7 +227,7 @@ std::vector<SessionAction> SessionMachine::take_actions() {
 Instant SessionMachine::timer() const {
   Instant at = next_send_;
   if (phase_ == Phase::opening) at = std::min(at, open_deadline_);
-  if (phase_ == Phase::open && !CONCLAVE_PLANTED(ignore_expiry)) at = std::min(at, valid_until_);
+  if (phase_ == Phase::open && !CONCLAVE_PLANTED(ignore_expiry)) at = std::min(at, valid_until());
   return at;
 }
 

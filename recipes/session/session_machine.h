@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <variant>
@@ -76,6 +77,11 @@ class SessionMachine {
   // A relaxed session renews every third of the TTL, whatever renew_interval is.
   void set_relaxed(Instant now, bool relaxed);
 
+  // The owner knows by other means that nobody takes its place before `until`. The session then
+  // stays valid and goes on renewing until that time, although its lease may expire. Each call
+  // replaces the last one.
+  void vouch(Instant now, Instant until);
+
   // To be called before each answer, with the id of the cluster that gave it; 0: not known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_grant(Instant now, const Result<Grant>& answer);
@@ -88,7 +94,9 @@ class SessionMachine {
 
   Phase phase() const { return phase_; }
   LeaseId lease() const { return lease_; }
-  Instant valid_until() const { return valid_until_; }
+  Instant valid_until() const { return std::max(valid_until_, vouched_until_); }
+  // As valid_until(), but without vouch().
+  Instant renewed_until() const { return valid_until_; }
   // The session is in jeopardy from this instant on, unless it is renewed before.
   Instant jeopardy_at() const { return jeopardy_at_; }
   bool is_relaxed() const { return relaxed_; }
@@ -116,6 +124,7 @@ class SessionMachine {
   Instant open_deadline_{};
   Instant close_deadline_{};
   Instant valid_until_ = Instant::min();
+  Instant vouched_until_ = Instant::min();
   Instant jeopardy_at_ = Instant::min();
   Instant next_send_ = Instant::max();
   Instant renewal_due_ = Instant::max();  // by renew_interval

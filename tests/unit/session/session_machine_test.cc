@@ -79,6 +79,32 @@ TEST_F(SessionMachineTest, LostIsFinalAndComesBeforeALateAnswer) {
   EXPECT_LE(machine_.valid_until(), kStart + 9s);
 }
 
+TEST_F(SessionMachineTest, OutlastsItsRenewalsWhileItIsVouchedFor) {
+  open();
+  machine_.vouch(kStart + 8s, kStart + 20s);
+  machine_.on_timer(kStart + 15s);
+  EXPECT_TRUE(take<SendRenew>());
+  EXPECT_EQ(machine_.valid_until(), kStart + 20s);
+  EXPECT_EQ(machine_.renewed_until(), kStart + 9s);
+  machine_.on_renew(kStart + 16s, Renewal{kStart + 15s, 10s});
+  machine_.vouch(kStart + 17s, Instant::min());
+  EXPECT_EQ(machine_.valid_until(), kStart + 24s);
+}
+
+TEST_F(SessionMachineTest, VouchingSavesNoLeaseThatIsKnownToBeGone) {
+  open();
+  machine_.vouch(kStart + 8s, kStart + 20s);
+  machine_.on_renew(kStart + 15s, Error{Errc::not_found, "no such lease"});
+  EXPECT_TRUE(take<Lost>());
+  EXPECT_LE(machine_.valid_until(), kStart + 15s);
+}
+
+TEST_F(SessionMachineTest, VouchingComesTooLateAfterTheDeadline) {
+  open();
+  machine_.vouch(kStart + 9s, kStart + 20s);
+  EXPECT_TRUE(take<Lost>());
+}
+
 TEST_F(SessionMachineTest, IsLostAtItsDeadline) {
   open();
   machine_.on_timer(kStart + 9s - 1ns);
