@@ -21,6 +21,18 @@ class Hooks(Rig):
         done = server.hook(hook, **variables)
         self.assertEqual((done.returncode, done.stdout, len(done.stderr.splitlines())), (1, "", 1), done.stderr)
         self.assertIn(cause, done.stderr)
+        self.assertIn(cause, server.reports[-1])
+
+    def warnings(self, server: Server, leader: Server) -> str:
+        role = "leader" if server is leader else "follower"
+        self.succeeds(server, "check", CONCLAVE_ROLE=role, CONCLAVE_LEADER=leader.value)
+        return "\n".join(server.reports)
+
+    def hand_over(self, old: Server, new: Server) -> None:
+        self.succeeds(old, "before-hand-over")
+        self.succeeds(old, "on-demote", CONCLAVE_REASON="hand-over")
+        self.until("the final position", lambda: self.position(new) >= self.position(old))
+        self.succeeds(new, "on-leader")
 
     def follow(self, server: Server, leader: Server) -> str:
         said = self.succeeds(server, "on-follower", CONCLAVE_LEADER=leader.value)
@@ -80,6 +92,10 @@ class Refusals(Hooks):
     def test_a_missing_setting_is_named(self) -> None:
         server = Server(self, "a")
         self.refuses(server, "check", "PGCLUSTER", PGDATA="", PG_CLUSTER_CONF_ROOT=str(self.folder))
+        for cluster, cause in ("17/shop", "17/shop/postgresql.conf does not set"), ("18/shop", "one of 17/shop 18/shop"):
+            (self.folder / cluster).mkdir(parents=True)
+            (self.folder / cluster / "postgresql.conf").touch()
+            self.refuses(server, "check", cause, PGDATA="", PG_CLUSTER_CONF_ROOT=str(self.folder))
         self.refuses(server, "check", "PG_BIN", PG_BIN=str(self.folder))
         self.refuses(server, "check", "PGDATA", PGDATA=str(self.folder / "no/such"))
         self.refuses(server, "on-follower", "listen_addresses", CONCLAVE_LEADER=f"127.0.0.1:{self.port()}")
@@ -102,6 +118,7 @@ class Roles(Hooks):
         self.succeeds(follower, "check", CONCLAVE_ROLE="follower", CONCLAVE_LEADER=leader.value)
         self.refuses(leader, "check", "not running", CONCLAVE_ROLE="leader")
         self.succeeds(leader, "check", CONCLAVE_ROLE="none")
+        self.succeeds(leader, "on-demote")
         leader.start()
         self.refuses(leader, "check", "is a standby", CONCLAVE_ROLE="leader")
 
@@ -131,7 +148,7 @@ class Roles(Hooks):
         [leader] = self.group(1)
         leader.signal(signal.SIGSTOP)
         self.succeeds(leader, "on-demote")
-        self.assertEqual(leader.processes(), [])
+        self.assertEqual(leader.processes("postgres"), [])
         self.succeeds(leader, "on-demote")
         self.succeeds(leader, "on-leader")
         self.succeeds(leader, "check", CONCLAVE_ROLE="leader")
@@ -179,8 +196,10 @@ class Roles(Hooks):
     def test_a_standby_that_cannot_start_names_the_setting(self) -> None:
         leader, follower = self.group(2)
         follower.stop()
-        follower.append("postgresql.conf", "max_connections = 20")
-        self.refuses(follower, "on-follower", "max_connections", CONCLAVE_LEADER=leader.value)
+        # The first cause goes to the collector's file, and the second comes before that is open.
+        for line, cause in ("hba_file = '/absent'", "could not load"), ("shared_preload_libraries = absent", '"absent"'):
+            follower.append("postgresql.conf", "logging_collector = on", line)
+            self.refuses(follower, "on-follower", cause, CONCLAVE_LEADER=leader.value)
 
 
 class Repairs(Hooks):
@@ -208,6 +227,7 @@ class Repairs(Hooks):
     def test_a_rewind_can_keep_the_wal_alone(self) -> None:
         old, new = self.diverge()
         old.environment["PG_REWIND_KEEPS"] = "wal"
+        self.succeeds(old, "on-demote")
         old.start()
         self.assertIn("is rewound", self.follow(old, new))
         [saved] = old.saved()
@@ -229,7 +249,9 @@ class Repairs(Hooks):
         self.assertEqual(self.rows_in(ahead.saved()[0]), ["1"])
 
     def test_without_hints_the_server_is_cloned(self) -> None:
-        old, new = self.diverge("wal_log_hints = off")
+        old = Server(self, "a")
+        old.may_have_checksums = False
+        old, new = self.diverge("wal_log_hints = off", servers=[old, Server(self, "b")])
         self.assertIn("wal_log_hints", self.follow(old, new))
         self.assertEqual(self.rows_in(old.saved()[0]), ["1"])
 
@@ -274,7 +296,7 @@ class Repairs(Hooks):
         self.assertEqual(self.rows_in(old.saved()[0]), ["1"])
 
     def test_a_replica_that_may_only_replicate_notices_that_its_wal_is_gone(self) -> None:
-        leader, follower = self.group(2, "wal_keep_size = 0", "wal_retrieve_retry_interval = 200ms")
+        leader, follower = self.group(2, "wal_keep_size = 0", "wal_retrieve_retry_interval = 200ms", "logging_collector = on")
         follower.stop()
         leader.sql("CREATE ROLE replicator LOGIN REPLICATION")
         recycle_wal(leader)
@@ -338,11 +360,11 @@ class Debian(Hooks):
         passwords.write_text("*:*:*:*:secret\n")
         passwords.chmod(0o600)
         os.chown(passwords, OWNER.pw_uid, OWNER.pw_gid)
-        server.as_owner("pg_createcluster", "15", "main", "-d", server.data, "-l", f"{server.data}.log", "-p", server.port,
+        server.as_owner("pg_createcluster", "15", "shop", "-d", server.data, "-l", f"{server.data}.log", "-p", server.port,
                         "-s", self.folder, "-o", f"external_pid_file={server.folder}/pid", "--", "--no-sync",
                         "--auth-local", "trust", "--auth-host", "scram-sha-256")
-        (server.folder / "etc/15/main/conf.d/test.conf").write_text("\n".join(server.settings()) + "\n")
-        server.as_owner("pg_ctlcluster", "15/main", "start")
+        (server.folder / "etc/15/shop/conf.d/test.conf").write_text("\n".join(server.settings()) + "\n")
+        server.as_owner("pg_ctlcluster", "15/shop", "start")
         return server
 
     def test_clone_failover_and_rewind(self) -> None:

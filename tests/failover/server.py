@@ -5,6 +5,7 @@ import pathlib
 import pwd
 import signal
 import socket
+import stat
 import struct
 import subprocess
 import time
@@ -13,7 +14,7 @@ from network import Host
 from rig import Rig
 
 HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks"
-PROGRAMS = pathlib.Path("/usr/lib/postgresql/15/bin")
+PROGRAMS = pathlib.Path(os.environ.get("CONCLAVE_POSTGRESQL_BIN", "/usr/lib/postgresql/15/bin")).resolve()
 # PostgreSQL refuses to run as root.
 OWNER = pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
 
@@ -61,9 +62,13 @@ class Connection:
 
 
 class Server:
+    may_have_checksums = True
+
     def __init__(self, rig: Rig, name: str, host: Host | None = None) -> None:
         if not PROGRAMS.exists():
-            rig.skipTest("there is no PostgreSQL 15: see scripts/setup.sh")
+            rig.skipTest(f"there is no {PROGRAMS}: see scripts/setup.sh")
+        if not all(folder.stat().st_mode & stat.S_IXOTH for folder in PROGRAMS.parents) and os.geteuid() == 0:
+            rig.skipTest(f"{OWNER.pw_name} cannot reach {PROGRAMS}")
         self.rig, self.name = rig, name
         self.enter = host.enter if host else []
         self.listens = "*" if host else "127.0.0.1"
@@ -71,7 +76,8 @@ class Server:
         self.value = f"{host.address if host else '127.0.0.1'}:{self.port}"
         self.folder = rig.folder / name
         self.data = self.folder / "data"
-        self.environment = {"PGDATA": str(self.data)}
+        self.environment = {"PGDATA": str(self.data), "PG_BIN": str(PROGRAMS)}
+        self.reports: list[str] = []
         self.folder.mkdir()
         for folder in rig.folder, self.folder:
             os.chown(folder, OWNER.pw_uid, OWNER.pw_gid)
@@ -96,10 +102,13 @@ class Server:
         return own
 
     def as_owner(self, *words: object) -> None:
+        self.rig.assertTrue(self.try_as_owner(*words), self.rig.recent())
+
+    def try_as_owner(self, *words: object) -> bool:
         become = ["setpriv", "--reuid", str(OWNER.pw_uid), "--regid", str(OWNER.pw_gid), "--clear-groups"]
         done = subprocess.run([*self.enter, *(become if os.geteuid() == 0 else []), *map(str, words)], cwd=self.folder,
                               env={**os.environ, **self.environment}, stdout=self.rig.log, stderr=self.rig.log)
-        self.rig.assertEqual(done.returncode, 0, self.rig.recent())
+        return done.returncode == 0
 
     def settings(self) -> list[str]:
         return [f"port = {self.port}", f"unix_socket_directories = '{self.rig.folder}'", "wal_log_hints = on",
@@ -109,6 +118,9 @@ class Server:
     def create(self, *settings: str, has_table: bool = True) -> None:
         """Makes a new database, and leaves it running as a primary."""
         self.as_owner(PROGRAMS / "initdb", "--no-sync", "--no-locale", "--auth", "trust", "-D", self.data)
+        # They are on by default since PostgreSQL 18.
+        if not self.may_have_checksums and self.version() >= 18:
+            self.as_owner(PROGRAMS / "pg_checksums", "--disable", "--no-sync", "-D", self.data)
         self.append("postgresql.conf", *self.settings(), *settings)
         self.append("pg_hba.conf", "host all all 10.47.0.0/24 trust", "host replication all 10.47.0.0/24 trust")
         self.start()
@@ -120,8 +132,17 @@ class Server:
             print(*lines, sep="\n", file=output)
 
     def start(self) -> None:
-        """Starts the server as a machine does when it boots."""
-        self.as_owner(PROGRAMS / "pg_ctl", "start", "-s", "-D", self.data, "-l", f"{self.data}.log")
+        """Starts the server as a machine does when it boots. A primary that was never demoted refuses."""
+        self.rig.assertTrue(self.pg_ctl("start") or (self.data / "postmaster.opts").is_symlink(), self.rig.recent())
+
+    def pg_ctl(self, *words: str) -> bool:
+        return self.try_as_owner(PROGRAMS / "pg_ctl", *words, "-s", "-D", self.data, "-l", f"{self.data}.log")
+
+    def version(self) -> int:
+        return int((self.data / "PG_VERSION").read_text())
+
+    def server_log(self) -> str:
+        return (self.folder / "data.log").read_text(errors="replace")
 
     def stop(self) -> None:
         self.as_owner(PROGRAMS / "pg_ctl", "stop", "-s", "-D", self.data)
@@ -148,8 +169,16 @@ class Server:
         return sorted(self.folder.glob("data.saved-*"))
 
     def hook(self, name: str, **variables: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([*self.enter, HOOKS / "postgresql" / name], capture_output=True, text=True, timeout=200,
-                              env={**os.environ, **self.environment, "CONCLAVE_VALUE": self.value, **variables})
+        """Afterwards, `reports` has the lines that the hook has written for conclave."""
+        report = self.rig.folder / f"{self.name}.report"
+        report.write_text("")
+        done = subprocess.run([*self.enter, HOOKS / "postgresql" / name], capture_output=True, text=True, timeout=200,
+                              env=self.hook_environment(CONCLAVE_REPORT=str(report), **variables))
+        self.reports = report.read_text().splitlines()
+        return done
+
+    def hook_environment(self, **variables: str) -> dict[str, str]:
+        return {**os.environ, **self.environment, "CONCLAVE_VALUE": self.value, **variables}
 
     def processes(self, title: str = "") -> list[int]:
         """Those that work in this server's folder, and their descendants, if their command line contains `title`."""

@@ -1,16 +1,45 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
-# Finds, starts and stops the PostgreSQL server of this machine. docs/postgresql.md lists the variables.
+# Finds the PostgreSQL server of this machine, and asks it. docs/postgresql.md lists the variables.
 set -euo pipefail
+# shellcheck source-path=SCRIPTDIR
+{
+  . "${BASH_SOURCE[0]%/*}/processes.sh"
+  . "${BASH_SOURCE[0]%/*}/settings.sh"
+  . "${BASH_SOURCE[0]%/*}/guard.sh"
+  . "${BASH_SOURCE[0]%/*}/start-stop.sh"
+}
 
 say() { printf 'postgresql: %s\n' "$*" >&2; }
+report() { printf '%s\n' "${*//$'\n'/ }" >> "${CONCLAVE_REPORT:-/dev/null}"; }
 fail() {
   say "$@"
+  report error "$@"
   exit 1
 }
 
-# Sets `data` and `config`. For a cluster that Debian's tools manage, it also sets `cluster`.
+# Sets `cluster` to Debian's only cluster. Among several, 15/main is the default.
+find_cluster() {
+  local root=${PG_CLUSTER_CONF_ROOT:-/etc/postgresql} each found=()
+  for each in "$root"/*/*/postgresql.conf; do
+    each=${each#"$root"/}
+    if [[ -e $root/$each ]]; then found+=("${each%/*}"); fi
+  done
+  if ((${#found[@]} == 1)); then
+    cluster=${found[0]}
+  elif [[ -e $root/15/main/postgresql.conf ]]; then
+    cluster=15/main
+  elif ((${#found[@]} == 0)); then
+    fail "$root has no cluster; set PGDATA to a data directory, or create a cluster and set PGCLUSTER"
+  else
+    fail "this machine has several clusters; set PGCLUSTER to one of ${found[*]}"
+  fi
+}
+
+# Sets `data`, `config` and `version`. For a cluster that Debian's tools manage, it also sets `cluster`.
 find_server() {
-  local version=15
+  local installed=(/usr/lib/postgresql/*/bin/pg_ctl)
+  version=15
+  if [[ ${#installed[@]} == 1 && ${installed[0]} =~ /([0-9]+)/ ]]; then version=${BASH_REMATCH[1]}; fi
   cluster=${PGCLUSTER:-}
   if [[ -z $cluster && -n ${PGDATA:-} ]]; then
     data=$(realpath -m "$PGDATA")
@@ -18,7 +47,7 @@ find_server() {
     [[ -e $config || ! -e $data/PG_VERSION ]] || fail "$config is missing; for a cluster of Debian, set PGCLUSTER instead of PGDATA"
     if [[ -r $data/PG_VERSION ]]; then read -r version < "$data/PG_VERSION"; fi
   else
-    cluster=${cluster:-15/main}
+    [[ -n $cluster ]] || find_cluster
     version=${cluster%%/*}
     config=${PG_CLUSTER_CONF_ROOT:-/etc/postgresql}/$cluster/postgresql.conf
     [[ -r $config ]] || fail "cannot read $config; set PGCLUSTER to another cluster, or PGDATA to a data directory"
@@ -26,8 +55,10 @@ find_server() {
     [[ -n $data ]] || fail "$config does not set data_directory; set PGDATA as well as PGCLUSTER"
     data=$(realpath -m "$data")
   fi
+  [[ $version =~ ^[0-9]+$ ]] || fail "${version@Q} is no supported version of PostgreSQL; check PGCLUSTER or PGDATA"
   bin=${PG_BIN:-/usr/lib/postgresql/$version/bin}
   [[ -x $bin/pg_ctl ]] || fail "$bin/pg_ctl is missing; set PG_BIN to the directory of PostgreSQL's programs"
+  if [[ -z $cluster ]] && ! has_data && [[ $("$bin/pg_ctl" -V) =~ \)\ ([0-9]+) ]]; then version=${BASH_REMATCH[1]}; fi
   # What the hooks remember lies beside the data directory, so that it outlasts a replacement.
   state=$data.conclave
 }
@@ -56,9 +87,7 @@ run() { "${as_owner[@]}" "$@"; }
 
 # Replaces the file $1 with standard input, atomically and durably.
 write_file() {
-  run dd of="$1.new" conv=fsync status=none
-  run mv -f "$1.new" "$1"
-  run sync "${1%/*}"
+  run dd of="$1.new" conv=fsync status=none && run mv -f "$1.new" "$1" && run sync "${1%/*}"
 }
 
 has_data() { [[ -e $data/PG_VERSION ]]; }
@@ -77,138 +106,43 @@ read_control() {
 
 is_primary() { is_running && read_control && [[ ${control[Database cluster state]} == 'in production' ]]; }
 
-# Also sets `pid` and `status` (starting, ready, standby or stopping), and `address`, the flags that reach the server.
-is_running() {
-  local lines=() name letter
-  { mapfile -t lines < "$data/postmaster.pid"; } 2> /dev/null || return 1
-  pid=${lines[0]:-} status=${lines[7]:-starting}
-  status=${status%% *}
-  address=(-h "${lines[4]:-localhost}" -p "${lines[3]:-5432}" -U "$superuser" -d postgres)
-  # After a reboot, the file's process id may belong to another program or to another cluster.
-  [[ $pid =~ ^[0-9]+$ ]] && { read -r _ name letter _ < "/proc/$pid/stat"; } 2> /dev/null &&
-    [[ $letter != Z && ($name == '(postgres)' || $name == '(postmaster)') ]] &&
-    { [[ /proc/$pid/cwd -ef $data ]] || run test "/proc/$pid/cwd" -ef "$data"; }
-}
-
-# Asks the local server. Call is_running first.
-sql() { run "$bin/psql" -XAtqw "${address[@]}" -c "$1"; }
-
-# Prints the ids of all processes of the server, including those that have outlived a killed postmaster.
-processes() {
-  local entry name candidates=()
-  for entry in /proc/[0-9]*; do
-    if { read -r name < "$entry/comm"; } 2> /dev/null && [[ $name == postgres || $name == postmaster ]]; then
-      candidates+=("$entry/cwd")
-    fi
-  done
-  if ((${#candidates[@]} > 0)); then
-    { run find -L "${candidates[@]}" -maxdepth 0 -samefile "$data" 2> /dev/null || true; } | cut -d/ -f3
+# Sends each argument to the local server. Call is_running first.
+sql() {
+  if any_is_frozen "$pid"; then
+    echo "the server is frozen" >&2
+    return 2
   fi
+  PGOPTIONS=$SESSION_OPTIONS run "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 "${address[@]}" "${@/#/--command=}"
 }
 
-# Repeats a command until it succeeds, for at most $1 milliseconds.
-within() {
-  local end=$((${EPOCHREALTIME//[!0-9]/} + $1 * 1000))
-  until "${@:2}"; do
-    ((${EPOCHREALTIME//[!0-9]/} < end)) || return 1
-    sleep 0.05
-  done
+# Sets `value_host` and `value_port` from $1. Anybody who may campaign chooses a VALUE, so only an address is accepted.
+parse_value() {
+  [[ $1 =~ ^(([[:alnum:]][[:alnum:]._-]*)|\[([[:xdigit:]:.]+)\])(:([0-9]{1,5}))?$ ]] &&
+    value_host=${BASH_REMATCH[2]}${BASH_REMATCH[3]} value_port=${BASH_REMATCH[5]:-5432}
 }
 
-is_gone() { ! is_running; }
-is_stopping() { is_gone || [[ $status == stopping ]]; }
-is_shut_down() { is_gone || { read_control && [[ ${control[Database cluster state]} == 'shut down'* ]]; }; }
-is_frozen() {
-  local each letter
-  for each in $(processes); do
-    if { read -r _ _ letter _ < "/proc/$each/stat"; } 2> /dev/null && [[ $letter == [Tt] ]]; then return 0; fi
-  done
-  return 1
-}
-
-kill_server() {
-  local left
-  while mapfile -t left < <(processes) && ((${#left[@]} > 0)); do
-    kill -KILL "${left[@]}" 2> /dev/null || true
-    sleep 0.05
-  done
-}
-
-# Stops the writes within half a second, with a fast shutdown if the server responds. When this returns, the server
-# may still be sending its last WAL to a slow replica.
-stop_writes() {
-  if is_running; then
-    kill -INT "$pid" 2> /dev/null || true
-    if ! is_frozen && within 500 is_stopping && within 10000 is_shut_down; then
-      within 500 is_gone || true
-      return
-    fi
-    say "the server does not shut down, and is killed"
-  fi
-  kill_server
-}
-
-stop_server() {
-  stop_writes
-  kill_server
-}
-
-# PostgreSQL reads this file only when it starts. Even the leader has it, so that only the election makes a primary.
-boot_as_standby() {
-  if has_data && [[ ! -e $data/standby.signal ]]; then write_file "$data/standby.signal" < /dev/null; fi
-}
-
-log_file() {
-  if [[ -n $cluster ]]; then echo "/var/log/postgresql/postgresql-${cluster/\//-}.log"; else echo "$data.log"; fi
-}
-
-# PostgreSQL takes a killed postmaster for alive until its parent has reaped it. In a container, that may never happen.
-remove_locks_of_zombie() {
-  local letter
-  if [[ ${pid:-} =~ ^[0-9]+$ ]] && { read -r _ _ letter _ < "/proc/$pid/stat"; } 2> /dev/null && [[ $letter == Z ]]; then
-    run rm -f "$data/postmaster.pid" "${address[1]}/.s.PGSQL.${address[3]}.lock"
-  fi
-}
-
-fail_with_log() {
-  local cause
-  cause=$(run tail -n 20 "$(log_file)" 2> /dev/null |
-    awk '/FATAL:|PANIC:/ && !/starting up|accepting connections|shutting down/ { text = $0; getline; if (/DETAIL:/) text = text " " $0 }
-         END { gsub(/[0-9-]+ [0-9:.]+ [A-Z]+ \[[0-9]+\] /, "", text); print text }') || true
-  fail "$1; see $(log_file). ${cause:-${2:-}}"
-}
-
-# If the server is stopped, this starts it as a standby. It may still be recovering when this returns.
-start_server() {
-  local said=
-  if is_stopping; then
-    stop_server
-    remove_locks_of_zombie
-    boot_as_standby
-    if [[ -n $cluster ]]; then
-      # For root, this starts the cluster's systemd unit.
-      said=$(pg_ctlcluster "$cluster" start 2>&1 < /dev/null) || true
-    else
-      said=$(run env -u PGPASSWORD setsid "$bin/pg_ctl" start -s -D "$data" -l "$data.log" \
-        ${port:+-o "-p $port"} 2>&1 < /dev/null) || true
-    fi
-  fi
-  if is_stopping; then fail_with_log "the server does not start" "${said##*$'\n'}"; fi
-  [[ $status != standby ]] || fail "set hot_standby = on, and restart the server"
-}
-
-# Sets the server that a standby streams from. A replication slot would exist only on an earlier leader.
-set_upstream() {
-  local file=$data/postgresql.auto.conf value=${1//\\/\\\\} others
-  others=$(run sed -E '/^ *primary_(conninfo|slot_name)\b/d' "$file" 2> /dev/null) || [[ ! -e $file ]]
-  printf "%s\nprimary_conninfo = '%s'\nprimary_slot_name = ''\n" "$others" "${value//\'/\'\'}" | write_file "$file"
-}
-
-# Sets `leader_host` and `leader_port`. Anybody who may campaign chooses a VALUE, so only an address is accepted.
+# Sets `leader_host` and `leader_port`.
 parse_leader() {
-  [[ ${CONCLAVE_LEADER:-} =~ ^(([[:alnum:]][[:alnum:]._-]*)|\[([[:xdigit:]:.]+)\])(:([0-9]{1,5}))?$ ]] ||
-    fail "the leader's VALUE must be HOST:PORT, but is ${CONCLAVE_LEADER@Q}"
-  leader_host=${BASH_REMATCH[2]}${BASH_REMATCH[3]} leader_port=${BASH_REMATCH[5]:-5432}
+  parse_value "${CONCLAVE_LEADER:=}" || fail "the leader's VALUE must be HOST:PORT, but is ${CONCLAVE_LEADER@Q}"
+  leader_host=$value_host leader_port=$value_port
+}
+
+# Whether the address $1 accepts a connection. Unlike pg_isready, this leaves no failed login in the server's log.
+# shellcheck disable=SC2016  # The inner shell expands its arguments.
+accepts_connections() {
+  parse_value "$1" && connect_error=$(LC_ALL=C timeout 1 bash -c ': <> "/dev/tcp/$0/$1"' "$value_host" "$value_port" 2>&1)
+}
+
+# Whether this machine's VALUE no longer leads to the server. Behind NAT it may never do so from here, which means nothing.
+# Nor does a slow answer, or a name that cannot be resolved.
+has_lost_address() {
+  local answered='' connect_error=
+  if [[ -e $state/address ]]; then read -r answered < "$state/address"; fi
+  if accepts_connections "${CONCLAVE_VALUE:-}"; then
+    [[ $answered == "$CONCLAVE_VALUE" ]] || write_file "$state/address" <<< "$CONCLAVE_VALUE" 2> /dev/null || true
+    return 1
+  fi
+  [[ -n $answered && $answered == "${CONCLAVE_VALUE:-}" && $connect_error =~ refused|unreachable|No\ route ]]
 }
 
 make_state_directory() {
@@ -245,12 +179,16 @@ check_may_lead() {
   if is_running && [[ $status == ready ]]; then
     streams=$(sql "SELECT 'receives' FROM pg_stat_wal_receiver WHERE status = 'streaming'
                    UNION SELECT 'sends' FROM pg_stat_replication" 2>&1) ||
-      fail "cannot log in as $superuser; check PG_SUPERUSER and the local lines of pg_hba.conf: ${streams%%$'\n'*}"
+      fail "cannot ask the server as PG_SUPERUSER $superuser: ${streams%%$'\n'*}"
   fi
   [[ $streams != *receives* ]] || fail "this server is a replica of a primary that has not been elected yet; start conclave there"
   [[ -n $streams || -e $data/backup_label || -e $data/backup_label.old ]] || has_user_data ||
     fail "$data is empty, and will be cloned from the leader; on the first machine, create a database or a table"
 }
+
+# What the operator has set for applications, in a file or with ALTER ROLE, must not apply to the hooks' own sessions.
+SESSION_OPTIONS='-c default_transaction_isolation=read\ committed -c default_transaction_read_only=off -c role=none'
+SESSION_OPTIONS+=' -c statement_timeout=0 -c lock_timeout=0 -c search_path=pg_catalog -c client_min_messages=error'
 
 umask 077
 find_server
@@ -260,5 +198,7 @@ remembered=
 if [[ -e $state/system-id ]]; then read -r remembered < "$state/system-id"; fi
 superuser=${PG_SUPERUSER:-$owner} port=${PGPORT:-}
 [[ $port =~ ^[0-9]*$ ]] || fail "PGPORT must be a number"
+if ((version >= 14)); then SESSION_OPTIONS+=' -c idle_session_timeout=0'; fi
+if ((version >= 17)); then SESSION_OPTIONS+=' -c transaction_timeout=0'; fi
 export PGUSER=${PGUSER:-$superuser} PGCONNECT_TIMEOUT=5
 unset PGHOSTADDR PGSERVICE PGOPTIONS PGTARGETSESSIONATTRS

@@ -67,3 +67,24 @@ sign_next_timeline() {
 entries_of() {
   awk '/^# promotion/ { pending = pending $0 "\n" } /^[0-9]/ { printf "%s%s %s\n", pending, $1, $2; pending = "" }'
 }
+
+# A condition on the row `startup` of pg_stat_activity: the replay waits for a query.
+STARTUP_WAITS_FOR_QUERY="(startup.wait_event_type IN ('Lock', 'BufferPin') OR startup.wait_event LIKE 'RecoveryConflict%')"
+
+# A standby that has just started may have more WAL on its disk than it has replayed. It has reached the end once it
+# has asked for more. Until then, this expression is null.
+POSITION="CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()
+  WHEN pg_last_wal_receive_lsn() IS NOT NULL
+    OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')
+  THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) END - '0/0'"
+
+# Whether the timeline $1 branches off, at the position $2, right after the checkpoint of a shutdown. Its first file begins
+# with a copy of that WAL. The record is shorter than 200 bytes. Call read_control first.
+follows_shutdown() {
+  local fork from start size=${control[Bytes per WAL segment]}
+  fork=$(bytes_of "$2")
+  from=$((fork & -size))
+  if ((from < fork - 200)); then from=$((fork - 200)); fi
+  printf -v start %X/%X $((from >> 32)) $((from & 0xFFFFFFFF))
+  [[ $(run "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$start" -e "$2" 2> /dev/null | tail -n 1) == *CHECKPOINT_SHUTDOWN* ]]
+}

@@ -1,0 +1,109 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Keeps the WAL archive whole when the primary changes, or reports that it is not. Under `archive_mode = on` a standby
+# archives nothing, so a file that the primary has not archived by the end of its term would be missing for good.
+
+# One file may take this long. It is less than the default time limit of a hook, so that the cause can be named.
+ARCHIVE_PATIENCE_S=50
+
+is_archiving() { [[ $(setting archive_mode) == on && -n $(setting archive_command)$(setting archive_library) ]]; }
+
+# Sets `unarchived` to the names of the files that wait for the archiver, the oldest first.
+list_unarchived() {
+  unarchived=("$data"/pg_wal/archive_status/*.ready)
+  [[ -e ${unarchived[0]} ]] || unarchived=()
+  unarchived=("${unarchived[@]##*/}")
+  unarchived=("${unarchived[@]%.ready}")
+}
+
+archive_failures() { sql 'SELECT failed_count FROM pg_stat_archiver' 2> /dev/null || echo 0; }
+
+# Waits until the archiver has taken the files that wait now. Fails if the archiver fails, hangs or exits before that.
+await_archiver() {
+  local file since failures archiver
+  list_unarchived
+  ((${#unarchived[@]} > 0)) && is_archiving || return 0
+  archiver=$(background_processes archiver)
+  # After a failure, the archiver sleeps for a minute.
+  kill -USR1 "$archiver" 2> /dev/null || true
+  for file in "${unarchived[@]}"; do
+    since=$SECONDS failures=$(archive_failures)
+    until within 1000 test ! -e "$data/pg_wal/archive_status/$file.ready"; do
+      if has_exited "$archiver" || ((SECONDS - since > ARCHIVE_PATIENCE_S || $(archive_failures) - failures >= 2)); then
+        list_unarchived
+        return $((${#unarchived[@]} > 0))
+      fi
+    done
+    report progress
+  done
+}
+
+# Runs archive_command for the file $1, as the archiver would have.
+archive_file() {
+  local command
+  command=$(setting archive_command)
+  command=${command//%%/$'\1'}
+  command=${command//%p/pg_wal/$1}
+  command=${command//%f/$1}
+  [[ -n $command ]] && run env -C "$data" timeout "$ARCHIVE_PATIENCE_S" sh -c "${command//$'\1'/%}" >&2 < /dev/null &&
+    run mv "$data/pg_wal/archive_status/$1".{ready,done}
+}
+
+# The checks repeat this note as a warning.
+note_archive_gap() {
+  say "$1"
+  write_file "$state/$2" <<< "$1; take a new base backup, and then delete $state/$2"
+}
+
+# Whether this server has been the primary since it last followed. The note outlasts a start as a standby.
+was_primary() { [[ -e $state/has-led ]] || has_state '^(in production|shut down|shutting down)$'; }
+
+# For a server that has just replaced the primary. Unless that has shut down in order, only it knows what it has archived.
+note_archive_doubt() {
+  local former file fork
+  is_archiving || return 0
+  file=$(run find "$data/pg_wal/" -maxdepth 1 -name '????????.history' | LC_ALL=C sort | tail -n 1)
+  read -r former fork < <(run cat "$file" | entries_of | tail -n 1)
+  [[ $former =~ ^[0-9]+$ ]] || return 0
+  file=${file##*/}
+  ! follows_shutdown "$((16#${file%.history}))" "$fork" || return 0
+  note_archive_gap "the archive may lack the last WAL of timeline $former, unless its primary comes back" "archive-doubt-$former"
+}
+
+# Whether the leader has left the timeline of the file $1 before that file's end. The archive needs no such file, and a
+# standby that restores it would go astray.
+is_abandoned() {
+  local fork size=${control[Bytes per WAL segment]}
+  [[ $1 =~ ^[0-9A-F]{24}$ ]] || return 1
+  fork=$(awk -v timeline=$((16#${1:0:8})) '$1 == timeline { print $2 }' <<< "$leader_history")
+  [[ -z $fork ]] || (((16#${1:8:8} << 32) + (16#${1:16} + 1) * size > $(bytes_of "$fork")))
+}
+
+# For on-follower. Archives what this server has left as a primary, before a rewind or a restartpoint removes it.
+complete_archive() {
+  local file
+  was_primary || return 0
+  if is_archiving; then
+    # An archiver that is killed may leave half a file in the archive.
+    if is_running && [[ $status == stopping ]]; then
+      await_shutdown
+      await_archiver || true
+      kill_server
+    fi
+    list_unarchived
+    for file in "${unarchived[@]}"; do
+      if is_abandoned "$file"; then continue; fi
+      if ! archive_file "$file"; then
+        note_archive_gap "the archive has a gap from $file on" archive-gap
+        break
+      fi
+      say "has archived $file"
+      report progress
+    done
+    # This ends the new primary's doubt. A slot is the only message that every user for replication can leave there.
+    # It keeps no WAL, and the next check drops it.
+    if read_control && read_last_record; then
+      ask_walsender "CREATE_REPLICATION_SLOT conclave_archived_$timeline PHYSICAL" > /dev/null 2>&1 || true
+    fi
+  fi
+  run rm -f "$state/has-led"
+}

@@ -1,0 +1,69 @@
+# shellcheck shell=bash disable=SC2154  # server.sh sets the variables.
+# Lets only the elected server start as a primary.
+#
+# Every other server has the file standby.signal. The primary cannot keep it, because PostgreSQL reads it again after
+# a backend's crash. But a server that starts must write postmaster.opts, and does not run if it cannot. So during a
+# term, that file is a link:
+#
+#   DATA/postmaster.opts -> ../DATA.conclave/permit/postmaster.opts
+#   DATA.conclave/permit -> /proc/PID/cwd/term.XXXXXXXX
+#
+# PID is a process that lives as long as the conclave that would demote this server. After a power cut, or once that
+# conclave has been killed, the link leads nowhere. No setting is involved, and base backups leave postmaster.opts out.
+
+is_guarded() { [[ -L $data/postmaster.opts ]]; }
+has_permit() { [[ -d $state/permit ]] || run test -d "$state/permit"; }
+
+# Sets `guardian` to the process that will run on-demote. Without conclave, that is up to whoever has called this hook.
+find_guardian() {
+  local name letter parent=$PPID
+  while guardian=$parent && read_process "$guardian"; do
+    if [[ $name == hook-guardian ]]; then return; fi
+  done
+  guardian=$PPID
+}
+
+# Returns when the process $1 has ended or is frozen, or when the directory $2 is gone.
+watch_guardian() {
+  local name letter parent silence
+  exec 2> /dev/null {silence}<> <(:)
+  while [[ -d $2 ]] && read_process "$1" && [[ $letter != [ZTt] ]]; do read -r -t 0.25 -u "$silence" || true; done
+}
+
+# Permits starts for as long as the process $1 lives. This fails once the permit has been revoked.
+grant_permit() {
+  local terms=("$state"/term.*)
+  [[ -d ${terms[0]} ]] || return 1
+  # Only a process of the server's own user lets the server look into its directory.
+  "${as_owner[@]}" env -C "$state" setsid cat < <(watch_guardian "$1" "${terms[0]}") > /dev/null 2>&1 &
+  run ln -sfn "/proc/$!/cwd/${terms[0]##*/}" "$state/permit" && within 5000 has_permit
+}
+
+revoke_permit() {
+  local options=("$state"/term.*/postmaster.opts)
+  if [[ -e ${options[0]} ]]; then run mv -f "${options[0]}" "$state/postmaster.opts" || true; fi
+  run rm -rf "$state"/term.* "$state/permit"
+}
+
+# Call this before standby.signal disappears.
+raise_guard() {
+  local guardian options
+  revoke_permit
+  if is_guarded; then options=$state/postmaster.opts; else options=$data/postmaster.opts; fi
+  options=$(run cat "$options" 2> /dev/null) || true
+  # `pg_ctl restart` reads the file.
+  write_file "$(run mktemp -d "$state/term.XXXXXXXX")/postmaster.opts" <<< "$options"
+  find_guardian
+  grant_permit "$guardian" || fail "$owner cannot follow the link $state/permit"
+  run ln -sfn "../${state##*/}/permit/postmaster.opts" "$data/postmaster.opts"
+  run sync "$data"
+}
+
+# From now on, the server starts as a standby that never promotes itself. If this fails, it does not start at all.
+boot_as_standby() {
+  revoke_permit || return
+  has_data || return 0
+  clear_recovery_targets || return
+  [[ -e $data/standby.signal ]] || write_file "$data/standby.signal" < /dev/null || return
+  if is_guarded; then run mv -f "$state/postmaster.opts" "$data/" 2> /dev/null || run rm -f "$data/postmaster.opts"; fi
+}

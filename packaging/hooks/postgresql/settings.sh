@@ -1,0 +1,101 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Reads the server's settings, and writes the few that the hooks need into postgresql.auto.conf.
+
+# Prints the value that the configuration files give the setting $1. A running server may have another.
+setting() { run "$bin/postgres" -C "$1" -D "$data" -c config_file="$config" 2> /dev/null || true; }
+
+# Edits postgresql.auto.conf with the sed script $1, and appends the further arguments as lines.
+edit_settings() {
+  local file=$data/postgresql.auto.conf before='' after
+  if [[ -e $file ]]; then before=$(run cat "$file") || return; fi
+  after=$(sed -E "$1" <<< "$before" && printf '%s\n' "${@:2}") || return
+  [[ $after == "$before" ]] || write_file "$file" <<< "$after"
+}
+
+# Sets the server that a standby streams from.
+set_upstream() {
+  local value=${1//\\/\\\\}
+  note_connection_options
+  edit_settings '/^\s*primary_conninfo\b/d' "primary_conninfo = '${value//\'/\'\'}'"
+}
+
+# The operator's own primary_conninfo may demand TLS or name this replica. That outlasts the change of the address.
+note_connection_options() {
+  local rest kept='' pair="^\s*([a-z_]+)\s*=\s*('([^'\\]|\\\\.)*'|\S*)(.*)"
+  rest=$(setting primary_conninfo)
+  [[ -n $rest && ! $rest =~ ^host=[^\ ]+\ port=[0-9]+\ user=\' ]] || return 0
+  if [[ $rest == postgres*://* ]]; then
+    # The parameters of a URI.
+    rest=$(sed -E "s/^[^?]*\??//; s/=([^&]*)/='\1'/g; s/&/ /g; s/%/\\\\x/g" <<< "$rest")
+    printf -v rest %b "$rest"
+  fi
+  while [[ $rest =~ $pair ]]; do
+    rest=${BASH_REMATCH[4]}
+    case ${BASH_REMATCH[1]} in
+      # These say where to connect, and as whom.
+      host | hostaddr | port | service | dbname | replication | target_session_attrs | user | password | passfile) ;;
+      sslcert | sslkey | sslpassword) ;;
+      *) kept+=" ${BASH_REMATCH[1]}=${BASH_REMATCH[2]}" ;;
+    esac
+  done
+  make_state_directory
+  write_file "$state/connection-options" <<< "$kept"
+}
+
+# A primary ignores these settings, so they stay behind after a restore. A standby obeys them, and stops following or
+# promotes itself. The same list must not be cleared blindly: an empty target would hinder the next restore from a backup.
+RECOVERY_TARGETS=(recovery_target recovery_target_{time,xid,lsn,name,timeline} promote_trigger_file)
+clear_recovery_targets() {
+  local name harmless
+  # The operator is restoring to a point in time right now.
+  [[ ! -e $data/recovery.signal ]] || return 0
+  for name in "${RECOVERY_TARGETS[@]}"; do
+    harmless=
+    if [[ $name == *timeline ]]; then harmless=latest; fi
+    [[ ! $(setting "$name") =~ ^(latest)?$ ]] || continue
+    edit_settings "s/^\s*$name\b/# &/I" || return
+    [[ $(setting "$name") == "$harmless" ]] || edit_settings '' "$name = '$harmless'" || return
+    say "turns $name off in postgresql.auto.conf, because a standby would obey it"
+  done
+}
+
+# Whether the running server was started with one of those settings.
+obeys_recovery_target() {
+  [[ ! -e $data/recovery.signal && $(sql "SELECT count(*) > 0 FROM pg_settings WHERE setting NOT IN ('', 'latest')
+    AND name = ANY (string_to_array('${RECOVERY_TARGETS[*]}', ' '))" 2> /dev/null) == t ]]
+}
+
+# A standby runs only if these settings are at least as high as they were on the server that wrote its WAL. The control
+# file has those values, under the names on the right.
+declare -A SIZE_SETTINGS=([max_connections]=max_connections [max_worker_processes]=max_worker_processes
+  [max_wal_senders]=max_wal_senders [max_prepared_transactions]=max_prepared_xacts [max_locks_per_transaction]=max_locks_per_xact)
+
+# Prints a line such as `max_connections = 100` for each setting that is too low. The command $@ prints a setting's value.
+needed_sizes() {
+  local name value needed
+  read_control || return 0
+  for name in "${!SIZE_SETTINGS[@]}"; do
+    value=$("$@" "$name") needed=${control[${SIZE_SETTINGS[$name]} setting]:-}
+    if [[ $value =~ ^[0-9]+$ && $needed =~ ^[0-9]+$ ]] && ((value < needed)); then echo "$name = $needed"; fi
+  done
+}
+
+running_setting() { sql "SHOW $1" 2> /dev/null || true; }
+
+# PostgreSQL pauses the replay when the primary has raised such a setting, and shuts down if it is then promoted.
+is_paused_by_sizes() {
+  [[ $(sql 'SELECT pg_is_wal_replay_paused()' 2> /dev/null) == t && -n $(needed_sizes running_setting) ]]
+}
+
+# Adds the lines $1 for one start. The server reads them only when it starts, so they can be removed at once.
+lend_settings() {
+  local lines=()
+  if [[ -n $1 ]]; then mapfile -t lines <<< "$1"; fi
+  edit_settings '/ # for one start$/d' "${lines[@]/%/ # for one start}"
+}
+
+# Sets `borrowed` to the settings that the running server was lent. Call is_running first.
+has_borrowed_settings() {
+  local borrower
+  [[ -e $state/borrowed ]] && read -r borrower borrowed < "$state/borrowed" && [[ $borrower == "$pid" ]]
+}

@@ -1,0 +1,45 @@
+# shellcheck shell=bash disable=SC2154  # server.sh and on-follower set the variables.
+# Replication slots exist on one server only, so they have to follow the primary. The hooks use a slot only if the operator
+# has set primary_slot_name.
+
+stream_without_slot() {
+  say "streams without the slot $slot, because $1"
+  report warning "streams without the slot $slot, because $1"
+  edit_settings '' "primary_slot_name = ''"
+  slot=
+}
+
+# Sets `slot`, and creates that slot on the leader.
+prepare_slot() {
+  local said
+  # An empty value is of the hooks, and hides the operator's.
+  edit_settings "/^primary_slot_name = ''$/d"
+  slot=$(setting primary_slot_name)
+  [[ $slot =~ ^[a-z0-9_]+$ ]] || return 0
+  ask_leader "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+              WHERE slot_name = '$slot' AND slot_type = 'physical' AND wal_status = 'lost'" > /dev/null 2>&1 || true
+  [[ $(ask_walsender "READ_REPLICATION_SLOT \"$slot\"" 2> /dev/null) != physical* ]] || return 0
+  said=$(ask_walsender "CREATE_REPLICATION_SLOT \"$slot\" PHYSICAL RESERVE_WAL" 2>&1) || [[ $said == *"\"$slot\""* ]] ||
+    stream_without_slot "the leader cannot create it: ${said%%$'\n'*}"
+}
+
+# Clones share their configuration, and with it the slot's name. A connection from this machine's own address is a dead
+# one of this server, unless all servers run on one machine.
+is_slot_taken() {
+  [[ -n $slot && $(ask_leader "SELECT client_addr IS DISTINCT FROM inet_client_addr() OR client_addr << '127.0.0.0/8'
+      OR client_addr = inet_server_addr() FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
+      WHERE slot_name = '$slot'" 2> /dev/null) == t ]]
+}
+
+# Drops the slots that have a successor on the leader: those of the other replicas, that of the leader itself, and
+# failover slots, which PostgreSQL 17 copies back only if the name is free. The checks report any other slot that is left.
+drop_replaced_slots() {
+  local names dropped
+  names=$(ask_leader "SELECT concat_ws(',', nullif(current_setting('primary_slot_name'), ''), string_agg(slot_name, ','))
+                      FROM pg_replication_slots WHERE restart_lsn IS NOT NULL" 2> /dev/null) || return 0
+  [[ $names =~ ^[a-z0-9_,]+$ ]] || return 0
+  dropped=$(sql "SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots slot
+                 WHERE NOT active AND slot_name = ANY (string_to_array('$names', ','))
+                   AND (slot_type = 'physical' OR to_jsonb(slot) @> '{\"failover\": true, \"synced\": false}')" 2> /dev/null) || true
+  for names in $dropped; do say "drops the slot ${names%|}, which the leader has replaced"; done
+}

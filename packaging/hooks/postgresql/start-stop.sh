@@ -1,0 +1,137 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Starts and stops the server.
+
+has_state() { read_control && [[ ${control[Database cluster state]} =~ $1 ]]; }
+is_shut_down() { is_gone || has_state '^shut down'; }
+
+kill_server() {
+  local left
+  while mapfile -t left < <(processes) && ((${#left[@]} > 0)); do
+    kill -KILL "${left[@]}" 2> /dev/null || true
+    sleep 0.05
+  done
+}
+
+kill_stuck_server() {
+  say "the server does not shut down, and is killed"
+  kill_server
+}
+
+# Begins a fast shutdown, which ends all sessions. A server that does not react within half a second is killed.
+begin_shutdown() {
+  if is_running; then
+    kill -INT "$pid" 2> /dev/null || true
+    if is_frozen || ! within 500 is_stopping; then kill_stuck_server; fi
+  else
+    kill_server
+  fi
+}
+
+# Waits for the last checkpoint. Afterwards, the server may still be sending WAL to a slow replica or to the archive.
+await_shutdown() {
+  patiently 10 is_shut_down || kill_stuck_server
+  within 500 is_gone || true
+}
+
+stop_writes() {
+  begin_shutdown
+  await_shutdown
+}
+
+stop_server() {
+  stop_writes
+  kill_server
+}
+
+# The file that gets the server's standard error.
+start_log() {
+  if [[ -z $cluster ]]; then
+    echo "$data.log"
+  else
+    readlink "${config%/*}/log" || echo "/var/log/postgresql/postgresql-${cluster/\//-}.log"
+  fi
+}
+
+# With logging_collector, the messages go to another file soon after the start.
+log_file() {
+  local path=
+  if [[ -e $data/current_logfiles ]]; then path=$(run sed -n '1s/^[a-z]* //p' "$data/current_logfiles"); fi
+  case $path in
+    '') start_log ;;
+    /*) echo "$path" ;;
+    *) echo "$data/$path" ;;
+  esac
+}
+
+list_logs() { { start_log && log_file; } | uniq; }
+
+# `recent_log` prints what the server has logged since `mark_log`. An older line would name the cause of an older failure.
+declare -A log_sizes
+mark_log() {
+  local file
+  while read -r file; do log_sizes[$file]=$(run stat -c %s "$file" 2> /dev/null) || true; done < <(list_logs)
+}
+recent_log() {
+  local file
+  list_logs | while read -r file; do run tail -c "+$((${log_sizes[$file]:-0} + 1))" "$file" 2> /dev/null || true; done
+}
+
+fail_with_log() {
+  local cause
+  cause=$(recent_log | tail -n 20 |
+    awk '/(FATAL|PANIC)[:,"]/ && !/starting up|accepting connections|shutting down|administrator command/ {
+           text = $0; getline; if (/DETAIL:/) text = text " " $0 }
+         END { gsub(/[0-9-]+ [0-9:.]+ [A-Z]+ \[[0-9]+\] /, "", text); print text }') || true
+  fail "$1; see $(log_file). ${cause:-${2:-}}"
+}
+
+# PostgreSQL takes a killed postmaster for alive until its parent has reaped it. In a container, that may never happen.
+remove_locks_of_zombie() {
+  local name letter parent
+  if read_process "${pid:-}" && [[ $letter == Z ]]; then
+    run rm -f "$data/postmaster.pid" "${address[1]}/.s.PGSQL.${address[3]}.lock"
+  fi
+}
+
+# Starts the stopped server in the role that its files give it, and sets `said`.
+launch() {
+  remove_locks_of_zombie
+  mark_log
+  if [[ -n $cluster ]]; then
+    # For root, this starts the cluster's systemd unit.
+    run_patiently pg_ctlcluster "$cluster" start || true
+  else
+    run_patiently run env -u PGPASSWORD setsid "$bin/pg_ctl" start -s -D "$data" -l "$data.log" ${port:+-o "-p $port"} || true
+  fi
+}
+
+# If the server is stopped, this starts it as a standby. It may still be recovering when this returns.
+start_server() {
+  local said='' sizes tried=none
+  lend_settings ''
+  while is_stopping; do
+    stop_server
+    boot_as_standby || fail "cannot write in $data"
+    # The replay may stop at a record that asks for higher sizes still.
+    sizes=$(needed_sizes setting)
+    [[ $sizes != "$tried" ]] || fail_with_log "the server does not start" "${said##*$'\n'}"
+    tried=$sizes
+    lend_settings "$sizes"
+    launch
+    lend_settings ''
+    run rm -f "$state/borrowed"
+    if [[ -n $sizes ]] && is_running; then
+      say "starts with ${sizes//$'\n'/, }, because the WAL was written with that"
+      write_file "$state/borrowed" <<< "$pid ${sizes//$'\n'/, }"
+    fi
+  done
+  [[ $status != standby ]] || fail "set hot_standby = on, and restart the server"
+}
+
+# Whether the server has stopped at a record that asks for higher sizes than it had. Another start then gets further.
+has_stopped_for_sizes() {
+  local sizes borrowed=
+  sizes=$(needed_sizes setting)
+  has_borrowed_settings || borrowed=
+  [[ -n $sizes && ${sizes//$'\n'/, } != "$borrowed" ]]
+}
