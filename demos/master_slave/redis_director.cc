@@ -153,6 +153,7 @@ bool RedisDirector::boot(const Machine& machine) {
   // clang-format off
   const std::vector<std::string> elect = {
       "/usr/bin/env", "PATH=" + programs_ + ":/usr/bin:/bin", "REDIS_PORT=" + machine.port,
+      "REDIS_NOTES=" + stage().directory().string(),
       play::own_directory() + "/conclave", "--endpoints", machine.relay_address,
       "elect", "db", machine.address(), "--stay", "--ttl", "8", "--register", "db",
       "--hooks", CONCLAVE_REDIS_HOOKS, "--fall", "2", "--check-timeout", "3s"};

@@ -1,50 +1,24 @@
-"""The hooks for Redis lose no data, whoever has come to lead."""
+"""The hooks for Redis lose no data, whoever has come to lead and however Redis is set up."""
 import os
-import pathlib
-import re
 import shutil
+import signal
+import socket
 import subprocess
+import threading
 
-from rig import PEERS, Rig
+from redis_rig import AS_IN_THE_MANUAL, HOOKS, RedisRig
+from rig import PEERS
 
-HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks/redis"
+APPEND_ONLY = ("appendonly yes", "appendfsync always")
 
 
-class Follow(Rig):
-    def ask(self, port: int, *words: object) -> str:
-        return subprocess.run([PEERS / "redis-cli", "-p", str(port), *map(str, words)],
-                              capture_output=True, text=True, check=False).stdout.strip()
-
-    def redis(self, dump: pathlib.Path | None = None) -> int:
-        port = self.port()
-        folder = self.folder / str(port)
-        folder.mkdir()
-        if dump:
-            shutil.copy(dump, folder / "dump.rdb")
-        self.start(PEERS / "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", folder, "--save", "",
-                   "--repl-diskless-sync-delay", 0, "--repl-ping-replica-period", 3600)
-        self.until("a Redis", lambda: self.ask(port, "ping") == "PONG")
-        return port
-
-    def follow(self, port: int, leader: int, host: str = "127.0.0.1") -> list[pathlib.Path]:
-        """Returns the copies that the follower has made so far."""
-        environment = {**os.environ, "PATH": f"{PEERS}:{os.environ['PATH']}", "REDIS_PORT": str(port),
-                       "CONCLAVE_LEADER": f"{host}:{leader}"}
-        self.until("the hook", lambda: subprocess.run([HOOKS / "on-follower"], env=environment, stdout=self.log,
-                                                      stderr=self.log, check=False).returncode == 0)
-        self.assertIn("master_link_status:up", self.ask(port, "info", "replication"))
-        return list((self.folder / str(port)).glob("*.saved-*"))
-
-    def hook(self, name: str, port: int, role: str = "none", leader: str = "") -> int:
-        environment = {"PATH": f"{PEERS}:{os.environ['PATH']}", "CONCLAVE_VALUE": f"127.0.0.1:{port}",
-                       "CONCLAVE_ROLE": role, "CONCLAVE_LEADER": leader, "CONCLAVE_FENCE": "1"}
-        return subprocess.run([HOOKS / name], env=environment, stdout=self.log, stderr=self.log).returncode
-
+class Follow(RedisRig):
     def test_a_broken_link_fails_the_check_only_while_the_master_is_there(self) -> None:
         master, replica = self.redis(), self.redis()
         leader = f"127.0.0.1:{master}"
         self.follow(replica, master)
-        self.ask(replica, "config", "set", "masteruser", "unknown", "masterauth", "wrong")
+        self.ask(replica, "config", "set", "masteruser", "unknown")
+        self.ask(replica, "config", "set", "masterauth", "wrong")
         self.ask(replica, "client", "kill", "type", "master")
         self.until("a failed check", lambda: self.hook("check", replica, "follower", leader) == 1)
         self.assertIn("masterauth", self.recent())
@@ -67,7 +41,7 @@ class Follow(Rig):
         full, empty = self.redis(), self.redis()
         self.ask(full, "set", "k", "precious")
         [copy] = self.follow(full, empty)
-        self.assertEqual(self.ask(self.redis(copy), "get", "k"), "precious")
+        self.assertEqual(self.ask(self.redis(dump=copy), "get", "k"), "precious")
 
     def test_a_master_saves_anew_and_for_the_readers_of_its_dump_only(self) -> None:
         self.addCleanup(os.umask, os.umask(0o077))
@@ -75,13 +49,13 @@ class Follow(Rig):
         os.umask(0o022)
         self.ask(full, "set", "k", "early")
         # As if a hook had been ended after its copy.
-        history = re.findall(r"master_replid:(\w+)", self.ask(full, "info", "replication"))[0]
-        (self.folder / str(full) / f"dump.rdb.saved-{history}-0").touch()
+        history = self.info(full)["master_replid"]
+        (self.folder / str(full) / f"dump.rdb.saved-{history}-1").touch()
         self.ask(full, "set", "k", "late")
         # An IPv6 address stands in brackets.
         [copy] = self.follow(full, empty, "[127.0.0.1]")
         self.assertEqual(copy.stat().st_mode & 0o777, 0o600)
-        self.assertEqual(self.ask(self.redis(copy), "get", "k"), "late")
+        self.assertEqual(self.ask(self.redis(dump=copy), "get", "k"), "late")
 
     def test_only_a_replica_that_is_ahead_of_its_new_leader_makes_a_copy(self) -> None:
         master, successor, even, ahead = (self.redis() for _ in range(4))
@@ -98,4 +72,354 @@ class Follow(Rig):
 
         self.assertEqual(self.follow(even, successor), [])
         [copy] = self.follow(ahead, successor)
-        self.assertEqual(self.ask(self.redis(copy), "get", "k"), "2")
+        self.assertEqual(self.ask(self.redis(dump=copy), "get", "k"), "2")
+
+    def test_a_server_in_a_container_saves_its_data_once_and_follows(self) -> None:
+        self.variables["REDISCLI_AUTH"] = "secret"
+        leader = self.redis("requirepass secret")
+        port = self.redis(f"dir {self.folder}/volume", "requirepass secret", enter=self.container())
+        self.ask(port, "set", "k", "precious")
+        self.succeed("on-demote", port)
+        # The first attempt is ended while it waits for a link that lacks masterauth.
+        with subprocess.Popen([HOOKS / "on-follower"], env=self.environment(port, CONCLAVE_LEADER=f"127.0.0.1:{leader}"),
+                              stdout=self.log, stderr=self.log) as attempt:
+            self.until("the attempt", lambda: self.info(port).get("master_port") == str(leader))
+            attempt.terminate()
+        self.ask(port, "replicaof", "127.0.0.1", 0)
+        self.ask(port, "config", "set", "masterauth", "secret")
+        [copy] = self.follow(port, leader)
+        self.assertEqual(copy.stat().st_mode & 0o777, 0o600)
+        self.assertEqual(self.ask(self.redis("requirepass secret", dump=copy), "get", "k"), "precious")
+
+    def test_a_replica_leaves_a_master_that_has_restarted_empty(self) -> None:
+        master, replica = self.redis(), self.redis()
+        self.ask(master, "set", "k", "precious")
+        self.follow(replica, master)
+        self.crash(master)
+        with open(self.folder / str(master) / "redis.conf", "a") as configuration:
+            configuration.write("repl-diskless-sync yes\nrepl-diskless-sync-delay 600\n")
+        self.boot(master)
+        self.assertEqual(self.hook("check", replica, "follower", master), 1)
+        self.assertEqual((self.info(replica)["master_port"], self.ask(replica, "get", "k")), ("0", "precious"))
+
+    def test_a_detached_replica_keeps_its_position_and_gets_no_more(self) -> None:
+        master, replica, other = self.site(3)
+        self.fill(master, 5)
+        self.catch_up(replica, master)
+        before = self.position(replica)
+        for _ in range(2):
+            self.succeed("on-detach", replica)
+        self.fill(master, 5, "late")
+        self.catch_up(other, master)
+        self.assertEqual((self.position(replica), self.ask(replica, "dbsize")), (before, "5"))
+        self.assertEqual(self.follow(replica, master), [])
+        self.crash(replica)
+        for name in "on-detach", "on-demote":
+            self.succeed(name, replica)
+
+
+class Restarts(RedisRig):
+    def restart(self, port: int, enter: tuple[str, ...] = ()) -> int:
+        self.crash(port)
+        self.boot(port, enter)
+        return self.position(port)
+
+    def settle(self, port: int) -> int:
+        """Waits for the end of a rewrite, and lets the hook note the position."""
+        self.until("the rewrite", lambda: {self.info(port)[f"aof_rewrite_{state}"] for state in ("in_progress", "scheduled")} == {"0"})
+        return self.position(port)
+
+    def test_an_append_only_file_keeps_the_position_and_the_writes_after_the_last_note(self) -> None:
+        for settings in (), ("aof-use-rdb-preamble no", "appendfilename other.aof"):
+            master, replica = self.site(2, *APPEND_ONLY, *settings)
+            self.ask(master, "publish", "channel", "not in the file" * 1000)
+            self.fill(master, 10, "old")
+            self.catch_up(replica, master)
+            self.settle(replica)
+            noted = self.settle(master)
+            self.fill(master, 20)
+            self.catch_up(replica, master)
+            offset = int(self.info(master)["master_repl_offset"])
+            self.assertGreater(offset, noted)
+            self.assertEqual(self.restart(replica), offset)
+            self.assertEqual(self.restart(replica), offset)
+            self.assertEqual(self.follow(replica, master), [], "the leader has all its data")
+            self.crash(replica)
+            self.assertEqual(self.restart(master), offset)
+            # The position must not fall after the promotion. A term without replicas has added no data.
+            self.succeed("on-leader", master)
+            self.assertLessEqual(self.position(master), max(1, int(self.info(master)["master_repl_offset"])))
+            self.succeed("on-demote", master)
+            self.assertEqual(self.position(master), offset)
+
+    def test_a_rewrite_of_the_file_does_not_lose_the_position(self) -> None:
+        master, _ = self.site(2, *APPEND_ONLY)
+        self.fill(master, 50)
+        noted = self.settle(master)
+        started = int(self.ask(master, "time").split()[0])
+        self.until("another second", lambda: int(self.ask(master, "time").split()[0]) > started)
+        self.ask(master, "bgrewriteaof")
+        self.until("the rewrite", lambda: self.info(master)["aof_rewrite_in_progress"] == "0")
+        self.assertEqual(self.restart(master), noted)
+
+    def test_a_server_that_has_lost_data_does_not_claim_its_old_position(self) -> None:
+        master, _ = self.site(2, *APPEND_ONLY)
+        folder = self.folder / str(master)
+        self.fill(master, 10, "old")
+        early = self.settle(master)
+        shutil.copytree(folder, self.folder / "backup", ignore=shutil.ignore_patterns("*.conclave"))
+        self.fill(master, 50)
+        self.ask(master, "publish", "channel", "this needs a new note")
+        late = self.settle(master)
+        self.crash(master)
+        shutil.copytree(self.folder / "backup", folder, dirs_exist_ok=True)
+        self.assertAlmostEqual(self.restart(master), early, delta=(late - early) // 50)
+        self.crash(master)
+        for path in folder.rglob("appendonly.aof*"):
+            if path.suffix != ".conclave":
+                path.unlink()
+        self.assertEqual(self.restart(master), 0)
+
+    def test_a_server_in_a_container_keeps_its_position(self) -> None:
+        master, _ = self.site(2)
+        port = self.redis(AS_IN_THE_MANUAL, *APPEND_ONLY, f"dir {self.folder}/volume", enter=self.container())
+        self.follow(port, master)
+        self.fill(master, 1)
+        self.catch_up(port, master)
+        self.settle(port)
+        self.fill(master, 10)
+        self.catch_up(port, master)
+        self.assertEqual(self.restart(port, self.container()), self.position(master))
+
+    def test_data_without_a_position_beats_no_data(self) -> None:
+        full, empty = self.redis(*APPEND_ONLY), self.redis(*APPEND_ONLY)
+        self.ask(full, "set", "k", "precious")
+        self.assertGreater(self.restart(full), self.restart(empty))
+
+    def test_a_master_boots_as_a_replica_after_config_rewrite(self) -> None:
+        master, _ = self.site(2)
+        monitor = self.monitor(master)
+        for look in lambda: self.round(monitor, "leader"), lambda: self.succeed("check", master, "leader"):
+            self.round(monitor, "leader")
+            self.assertEqual(self.ask(master, "config", "rewrite"), "OK")
+            for _ in range(2):
+                look()
+            self.assertEqual((self.folder / str(master) / "redis.conf").read_text().count(AS_IN_THE_MANUAL), 1)
+        self.restart(master)
+        self.assertEqual(self.info(master)["role"], "slave")
+
+    def test_a_configuration_that_includes_the_line_is_left_alone(self) -> None:
+        (self.folder / "failover.conf").write_text(AS_IN_THE_MANUAL + "\n")
+        port = self.redis(f"include {self.folder}/failover.conf")
+        self.succeed("on-leader", port)
+        self.ask(port, "config", "rewrite")
+        self.succeed("check", port, "leader")
+        self.assertNotIn("replicaof", (self.folder / str(port) / "redis.conf").read_text())
+        self.restart(port)
+        self.assertEqual(self.info(port)["role"], "slave")
+
+    def test_the_check_recognizes_a_restarted_master_whatever_its_settings(self) -> None:
+        port = self.redis("min-replicas-to-write 1")
+        self.succeed("on-leader", port)
+        self.succeed("check", port, "leader")
+        # Earlier hooks left no note of a promotion.
+        self.succeed("check", port, "leader", REDIS_NOTES=str(self.folder / "none"))
+        self.restart(port)
+        self.assertEqual(self.hook("check", port, "leader"), 1)
+        self.assertIn("has restarted", self.reported)
+
+
+class Demotions(RedisRig):
+    def freeze(self, port: int) -> None:
+        os.kill(self.servers[port].pid, signal.SIGSTOP)
+
+    def test_clients_of_a_former_master_are_disconnected_and_readers_stay(self) -> None:
+        master, successor, other = self.site(3)
+        writer, subscriber, reader = self.client(master), self.client(master, "subscribe news"), self.client(other)
+        self.succeed("on-demote", master)
+        self.assertEqual([self.send(client, "ping") for client in (writer, subscriber)], ["", ""])
+        early = self.client(master)
+        self.succeed("on-leader", successor)
+        self.assertEqual(self.follow(master, successor) + self.follow(other, successor), [])
+        self.assertEqual([self.send(client, "ping") for client in (early, reader)], ["", "+PONG"])
+
+        late, reader, monitor = self.client(master), self.client(master, "get k"), self.monitor(master)
+        self.round(monitor, "follower", successor)
+        self.assertIn("READONLY", self.send(late, "set k 1"))
+        self.round(monitor, "follower", successor)
+        self.assertEqual([self.send(client, "ping") for client in (late, reader)], ["", "+PONG"])
+
+    def test_stricter_settings_of_the_operator_outlast_a_term(self) -> None:
+        for replicas, lag, expected in (2, 1, ["2", "1"]), (0, 0, ["1", "3"]), (1000, 10, ["1", "3"]):
+            port = self.redis(AS_IN_THE_MANUAL, f"min-replicas-to-write {replicas}", f"min-replicas-max-lag {lag}")
+            for name in "on-leader", "on-demote", "on-demote", "on-leader":
+                self.succeed(name, port)
+            self.assertEqual([self.setting(port, f"min-replicas-{name}") for name in ("to-write", "max-lag")], expected)
+        self.succeed("on-demote", port)
+        self.follow(port, self.redis())
+        self.assertEqual(self.setting(port, "min-replicas-to-write"), "1")
+
+    def test_a_replica_in_a_full_sync_delays_no_demotion_and_is_no_successor(self) -> None:
+        master, successor = self.site(2)
+        self.fill(master, 10)
+        for name, value in ("repl-diskless-sync", "yes"), ("repl-diskless-sync-delay", 600):
+            self.ask(master, "config", "set", name, value)
+        syncing = self.redis(f"replicaof 127.0.0.1 {master}")
+        self.until("a full sync", lambda: "wait_bgsave" in self.ask(master, "info", "replication"))
+        self.assertEqual(self.hook("before-hand-over", master, CONCLAVE_SUCCESSOR=f"127.0.0.1:{syncing}"), 1)
+        self.assertIn("does not have the latest writes", self.reported)
+        self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=f"127.0.0.1:{successor}")
+        self.succeed("on-demote", master, CONCLAVE_REASON="hand-over")
+        self.assertEqual((self.info(master)["role"], self.ask(successor, "dbsize")), ("slave", "10"))
+
+    def test_a_replica_that_has_just_frozen_cancels_a_hand_over_once(self) -> None:
+        master, _, frozen = self.site(3)
+        self.freeze(frozen)
+        self.fill(master, 1)
+        self.assertEqual([self.hook("on-demote", master, CONCLAVE_REASON="hand-over") for _ in range(2)], [1, 0])
+        self.assertEqual(self.info(master)["role"], "slave")
+
+    def test_a_replica_that_froze_earlier_is_not_waited_for(self) -> None:
+        master, _, frozen = self.site(3)
+        self.freeze(frozen)
+        self.until("its silence", lambda: self.info(master)["min_slaves_good_slaves"] == "1")
+        self.fill(master, 1)
+        self.succeed("on-demote", master, CONCLAVE_REASON="hand-over")
+
+    def test_a_frozen_master_is_not_demoted(self) -> None:
+        port = self.redis()
+        self.freeze(port)
+        self.assertEqual(self.hook("on-demote", port), 1)
+
+
+class Health(RedisRig):
+    def test_a_master_without_room_for_clients_is_healthy_and_can_be_demoted(self) -> None:
+        master, _ = self.site(2, "maxclients 20")
+        monitor, writer = self.monitor(master), self.client(master)
+        self.round(monitor, "leader")
+
+        def is_full() -> bool:
+            return "max number" in self.send(self.enterContext(socket.create_connection(("127.0.0.1", master))), "ping")
+
+        self.until("maxclients", is_full)
+        self.until("a warning", lambda: is_full() and "warning has reached maxclients" in self.round(monitor, "leader"))
+        self.until("maxclients", is_full)
+        self.assertRegex(self.round(monitor, "leader"), r"ok \d+$")
+        self.succeed("check", master, "leader")
+        self.assertEqual(self.send(writer, "set k 1"), "+OK")
+
+        demotion = threading.Thread(target=self.hook, args=("on-demote", master))
+        demotion.start()
+        while demotion.is_alive():
+            self.round(monitor, "none")
+            demotion.join(0.2)
+        self.assertEqual((self.said, self.info(master)["role"]), ("is demoted\n", "slave"))
+
+    def test_a_master_that_has_left_its_address_is_unhealthy_until_it_is_back(self) -> None:
+        port, replica = self.site(2, "bind 127.0.0.1 127.0.0.2", "protected-mode no")
+        value = {"CONCLAVE_VALUE": f"127.0.0.2:{port}"}
+        self.follow(replica, port, "127.0.0.2")
+        self.assertEqual(self.ask(port, "config", "set", "bind", "127.0.0.1"), "OK")
+        self.ask(port, "client", "kill", "type", "replica")
+        self.until("a report", lambda: self.hook("check", replica, "follower", value["CONCLAVE_VALUE"]) == 0 and self.reported)
+        self.assertEqual(self.reported, "leader-unreachable\n")
+        self.assertEqual([self.hook("check", port, role, **value) for role in ("leader", "none")], [1, 1])
+        self.assertIn("does not answer at 127.0.0.2", self.reported)
+        self.ask(port, "config", "set", "bind", "127.0.0.1 127.0.0.2")
+        self.succeed("check", port, "none", **value)
+
+    def test_a_master_whose_replicas_are_gone_stays_and_says_that_it_refuses_writes(self) -> None:
+        master, replica = self.site(2)
+        monitor = self.monitor(master)
+        self.assertEqual(self.round(monitor, "leader"), f"ok {self.position(master)}")
+        self.crash(replica)
+        self.until("a warning", lambda: "warning refuses writes" in self.round(monitor, "leader"))
+        self.assertRegex(self.round(monitor, "leader"), r"ok \d+$")
+
+    def test_the_monitor_outlasts_a_restart_and_notices_it(self) -> None:
+        master, replica = self.site(2)
+        monitor = self.monitor(replica)
+        self.fill(master, 3)
+        self.catch_up(replica, master)
+        self.assertEqual(self.round(monitor, "follower", master), f"ok {self.position(master)}")
+        self.crash(replica)
+        self.assertEqual(self.round(monitor, "follower", master), "check -")
+        self.boot(replica)
+        self.assertRegex(self.round(monitor, "follower", master), r"error is not a replica of .*\nfail \d+$")
+        self.assertRegex(self.round(monitor, "none"), r"^ok \d+$")
+
+
+class Settings(RedisRig):
+    def hand_over(self, *settings: str) -> None:
+        master, successor = self.site(2, *settings)
+        self.fill(master, 3)
+        self.assertRegex(self.round(self.monitor(master), "leader"), r"^ok \d+$")
+        self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=f"127.0.0.1:{successor}")
+        self.succeed("on-demote", master)
+        self.succeed("on-detach", successor)
+        self.succeed("check", successor)
+        self.assertEqual(self.position(successor), self.position(master))
+        self.succeed("on-leader", successor)
+        self.assertEqual(self.follow(master, successor), [])
+        self.succeed("check", successor, "leader")
+        self.succeed("check", master, "follower", successor)
+        self.assertEqual(self.ask(master, "dbsize"), "3")
+
+    def use(self, *words: str) -> None:
+        self.cli_words = list(words)
+        self.variables["REDIS_CLI_ARGS"] = " ".join(words)
+
+    def test_tls_with_client_certificates(self) -> None:
+        if "--tls" not in subprocess.run([self.programs / f"{self.flavour}-cli", "--help"], text=True,
+                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout:
+            self.skipTest("this Redis was built without TLS")
+        key, certificate = f"{self.folder}/key.pem", f"{self.folder}/cert.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=redis", "-keyout", key,
+                        "-out", certificate], check=True, stderr=self.log)
+        self.use("--tls", "--cacert", certificate, "--cert", certificate, "--key", key)
+        self.hand_over("port 0", "tls-port PORT", f"tls-cert-file {certificate}", f"tls-key-file {key}",
+                       f"tls-ca-cert-file {certificate}", "tls-replication yes")
+        # A mistake in the flags is not a stopped server.
+        self.assertEqual(self.hook("on-demote", next(iter(self.servers)), REDIS_CLI_ARGS="--tls --cacert /missing"), 1)
+
+    def test_the_user_of_the_manual(self) -> None:
+        page = (HOOKS.parents[2] / "docs/redis.md").read_text().replace(" \\\n", " ")
+        [rights] = (line for line in page.splitlines() if line.startswith("user failover "))
+        self.variables["REDISCLI_AUTH"] = "choose-a-password"
+        self.variables["REDIS_CLI_ARGS"] = "--user failover"
+        self.cli_words = ["--user", "test"]
+        self.hand_over("user default off", rights, "user test on >choose-a-password ~* &* +@all", "masteruser failover",
+                       "masterauth choose-a-password", *APPEND_ONLY)
+        self.assertEqual([self.ask(port, "acl", "log") for port in self.servers], ["", ""])
+
+    def test_a_replica_that_serves_no_stale_data(self) -> None:
+        self.hand_over("replica-serve-stale-data no")
+
+    def test_a_socket(self) -> None:
+        path = str(self.folder / "socket")
+        port = self.redis(AS_IN_THE_MANUAL, f"unixsocket {path}")
+        self.succeed("on-leader", port, REDIS_HOST=path, REDIS_PORT="1")
+        self.assertEqual(self.info(port)["role"], "master")
+        self.ask(port, "shutdown")
+        self.servers[port].wait()
+        self.succeed("on-demote", port, REDIS_HOST=path)
+
+    def test_wrong_settings_are_named(self) -> None:
+        port = self.redis()
+        self.ask(port, "config", "set", "requirepass", "secret")
+        for variables, cause in ({}, "REDISCLI_AUTH"), ({"REDISCLI_AUTH": "wrong"}, "REDISCLI_AUTH"), ({"REDIS_CLI_ARGS": "--what"}, "--what"):
+            self.assertEqual(self.hook("check", port, **variables), 1)
+            self.assertRegex(self.reported, f"^error .*{cause}.*\n$")
+
+
+class Oldest(Follow, Restarts, Demotions, Health, Settings):
+    programs = PEERS.parents[1] / "redis-oldest/bin"
+
+
+class Newest(Follow, Restarts, Demotions, Health, Settings):
+    programs = PEERS.parents[1] / "redis-newest/bin"
+
+
+class Valkey(Follow, Restarts, Demotions, Health, Settings):
+    programs = PEERS.parents[1] / "valkey/bin"
+    flavour = "valkey"

@@ -1,30 +1,185 @@
-# shellcheck shell=sh disable=SC2034  # The hooks use the variables.
-# What the hooks share. docs/redis.md lists the variables.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
+# Talks to Redis, and keeps the hooks' notes. docs/redis.md lists the variables.
+set -euo pipefail
+export LC_ALL=C
+PATH=$PATH:/usr/sbin:/sbin
 
+# Tells conclave more than the exit status can.
+report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
 fail() {
   printf 'redis: %s\n' "$*" >&2
+  report "error $*"
   exit 1
 }
 
 # Sets `host` and `port` from $1. Anybody who may campaign chooses a VALUE, so only an address is accepted.
 parse_address() {
-  host=${1%:*} port=${1##*:}
-  host=${host#\[}
-  host=${host%\]}
-  case $host in '' | -* | *[!0-9A-Za-z.:_-]*) port= ;; esac
-  case $port in '' | *[!0-9]*) fail "a candidate's VALUE must be HOST:PORT" ;; esac
+  [[ $1 =~ ^\[?([0-9A-Za-z.:_][0-9A-Za-z.:_-]*)\]?:([0-9]+)$ ]] || return 1
+  host=${BASH_REMATCH[1]} port=${BASH_REMATCH[2]}
 }
 
-# Fails if Redis answers with an error, or not at all.
-redis() {
-  timeout --foreground 3 redis-cli -e -p "$REDIS_PORT" "$@"
-}
-
-# Prints the field $2 of the answer $1 to INFO.
-field() { printf '%s\n' "$1" | tr -d '\r' | sed -n "s/^$2://p"; }
-
-command -v redis-cli >/dev/null || fail "redis-cli is not in PATH"
-if [ -z "${REDIS_PORT:-}" ]; then
-  parse_address "${CONCLAVE_VALUE:-localhost:6379}"
+for program in redis-cli valkey-cli ''; do
+  if command -v "$program" > /dev/null; then break; fi
+done
+[[ -n $program ]] || fail "neither redis-cli nor valkey-cli is in PATH"
+read -ra cli <<< "$program ${REDIS_CLI_ARGS:-}"
+if [[ -z ${REDIS_PORT:-} ]]; then
+  parse_address "${CONCLAVE_VALUE:-localhost:6379}" || fail "a candidate's VALUE must be HOST:PORT"
   REDIS_PORT=$port
 fi
+local_cli=("${cli[@]}" -p "$REDIS_PORT")
+case ${REDIS_HOST:-} in
+  '') ;;
+  /*) local_cli+=(-s "$REDIS_HOST") ;;
+  *) local_cli+=(-h "$REDIS_HOST") ;;
+esac
+
+# A hook has one connection to this machine's Redis, which a redis-cli in the background holds.
+disconnect() {
+  if [[ -n ${SESSION_PID:-} ]]; then
+    kill "$SESSION_PID" 2> /dev/null || true
+    wait "$SESSION_PID" 2> /dev/null || true
+  fi
+}
+trap disconnect EXIT
+trap : PIPE
+
+# If redis-cli has exited, its own flags are wrong, and a second run says how.
+give_up() {
+  if (($1 <= 128)); then problem+="; check REDIS_CLI_ARGS: $(timeout --foreground 1 "${local_cli[@]}" ping 2>&1 | head -n 1)"; fi
+  disconnect
+}
+
+# Sends a command to this machine's Redis, and sets `answer`. If that fails, it sets `problem`. A hook that cannot wait
+# for a frozen Redis sets `patience_s`.
+ask() {
+  local piece end='Invalid argument(s)'
+  answer='' problem="no answer on port $REDIS_PORT"
+  if [[ -z ${SESSION_PID:-} ]]; then coproc SESSION { exec "${local_cli[@]}" --csv 2>&1; }; fi
+  # redis-cli rejects the lone quote by itself, even without a connection. That marks the end of the answer.
+  printf '%s\n"\n' "$*" 2> /dev/null 1>&"${SESSION[1]:--}" || true
+  until [[ $answer == *"$end" ]]; do
+    IFS= read -r -d ')' ${patience_s:+-t "$patience_s"} piece 2> /dev/null 0<&"${SESSION[0]:--}" || { give_up $?; return 1; }
+    answer+="$piece)"
+  done
+  answer=${answer%"$end"}
+  answer=${answer%$'\n'}
+  if [[ $1 == info ]]; then
+    [[ $answer != *$'\n# '* && $answer != '# '* && -n ${answer//$'\n'/} ]] || return 0
+  elif [[ ${answer##*$'\n'} =~ ^(\"|[0-9]+$|$) ]]; then
+    answer=${answer##*$'\n'}
+    return 0
+  fi
+  answer=${answer#$'\n'}
+  problem="Redis on port $REDIS_PORT failed '$*': ${answer//$'\n'/ }"
+  case $answer in *AUTH* | *WRONGPASS*) problem="check REDISCLI_AUTH and REDIS_CLI_ARGS; $problem" ;; esac
+  return 1
+}
+must() { "$@" || fail "$problem"; }
+
+is_stopped() { [[ $answer == *'Connection refused' || $answer == *"${REDIS_HOST:-/}: No such file or directory" ]]; }
+
+# A Redis at maxclients says so and hangs up, and a client that is already sending can miss the words.
+is_full() {
+  local said=$answer
+  if [[ $said == *'reset by peer'* || $said == *'closed the connection'* || $said == *'Broken pipe'* ]]; then
+    read -r -t 1 said 2> /dev/null < "/dev/tcp/${REDIS_HOST:-127.0.0.1}/$REDIS_PORT" || true
+  fi
+  [[ $said == *'max number of clients'* ]]
+}
+
+# Adds the fields of the answer $2 to INFO to the array named $1.
+parse_info() {
+  local -n fields=$1
+  local - line IFS=$'\r\n'
+  set -f
+  for line in $2; do
+    if [[ $line == [a-z]*:* ]]; then fields["${line%%:*}"]=${line#*:}; fi
+  done
+}
+
+# Fills `ours` with the given sections of this machine's INFO.
+declare -A ours theirs
+read_ours() {
+  local section
+  ours=()
+  for section; do
+    ask info "$section" || return 1
+    parse_info ours "$answer"
+  done
+}
+read_state() { read_ours server replication persistence keyspace; }
+has_keys() { [[ " ${!ours[*]}" == *' db'[0-9]* ]]; }
+follows() { [[ "${ours[master_host]:-} ${ours[master_port]:-}" == "$1 $2" ]]; }
+
+# Fills `theirs` with the section $2 of INFO at `host` and `port`, within $1 seconds. It also sets `answer`.
+# Compare these fields with [ ], because (( )) and [[ ]] would run what a strange server has put into a number.
+read_theirs() {
+  theirs=()
+  answer=$(exec timeout --foreground "$1" "${cli[@]}" -h "$host" -p "$port" info "$2" 2>&1 < /dev/null) || true
+  parse_info theirs "$answer"
+  answer=${answer//[$'\r\n']/ }
+  [[ $answer == *'# '* ]]
+}
+
+# Sets `value` to the setting $1. It is empty if this version of Redis lacks the setting.
+read_setting() {
+  ask config get "$1" || return 1
+  value=${answer#*,\"}
+  value=${value%\"}
+  printf -v value %b "${value//\\\"/\"}"
+}
+
+# A master refuses writes while it has fewer replicas than min-replicas-to-write. Adding this many stops the writes, and
+# the operator's own number can still be read from the sum.
+NO_WRITES=1000
+stop_writes() {
+  read_setting min-replicas-to-write && ask config set min-replicas-to-write $((value % NO_WRITES + NO_WRITES))
+}
+
+# Clients look the master up again only when their connection ends. Replicas stay connected.
+close_clients() { ask client kill type normal && ask client kill type pubsub; }
+
+# Whether the path $1 is the same file for Redis as for the hooks. It is not if Redis runs in a container, whose process
+# has another number here, or another root. This needs the section server in `ours`.
+shares_path() {
+  local process=/proc/${ours[process_id]} name
+  read -r name 2> /dev/null < "$process/comm" && [[ $name == redis* || $name == valkey* ]] &&
+    [[ ! -d $process/root/. || $process/root/$1 -ef $1 ]]
+}
+
+# Runs a program as the owner of the path $1. Root never writes into another user's directory itself, because it would
+# follow a link that was put there.
+as_owner_of() {
+  local uid gid
+  if ((EUID != 0)); then
+    "${@:2}"
+  else
+    read -r uid gid < <(stat -Lc '%u %g' -- "$1") && setpriv --reuid "$uid" --regid "$gid" --clear-groups "${@:2}"
+  fi
+}
+
+# The names of this candidate's notes begin with `notes`.
+if [[ -z ${REDIS_NOTES:-} ]]; then
+  if ((EUID == 0)); then REDIS_NOTES=/var/lib/conclave-redis; else REDIS_NOTES=${HOME:-}/.local/state/conclave-redis; fi
+fi
+notes=${CONCLAVE_VALUE:-$REDIS_PORT}
+notes=$REDIS_NOTES/${notes//[^0-9A-Za-z.-]/_}
+make_notes_directory() { [[ -d $REDIS_NOTES ]] || (umask 077 && mkdir -p "$REDIS_NOTES"); }
+write_note() { { make_notes_directory && printf '%s\n' "$2" > "$notes.$1"; } 2> /dev/null; }
+remove_note() { [[ ! -e $notes.$1 ]] || rm -f "$notes.$1"; }
+
+# Connects for a change of role. If Redis has no room for another client, this leaves the request $1 for the monitor, which
+# is connected already. For `room`, the monitor closes the clients' connections. For `demotion`, it first stops the writes.
+connect() {
+  local attempts=0
+  until ask info cluster; do
+    if is_stopped || [[ -z $answer ]] || ((attempts++ == 25)); then return 1; fi
+    # With TLS, a full Redis gives no reason. And a demotion must also work after the password has changed.
+    is_full || [[ $1 == demotion ]] || return 1
+    write_note request "$1" || true
+    disconnect
+    sleep 0.1
+  done
+  remove_note request
+}

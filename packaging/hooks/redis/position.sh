@@ -1,0 +1,86 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # The variables are shared with common.sh and the hooks.
+# Finds out how much data Redis has.
+#
+# That is its replication offset, except after a start from an append-only file, which does not keep the offset. But the
+# file grows by the same commands as the offset. So a note says which size belonged to which offset, and the size after
+# the start tells the rest. The note lies with the file, so that a backup of the directory brings its own.
+
+noted='' writer='' note_failed=''
+
+# Sets `note`, and `born`: when the file was last rewritten, or 0 if that is unknown.
+find_append_only_file() {
+  local directory name file
+  note=$notes.position born=0
+  read_setting dir && directory=${REDIS_DIR:-$value} && read_setting appendfilename && name=$value &&
+    read_setting appenddirname || return 1
+  [[ -n ${REDIS_DIR:-} ]] || shares_path "$directory" || return 0
+  directory+=${value:+/$value}
+  for file in "$directory/$name".*.base.* "$directory/$name"; do
+    if [[ ! -f $file || ! -w $directory ]]; then continue; fi
+    note=$directory/$name.conclave
+    # The file begins with a dump, whose header has the field "ctime".
+    if [[ $(od -An -v -tx1 -N128 -w128 "$file") =~ 63\ 74\ 69\ 6d\ 65\ c2\ (..)\ (..)\ (..)\ (..) ]]; then
+      born=$((16#${BASH_REMATCH[4]}${BASH_REMATCH[3]}${BASH_REMATCH[2]}${BASH_REMATCH[1]}))
+    fi
+    return 0
+  done
+}
+
+# Raises `position` to what the note and the file's `size` show, and sets `history`. Fails if the note is about other data.
+recall_position() {
+  local line offset noted_size noted_born
+  [[ -f $note ]] && read -r line < "$note" && [[ $line =~ ^([0-9a-f]{40})\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)$ ]] || return 1
+  offset=${BASH_REMATCH[2]} noted_size=${BASH_REMATCH[3]} noted_born=${BASH_REMATCH[5]}
+  # Since version 7, Redis begins with a small base file, which it counts only after a restart.
+  if [[ ${BASH_REMATCH[4]} == 0 && -n ${ours[aof_rewrites]:-} ]]; then noted_size=$((noted_size + ours[aof_base_size])); fi
+  if ((born == 0 || born != noted_born)); then has_keys || return 1; fi
+  # An older file comes from a backup. A newer one has been rewritten, so its size tells nothing.
+  ((born >= noted_born)) || return 1
+  if ((born == noted_born && (born != 0 || ${ours[aof_rewrites]:-0} == 0))); then offset=$((offset + size - noted_size)); fi
+  history=${line%% *}
+  if ((offset > position)); then position=$offset; fi
+}
+
+# The note is written in the background, so that a slow disk does not fail a check. Only its first line counts.
+note_position() {
+  local line="$history $position $size ${ours[aof_base_size]} $born" old=
+  if [[ -f $note ]]; then read -r old < "$note" || true; fi
+  [[ $line != "$old" ]] || return 0
+  {
+    if [[ $note == "$notes".* ]]; then make_notes_directory; fi
+    as_owner_of "${note%/*}" dd of="$note" conv=notrunc,fsync status=none <<< "$line"
+  } > /dev/null 2>&1 &
+  writer=$!
+}
+
+# Sets `position`, and `history`, the replication ID that it belongs to. It needs what read_state reads.
+find_position() {
+  local size state
+  problem="is loading its data"
+  [[ ${ours[loading]} == 0 ]] || return 1
+  position=${ours[master_repl_offset]} history=${ours[master_replid]}
+  if [[ -n $writer && ! -e /proc/$writer ]]; then
+    if wait "$writer"; then note_failed=; else note_failed=$note noted=; fi
+    writer=
+  fi
+  if [[ ${ours[aof_enabled]} == 1 ]]; then
+    size=$((ours[aof_current_size] + ours[aof_buffer_length]))
+    if [[ ${ours[repl_backlog_active]} == 0 ]]; then
+      # Redis has not replicated since its start. As a master it begins a new history, whose offsets count from now on.
+      if [[ ${ours[role]} != master ]]; then
+        find_append_only_file || return 1
+        if recall_position && [[ -z $writer ]]; then note_position; fi
+      fi
+    elif [[ ${ours[aof_rewrite_in_progress]}${ours[aof_rewrite_scheduled]} == 00 && -z $writer ]]; then
+      # Ordinary writes move offset and size alike, and need no new note.
+      state="$history $((position - size)) ${ours[aof_base_size]}"
+      if [[ $state != "$noted" ]]; then
+        find_append_only_file || return 1
+        note_position
+        noted=$state
+      fi
+    fi
+  fi
+  # Data of unknown age is still more than none.
+  if ((position == 0)) && has_keys; then position=1; fi
+}
