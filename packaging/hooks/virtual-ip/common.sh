@@ -3,22 +3,40 @@
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
+# Tells conclave more than the exit status can.
+report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
 fail() {
   printf 'virtual-ip: %s\n' "$*" >&2
+  report "error $*"
   exit 1
 }
 
-# The address comes from this machine's settings, never from the leader's VALUE.
-wanted=${VIRTUAL_IP:-${CONCLAVE_VALUE:-}}
-if [[ $wanted =~ ^([0-9]+\.[0-9]+\.[0-9]+\.[0-9]+)(/[0-9]+|:[0-9]+)?$ ]]; then
-  family=-4 prefix=/32
-elif [[ $wanted =~ ^\[([[:xdigit:]:]+)\](:[0-9]+)?$ || $wanted =~ ^([[:xdigit:]]*:[[:xdigit:]]*:[[:xdigit:]:]*)(/[0-9]+)?$ ]]; then
-  family=-6 prefix=/128
-else
-  fail "${wanted@Q} is not an IP address; give the virtual address as VALUE, or set VIRTUAL_IP"
-fi
-address=${BASH_REMATCH[1]}
-if [[ ${BASH_REMATCH[2]} == /* ]]; then prefix=${BASH_REMATCH[2]}; fi
+# Sets `address`, `prefix` and `family` from $1. The other functions work on that address.
+choose() {
+  if [[ $1 =~ ^([0-9]+\.[0-9]+\.[0-9]+\.[0-9]+)(/[0-9]+|:[0-9]+)?$ ]]; then
+    family=-4 prefix=/32
+  elif [[ $1 =~ ^\[([[:xdigit:]:]+)\](:[0-9]+)?$ || $1 =~ ^([[:xdigit:]]*:[[:xdigit:]]*:[[:xdigit:]:]*)(/[0-9]+)?$ ]]; then
+    family=-6 prefix=/128
+  else
+    fail "${1@Q} is not an IP address; give the virtual address as VALUE, or set VIRTUAL_IP"
+  fi
+  address=${BASH_REMATCH[1]}
+  if [[ ${BASH_REMATCH[2]} == /* ]]; then prefix=${BASH_REMATCH[2]}; fi
+}
+
+# Runs the function $1 for each address.
+for_each_address() {
+  local wanted
+  for wanted in "${addresses[@]}"; do
+    choose "$wanted"
+    "$1"
+  done
+}
+
+# The addresses come from this machine's settings, never from the leader's VALUE.
+IFS=$', \t\n' read -rd '' -a addresses <<< "${VIRTUAL_IP:-${CONCLAVE_VALUE:-}}" || true
+((${#addresses[@]} > 0)) || choose ''
+for_each_address true
 command -v ip > /dev/null || fail "the program ip is missing; install iproute2"
 
 # The hooks mark their address with this metric, because they must never remove a machine's ordinary address.
@@ -52,7 +70,42 @@ check_may_lead() {
   [[ $family == -6 ]] || command -v arping > /dev/null || fail "the program arping is missing; install iputils-arping"
 }
 
+# Runs a command while the kernel's setting in the file $1 is on, and then puts the operator's value back. The lock keeps
+# the hooks of another election from doing that too early.
+with_setting() (
+  local file=$1 before
+  exec 9< "$file"
+  flock 9
+  read -r before < "$file"
+  if [[ $before == 0 ]]; then
+    trap 'echo 0 > "$file"' EXIT
+    echo 1 > "$file"
+  fi
+  "${@:2}" 9<&-
+)
+
+# Linux removes all addresses of a network together with the first one, unless promote_secondaries is on.
+remove() {
+  local holder=$1 network=$2 setting=/proc/sys/net/ipv4/conf/$1/promote_secondaries others
+  if [[ $family == -6 || $network == */32 ]]; then
+    ip "$family" address del "$network" dev "$holder"
+  elif [[ -w $setting ]]; then
+    with_setting "$setting" ip -4 address del "$network" dev "$holder"
+  else
+    # In a container the setting is read-only, so the other addresses are added again.
+    others=$(ip -4 -o address show dev "$holder" to "$network" secondary |
+      awk -v own="$network" -v mark=" metric $MARK " '$4 != own { print "address add", $4, "dev", $2, ($0 ~ mark ? mark : "") }')
+    ip -4 address del "$network" dev "$holder" || return
+    ip -force -batch - <<< "$others" 2> /dev/null || true
+  fi
+}
+
+# Removes all addresses, even if one of them fails.
 release() {
-  local holder network
-  held | while read -r holder network; do ip "$family" address del "$network" dev "$holder"; done
+  local wanted holder network status=0
+  for wanted in "${addresses[@]}"; do
+    choose "$wanted"
+    held | while read -r holder network; do remove "$holder" "$network" || exit; done || status=1
+  done
+  return "$status"
 }
