@@ -1,7 +1,12 @@
 # The hooks that we ship, with real PostgreSQL servers and real network interfaces.
 conclave_python_test(failover_postgresql processes postgresql_test.Short hooks_test.Refusals)
-conclave_python_test(failover_virtual_ip processes virtual_ip_test)
-conclave_python_test(failover_redis_hooks processes redis_hooks_test)
+conclave_python_test(failover_virtual_ip processes virtual_ip_test.VirtualIp)
+conclave_python_test(failover_other_arping long virtual_ip_test.OtherArping)
+conclave_python_test(failover_redis_hooks processes redis_hooks_test.Follow redis_hooks_test.Restarts)
+foreach(group IN ITEMS Demotions Health Settings Oldest Newest Valkey)
+  string(TOLOWER ${group} name)
+  conclave_python_test(failover_redis_${name} long redis_hooks_test.${group})
+endforeach()
 foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespaces settings_test.Restarts
         settings_test.Settings settings_test.SlowWork settings_test.Archive settings_test.Slots settings_test.Monitor)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
