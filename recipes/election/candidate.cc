@@ -64,7 +64,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     const std::lock_guard closing(closing_);
     if (!thread_.joinable()) return {};
     thread_.join();
-    if (!finished_.value().demotion_due) return {};
+    if (!finished_.value().demotion_due && !has_given_up_demotion_) return {};
     return Error{Errc::refused, "on_demote has failed, and the candidate has left"};
   }
 
@@ -229,7 +229,9 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       lock.lock();
       if (demoted) break;
       report(Report::demotion_failed);
-      if (changed_.wait_for(lock, pauses.next(), [this] { return finished_.has_value(); })) break;
+      has_given_up_demotion_ =
+          changed_.wait_for(lock, pauses.next(), [this] { return finished_.has_value(); });
+      if (has_given_up_demotion_) break;
     }
     forget_terms();
   }
@@ -241,6 +243,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::stop_source following_;
   // Of the thread. The terms before a pause stay here, since the user may still refer to them.
   std::list<Leadership> terms_;
+  bool has_given_up_demotion_ = false;  // the core cannot report this if the Client is gone
   std::mutex closing_;
   std::thread thread_;
 

@@ -155,6 +155,9 @@ struct CandidateStatus {
   bool waits_for_better = false;
   // It is healthy, but its maximum lag keeps it from leading.
   bool held_by_max_lag = false;
+  // `hindrance` as a word for programs, such as "unhealthy"; docs/keys.md lists the words. It is
+  // also set for a candidate that the cluster does not remember.
+  std::string reason{};
 };
 
 struct PauseStatus {

@@ -29,10 +29,11 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
                          .takes_part = true,
                          .priority = entry.rank,
                          .preempts = entry.preempts,
-                         .hindrance = entry.hindrance};
+                         .hindrance = entry.reason_text};
+  status.reason = election::code_of(entry.reason);
   if (entry.candidate.empty()) return status;
   const election::Term* last = memory.last_promoted();
-  const election::Rank mark = memory.mark();
+  const election::Rank mark = memory.leader_position();
   status.remembered = true;
   if (entry.changing) status.position = entry.position;
   if (status.position && mark) status.lag = election::lag_of(*status.position, *mark);
@@ -68,7 +69,7 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
 void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
                 const election::Memory& memory) {
   status.history = history_of(memory);
-  status.mark = memory.mark();
+  status.mark = memory.leader_position();
   for (const auto* running : {&status.candidates, &status.aside}) {
     for (const CandidateStatus& candidate : *running) {
       if (candidate.max_lag && (!status.max_lag || candidate.max_lag < status.max_lag)) {
@@ -78,7 +79,7 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
   }
   for (auto [candidate, record] : snapshot.records) {
     if (snapshot.entry_of(candidate) != nullptr) continue;
-    record.hindrance = "it is not running";
+    record.set_reason(election::Reason::not_running);
     record.follow_runs = record.follow_fails = false;
     status.absent.push_back(status_outside_queue(record, memory));
   }

@@ -24,6 +24,10 @@ CandidateList running_with(const ElectionStatus& status, Predicate holds) {
   return found;
 }
 
+election::Reason reason_of(const CandidateStatus& candidate) {
+  return election::stored_reason(candidate.reason, candidate.hindrance);
+}
+
 bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
   return status.leader_acts && candidate.contender.position == 1;
 }
@@ -132,11 +136,11 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
     parts.emplace_back("its follow hook is running");
   }
   if (!candidate.in_sync) parts.emplace_back("out of sync");
-  const std::string& hindrance = candidate.hindrance;
-  if (hindrance == election::kBehind) {
+  const election::Reason reason = reason_of(candidate);
+  if (reason == election::Reason::behind) {
     parts.emplace_back("over --max-lag");
-  } else if (!hindrance.empty() && hindrance != election::kOutOfSync) {
-    parts.push_back(hindrance);
+  } else if (reason != election::Reason::none && reason != election::Reason::out_of_sync) {
+    parts.push_back(candidate.hindrance);
   }
   return joined(parts, ", ");
 }

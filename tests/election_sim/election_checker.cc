@@ -288,7 +288,8 @@ void ElectionChecker::note_rivals() {
   if (snapshot_.queue.empty()) return;
   for (auto& [key, rank] : rivals_[snapshot_.queue.front().kv.key]) {
     const Place* place = snapshot_.find(key);
-    const bool stands = place != nullptr && place->entry && place->entry->hindrance.empty();
+    const bool stands =
+        place != nullptr && place->entry && place->entry->reason == election::Reason::none;
     rank = stands ? std::min(rank, place->entry.value().rank) : std::nullopt;
   }
 }

@@ -87,7 +87,7 @@ void FailoverChecker::check_preference(const Replica& replica, const Signal& giv
     if (other.synced_at + 500ms > ended_at || was_restored_) continue;
     const Place* place = place_of(other);
     if (place != nullptr && queued_at_[place->kv.key] < ended_at && !is_in_sync(replica) &&
-        place->entry && place->entry->hindrance.empty()) {
+        place->entry && place->entry->reason == election::Reason::none) {
       simulation_.fail(who + " is preferred although it is out of sync");
     }
     const auto record = snapshot_.records.find(
@@ -192,9 +192,9 @@ void FailoverChecker::note_leader() {
     was_restored_ = false;
     mark_ = 0;
   }
-  if (head->kv.key == leader_key_ && head->entry && head->entry->mark_term == head->term() &&
+  if (head->kv.key == leader_key_ && head->entry && head->entry->led_term == head->term() &&
       !was_restored_) {
-    mark_ = std::max(mark_, head->entry->mark.value_or(0));
+    mark_ = std::max(mark_, head->entry->led_position.value_or(0));
   }
 }
 

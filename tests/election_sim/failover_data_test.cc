@@ -71,7 +71,7 @@ TEST(FailoverSimulation, AnAbandonedPositionDoesNotBecomeTheMarkOfAForcedLeader)
     simulation.advance(5s);
     EXPECT_EQ(simulation.leader(), &rewound);
     const election::Snapshot& snapshot = simulation.snapshot();
-    if (snapshot.observe(snapshot.memory, 0).mark() > rewound.position) {
+    if (snapshot.observe(snapshot.memory, 0).leader_position() > rewound.position) {
       simulation.fail("the mark is too high");
     }
     return simulation.report;
@@ -144,7 +144,7 @@ TEST(FailoverSimulation, ANewElectionWaitsOneTtlUnlessAnOperatorChooses) {
     EXPECT_EQ(simulation.leader(), nullptr);
     ASSERT_EQ(simulation.snapshot().ineligible.size(), 3U);
     for (const election::Entry& entry : simulation.snapshot().ineligible) {
-      EXPECT_TRUE(entry.hindrance.ends_with(election::kUnknownCandidate)) << entry.hindrance;
+      EXPECT_EQ(entry.reason, election::Reason::store_may_be_wiped) << entry.reason_text;
     }
     const Replica& last = simulation.replicas().back();
     if (is_chosen) simulation.hand_over_to(last);

@@ -284,11 +284,12 @@ TEST(FailoverSimulation, ForceOverridesTheMaximumLagAndSetsANewMark) {
     simulation.advance(8s);
     simulation.fail_over(2s);
     EXPECT_EQ(simulation.leader(), nullptr);
-    const election::Rank mark = simulation.snapshot().memory.mark();
+    const election::Rank mark = simulation.snapshot().memory.leader_position();
     simulation.force_to_lead(chosen);
     simulation.advance(2s);
     if (simulation.leader() != &chosen) simulation.fail("the forced candidate does not lead");
-    if (simulation.snapshot().memory.mark() >= mark) simulation.fail("the old mark stays");
+    if (simulation.snapshot().memory.leader_position() >= mark)
+      simulation.fail("the old mark stays");
     return simulation.report;
   };
   expect_rule_holds(run, {{PLANTED_BUG(election, ignores_force), "does not lead"}});
@@ -360,22 +361,6 @@ TEST(FailoverSimulation, ARunningFollowHookBreaksATie) {
   expect_rule_holds(run, {{PLANTED_BUG(election, ignores_running_follow_hook), "wins the tie"}});
 }
 
-TEST(FailoverRules, ABetterCandidateIsAwaitedUntilItCanBeGivenTheTurn) {
-  const election::Entry own{.rank = 3, .candidate = "own", .position = 3, .key = "own"};
-  election::Entry better{.rank = 5, .candidate = "better", .position = 5, .key = "better"};
-  for (const bool waits : {false, true}) {
-    better.hindrance = waits ? std::string(election::kWaitingFor) + "another" : "";
-    const election::Snapshot snapshot{.queue = {{.entry = own}, {.entry = better}},
-                                      .records = {{"better", better}}};
-    const election::Memory& memory = snapshot.memory;
-    EXPECT_EQ(
-        election::better_than(snapshot, memory, election::Standing::of(memory, own)) != nullptr,
-        !waits);
-    EXPECT_EQ(election::better_absentee(snapshot, memory, snapshot.records, own, false) != nullptr,
-              waits);
-  }
-}
-
 TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
   election::Memory memory;
   for (election::TermId id = 2; id < 30; ++id) {
@@ -387,7 +372,7 @@ TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
   }
   memory.terms.front().position = 1000;
   memory.trim();
-  EXPECT_EQ(memory.mark(), 1000);
+  EXPECT_EQ(memory.leader_position(), 1000);
   election::Entry entry{
       .process = {.label = "a", .host = "host-a"}, .candidate = "1", .must_follow = true};
   EXPECT_TRUE(election::is_in_sync(memory, entry));

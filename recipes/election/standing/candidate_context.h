@@ -119,14 +119,17 @@ struct CandidateContext {
         candidate(candidate_id(config.value, config.process.host)),
         reader(config.name) {}
 
-  // Whether `when` has come; if not, the machine wakes then.
-  bool is_due(Instant now, Instant when) {
-    if (now < when) wake_at = std::min(wake_at, when);
+  // The machine's advance() runs again at that time, at the latest.
+  void wake_at(Instant when) { timer = std::min(timer, when); }
+  // Returns whether `when` has come. If it has not, the machine wakes then.
+  bool is_due_else_wake(Instant now, Instant when) {
+    if (now < when) wake_at(when);
     return now >= when;
   }
   // Whether the session is lost, or so close to its end that a term has to stop.
   bool is_out_of_time(session::Moment moment) {
-    return !moment.session_valid() || is_due(moment.now, moment.valid_until - config.stop_margin);
+    return !moment.session_valid() ||
+           is_due_else_wake(moment.now, moment.valid_until - config.stop_margin);
   }
   // Returns the request's id, which is never 0.
   std::uint64_t send(Instant now, Txn txn) {
@@ -158,12 +161,12 @@ struct CandidateContext {
   const std::string candidate;
   SnapshotReader reader;
   std::vector<CandidateAction> actions;
-  Instant wake_at = Instant::max();  // the earliest time for which is_due() has said no
-  std::uint64_t last_request = 0;    // of all transactions, so no two have the same id
-  std::string last_warning;          // empty again once the candidate is in the queue
-  bool was_queued = false;           // never reset
-  bool ending = false;               // never reset
-  std::optional<Error> error;        // set only while `ending`
+  Instant timer = Instant::max();  // the earliest wake_at() of the last advance()
+  std::uint64_t last_request = 0;  // of all transactions, so no two have the same id
+  std::string last_warning;        // empty again once the candidate is in the queue
+  bool was_queued = false;         // never reset
+  bool ending = false;             // never reset
+  std::optional<Error> error;      // set only while `ending`
 };
 
 }  // namespace conclave::election

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/election/planted_bugs.h"
 
 namespace conclave::election {
@@ -46,35 +47,53 @@ CandidateMachine::CandidateMachine(CandidateConfig config) : context_(std::move(
   }
 }
 
+// The order of the steps matters, and each comment says why its step comes where it does.
 void CandidateMachine::advance(Moment moment) {
   if (finished_) return;
   const Instant now = moment.now;
-  context_.wake_at = Instant::max();
+  context_.timer = Instant::max();
   role_.lift_penalty_if_due(now);
   end_at_deadline(now);
   if (!context_.ending) session_.open_if_due(now);
   take_stock(moment);
-  // A leader that a pause keeps already lets go, whatever else has happened to it meanwhile.
+
+  // The pause comes before the demotion: once a pause keeps the leader's key, the service stays
+  // promoted, whatever else has happened to it meanwhile.
   pause_.advance(moment, goes_on());
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
   note_stop();
+  // The key of a lost session keeps the others back until the service has been demoted.
   if (role_.has_stopped() || CONCLAVE_PLANTED(revokes_undemoted)) session_.end_former_sessions(now);
 
+  // Wanting more of the election discards the snapshot, so no verdict rests on one that lacks it.
   context_.reader.want(now, interest());
-  if (place_.advance(moment, is_eligible())) role_.promote(place_.key(), place_.fence());
+  if (place_.advance(moment, verdict(now), may_campaign())) {
+    CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
+    role_.promote(place_.key(), place_.fence());
+  }
+
+  // A term may just have begun. A candidate follows only if it has not been promoted instead.
   take_stock(moment);
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot != nullptr && goes_on()) role_.follow(*snapshot, memory_.view(), place_.key());
 
-  const bool is_out = place_.state() == PlaceState::out;
+  // The writes come last, so that they describe the outcome of all steps above.
+  write_to_store(now);
+  finish_if_due(moment);
+}
+
+void CandidateMachine::write_to_store(Instant now) {
   session_.publish(now, entry(), context_.config.remembers && memory_.has_read(), published_role(),
-                   is_out ? std::string() : place_.key());
+                   place_.key_in_queue());
   memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
   place_.preempt(now, role_.preemption());
   context_.reader.move_actions(context_.actions);
+}
 
+void CandidateMachine::finish_if_due(Moment moment) {
+  const bool is_out = place_.state() == PlaceState::out;
   if (!context_.ending || !is_out || !role_.has_stopped() || !may_finish(moment)) return;
   finished_ = true;
   context_.actions.emplace_back(
@@ -89,23 +108,51 @@ void CandidateMachine::take_stock(Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     is_vacant_ = snapshot->acting_leader() == nullptr;
   }
-  const PlaceState state = place_.state();
-  merit_.advance(moment.now, {.entry_key = session_.entry_key(),
-                              .queue_key = state == PlaceState::out ? "" : place_.key(),
-                              .catches_up = state == PlaceState::catching_up,
-                              .may_enter_at = place_.may_enter_at(),
-                              .deadline = place_.deadline()});
+  position_.advance(moment.now, {.queue_key = place_.key_in_queue(),
+                                 .catches_up = place_.state() == PlaceState::catching_up,
+                                 .may_enter_at = place_.may_enter_at(),
+                                 .deadline = place_.deadline()});
+  note_objection(moment.now);
 }
 
-bool CandidateMachine::is_eligible() const {
-  if (!goes_on() || !role_.may_lead()) return false;
-  if (place_.resumes()) return !merit_.is_behind();
-  if (context_.config.remembers && !memory_.is_current()) return false;
-  return merit_.hindrance().empty() && pause_.kept_key().empty();
+Verdict CandidateMachine::verdict(Instant now) const {
+  Entry own = position_.entry();
+  own.key = session_.entry_key();
+  return decide(
+      {.snapshot = memory_.is_current() ? context_.reader.snapshot() : nullptr,
+       .memory = memory_.view(),
+       .records = memory_.records(),
+       .own = own,
+       .stage = place_.stage(),
+       .queue_key = place_.key_in_queue(),
+       .own_term = memory_.own_term(),
+       .is_kept_by_pause = !pause_.kept_key().empty(),
+       .is_asked_to_pass = place_.is_asked_to_pass(),
+       .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
+       .position_moves = position_.has_moved(),
+       .last_objection = objection_,
+       .now = now,
+       .has_turn_since = place_.has_turn_since(),
+       .ttl = context_.config.ttl});
+}
+
+void CandidateMachine::note_objection(Instant now) {
+  if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
+  std::optional<Verdict> objection = verdict(now);
+  if (objection->kind != Verdict::Kind::stay_out) objection.reset();
+  if (objection && objection != objection_ && role_.state() == RoleState::idle && is_vacant_) {
+    context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
+  }
+  objection_ = std::move(objection);
+}
+
+// A candidate that the cluster remembers reads that memory before it campaigns in a session.
+bool CandidateMachine::may_campaign() const {
+  return goes_on() && (place_.resumes() || !context_.config.remembers || memory_.is_current());
 }
 
 Entry CandidateMachine::entry() const {
-  Entry entry = merit_.entry();
+  Entry entry = position_.entry();
   const PlaceState state = place_.state();
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.holds = pause_.kept_key();
@@ -115,7 +162,9 @@ Entry CandidateMachine::entry() const {
     entry.holds = place_.key();
   }
   const bool has_term = state == PlaceState::holding || place_.resumes() || !entry.holds.empty();
-  if (entry.hindrance.empty() && !has_term) entry.hindrance = merit_.hindrance();
+  if (entry.reason == Reason::none && !has_term && objection_) {
+    entry.set_reason(objection_->reason, objection_->other);
+  }
   return entry;
 }
 
@@ -133,18 +182,20 @@ bool CandidateMachine::may_finish(Moment moment) {
   if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
   const bool owes_position = config.changing &&
                              memory_.view().vacant_after() == memory_.own_term() &&
-                             (merit_.is_outdated() || !merit_.is_fresh() || !session_.is_written());
+                             (position_.is_outdated() || !session_.is_written() ||
+                              !has_fresh_position(memory_.view(), position_.entry()));
   if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
   const Instant since = finishing_since_.value_or(moment.now);
   finishing_since_ = since;
   const Duration patience =
       owes_position && config.max_lag ? kFinalReadingTimeout : kRecordingTimeout;
-  return context_.is_due(moment.now, since + patience);
+  return context_.is_due_else_wake(moment.now, since + patience);
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
   // A turn that waits has the deadline itself, and knows whether the store has answered.
-  if (place_.state() == PlaceState::waiting || !context_.is_due(now, place_.deadline())) return;
+  if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, place_.deadline()))
+    return;
   const std::string& warning = context_.last_warning;
   context_.end(
       session_.is_connected()
@@ -199,7 +250,8 @@ PublishedRole CandidateMachine::published_role() const {
   // No hook runs in a pause, so a follower that was restarted serves on the word of its record.
   const Memory& view = memory_.view();
   const bool has_followed_before = context_.config.remembers && view.paused_term() != nullptr &&
-                                   pause_.kept_key().empty() && has_followed(view, merit_.entry());
+                                   pause_.kept_key().empty() &&
+                                   has_followed(view, position_.entry());
   const bool serves =
       (role_.is_following() || has_followed_before) && role_.may_lead() && goes_on();
   if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};
@@ -213,22 +265,23 @@ void CandidateMachine::set_healthy(Moment moment, bool healthy) {
 
 void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial) {
   role_.set_rank(rank);
-  merit_.on_position(rank, serial);
+  position_.on_position(rank, serial);
   advance(moment);
 }
 
 void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   if (report == Report::work_ended) return quit(moment);
   if (report == Report::followed || report == Report::following_failed) {
-    const std::optional<Order>& order = role_.follow_order();
+    const std::optional<Order>& order = role_.following().order();
     if (order && followed != Fence{} && followed != order->fence) return;
-    if (order) merit_.on_following(term_id(order->key, order->fence), report == Report::followed);
+    if (order)
+      position_.on_following(term_id(order->key, order->fence), report == Report::followed);
   }
   const RoleState before = role_.state();
   const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
   const bool ran_hook = role_.runs_hook();
   role_.on_report(moment.now, report);
-  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) merit_.on_hook_ended();
+  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) position_.on_hook_ended();
   if (report == Report::promoted && is_of_term) memory_.on_promoted();
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();
@@ -255,7 +308,7 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
   if (link) {
     place_.on_session_opened(moment.now);
     memory_.on_session_changed();
-    merit_.on_session_opened();
+    position_.on_session_opened();
   }
   advance(moment);
 }
@@ -328,7 +381,7 @@ std::vector<CandidateAction> CandidateMachine::take_actions() {
 
 Instant CandidateMachine::timer() const {
   if (finished_) return Instant::max();
-  return std::min(context_.wake_at, context_.reader.timer());
+  return std::min(context_.timer, context_.reader.timer());
 }
 
 }  // namespace conclave::election

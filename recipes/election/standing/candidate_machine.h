@@ -4,20 +4,21 @@
 #include <optional>
 #include <vector>
 
+#include "conclave/election/rules/verdict.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/candidate_memory.h"
-#include "conclave/election/standing/candidate_merit.h"
 #include "conclave/election/standing/candidate_pause.h"
 #include "conclave/election/standing/candidate_place.h"
+#include "conclave/election/standing/candidate_position.h"
 #include "conclave/election/standing/candidate_role.h"
 #include "conclave/election/standing/candidate_session.h"
 
 namespace conclave::election {
 
 // The machine of a candidate. It joins six parts: the session, the role of the service, the
-// memory of past terms, the merit of the service's data, the place in the queue, and the pause.
-// Each input goes to the part that it concerns, and advance() then lets all parts do whatever has
-// become due.
+// memory of past terms, the position of the service's data, the place in the queue, and the pause.
+// Each input goes to the part that it concerns. advance() then asks for the verdict
+// (rules/verdict.h), and lets all parts do whatever has become due.
 class CandidateMachine {
  public:
   using Moment = session::Moment;
@@ -54,7 +55,11 @@ class CandidateMachine {
  private:
   void advance(Moment moment);
   void take_stock(Moment moment);
-  bool is_eligible() const;
+  Verdict verdict(Instant now) const;
+  void note_objection(Instant now);
+  bool may_campaign() const;
+  void write_to_store(Instant now);
+  void finish_if_due(Moment moment);
   Entry entry() const;
   void note_stop();
   bool may_finish(Moment moment);
@@ -69,9 +74,11 @@ class CandidateMachine {
   CandidateSession session_{context_};
   CandidateRole role_{context_};
   CandidateMemory memory_{context_};
-  CandidateMerit merit_{context_, memory_, role_};
-  CandidatePlace place_{context_, session_, memory_, merit_, role_};
-  CandidatePause pause_{context_, session_, memory_, merit_, role_, place_};
+  CandidatePosition position_{context_, memory_, role_};
+  CandidatePlace place_{context_, session_, memory_, position_, role_};
+  CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
+  // Why the latest snapshot keeps a service out of the queue that could lead.
+  std::optional<Verdict> objection_;
   bool is_vacant_ = true;  // nobody acted as leader in the latest snapshot
   std::optional<Instant> finishing_since_;
   bool finished_ = false;  // Finished was the last action

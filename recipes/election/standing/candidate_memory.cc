@@ -50,9 +50,9 @@ void CandidateMemory::update(session::Moment moment) {
     // candidates would overwrite each other for ever.
     const bool is_vague = reason_.empty() || reason_ == kTermLost;
     if (!is_inherited_ && (!is_vague || !own->has_ended())) own->reason = reason_;
-    if (own->has_ended() && is_demoted_) own->demoted = true;
+    if (own->has_ended() && demotion_ == Demotion::done) own->demoted = true;
     // The process that led may have been alive after all.
-    if (own->demoted && is_inherited_) owes_demotion_ = false;
+    if (own->demoted && is_inherited_) waive_demotion();
   }
   view_.trim();
   is_stored_ = view_.is_stored_as(snapshot->memory);
@@ -73,11 +73,13 @@ void CandidateMemory::inherit_term(std::int64_t now_ms) {
   if (!is_first_read) {
     // A predecessor's term can come late, when it is written back to a wiped or restored store.
     if (last->began_ms >= first_read_ms_) return;
-    is_demoted_ = false;
+    demotion_ = Demotion::not_owed;
   }
   own_term_ = last->id;
   is_inherited_ = true;
-  owes_demotion_ = !is_demoted_ && !CONCLAVE_PLANTED(forgets_predecessors_term);
+  if (demotion_ != Demotion::done && !CONCLAVE_PLANTED(forgets_predecessors_term)) {
+    demotion_ = Demotion::owed;
+  }
 }
 
 void CandidateMemory::begin_term(session::Moment moment, const std::string& key, Fence fence,
@@ -85,10 +87,11 @@ void CandidateMemory::begin_term(session::Moment moment, const std::string& key,
   const CandidateConfig& config = context_.config;
   if (!config.remembers) return;
   const TermId id = term_id(key, fence);
-  if (id == own_term_ && !is_inherited_ && !is_demoted_ && !owes_demotion_) return;
+  if (id == own_term_ && !is_inherited_ && demotion_ == Demotion::not_owed) return;
   own_term_ = id;
   reason_.clear();
-  is_inherited_ = is_demoted_ = owes_demotion_ = false;
+  is_inherited_ = false;
+  demotion_ = Demotion::not_owed;
   has_changed_ = true;
   if (view_.find(id) != nullptr) return;
   Term& term = view_.terms.emplace_back();
@@ -113,13 +116,17 @@ void CandidateMemory::on_stopping(std::string reason) {
 }
 
 void CandidateMemory::on_demoted() {
-  is_demoted_ = has_changed_ = true;
-  owes_demotion_ = false;
+  demotion_ = Demotion::done;
+  has_changed_ = true;
+}
+
+void CandidateMemory::waive_demotion() {
+  if (owes_demotion()) demotion_ = Demotion::not_owed;
 }
 
 bool CandidateMemory::has_unrecorded_demotion() const {
   const Term* own = view_.find(own_term_);
-  return own != nullptr && is_demoted_ && (!own->demoted || !is_stored());
+  return own != nullptr && demotion_ == Demotion::done && (!own->demoted || !is_stored());
 }
 
 void CandidateMemory::write_if_due(Instant now) {
@@ -132,9 +139,11 @@ void CandidateMemory::write_if_due(Instant now) {
   const bool is_own = std::find_if(recent, view_.terms.end(), [this](const Term& term) {
                         return term.id == own_term_;
                       }) != view_.terms.end();
-  if (!is_own && !went_back_ && !context_.is_due(now, since + kFollowersWriteAfter)) return;
+  if (!is_own && !went_back_ && !context_.is_due_else_wake(now, since + kFollowersWriteAfter))
+    return;
   // Whoever has won the last write, a watch brings a snapshot with it.
-  if (snapshot->memory_revision == written_over_ && !context_.is_due(now, retry_at_)) return;
+  if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
+    return;
   written_over_ = snapshot->memory_revision;
   Txn txn;
   txn.compares = {modified_at(context_.keys.memory, written_over_)};

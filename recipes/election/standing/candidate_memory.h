@@ -36,9 +36,10 @@ class CandidateMemory {
   // The first reason counts.
   void on_stopping(std::string reason);
   void on_demoted();
-  void on_let_go() { owes_demotion_ = true; }
+  // A pause keeps the service promoted, although its term has no holder in this process.
+  void on_let_go() { demotion_ = Demotion::owed; }
   // This process will not demote the service, and the history does not say that it has.
-  void waive_demotion() { owes_demotion_ = false; }
+  void waive_demotion();
 
   const Memory& view() const { return view_; }
   // What the cluster remembers of each candidate, by its id.
@@ -51,11 +52,18 @@ class CandidateMemory {
   // The latest term that this process answers for: its own, or one that it has inherited. 0: none.
   TermId own_term() const { return own_term_; }
   // Whether the service may be promoted although it has no order to lead.
-  bool owes_demotion() const { return owes_demotion_; }
+  bool owes_demotion() const { return demotion_ == Demotion::owed; }
   // Whether this process has finished a demotion that the store does not know of.
   bool has_unrecorded_demotion() const;
 
  private:
+  // Of own_term().
+  enum class Demotion : std::uint8_t {
+    not_owed,  // there is no term, or this process leads, or another process sees to the demotion
+    owed,      // the service may be promoted, and only a clean-up or the end of a pause settles it
+    done,
+  };
+
   void inherit_term(std::int64_t now_ms);
   void add_repairs(Instant now, const Snapshot& snapshot, Txn& txn);
   void add_pruning(const Snapshot& snapshot, Txn& txn) const;
@@ -65,15 +73,14 @@ class CandidateMemory {
   std::map<std::string, Entry> records_;
   std::optional<std::int64_t> first_read_ms_;  // on the wall clock; never reset
   std::optional<Snapshot::Version> version_;   // of the snapshot in `view_`
-  bool has_changed_ = false;                   // the own term has, since update()
+  bool has_changed_ = false;                   // the own term has changed since update()
   bool is_stored_ = true;
-  bool went_back_ = false;
+  bool went_back_ = false;  // the store has less than this process knows, as after a restore
 
   TermId own_term_ = 0;
   bool is_inherited_ = false;
   std::string reason_;
-  bool is_demoted_ = false;
-  bool owes_demotion_ = false;
+  Demotion demotion_ = Demotion::not_owed;
 
   std::uint64_t request_ = 0;       // the unanswered write; 0: none
   std::int64_t written_over_ = -1;  // the revision that the last write has compared

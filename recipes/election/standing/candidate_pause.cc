@@ -29,29 +29,53 @@ std::string CandidatePause::kept_key() const {
 
 void CandidatePause::advance(session::Moment moment, bool goes_on) {
   if (!context_.config.remembers) return;
-  wants_guard_ = false;
-  follow_pause(moment, goes_on);
-  attend_guard(moment);
+  attend_guard(moment, follow_pause(moment, goes_on));
 }
 
-void CandidatePause::attend_guard(session::Moment moment) {
-  if (!wants_guard_ && !role_.has_guard_order()) return;
-  if (!wants_guard_ && taken_to_ == 0) return role_.let_go();
-  context_.is_due(moment.now, moment.now + kGuardInterval);
+void CandidatePause::attend_guard(session::Moment moment, bool needs_guard) {
+  if (!needs_guard && !role_.has_guard_order()) return;
+  if (!needs_guard && !take_back_) return role_.let_go();
+  context_.wake_at(moment.now + kGuardInterval);
   const Term* term = memory_.view().find(memory_.own_term());
   if (term == nullptr || !moment.session_valid()) return;
   role_.guard(kept_key(), term->fence, moment.valid_until);
 }
 
-void CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
+CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Pause& pause,
+                                            bool goes_on) const {
+  const bool leads = role_.state() == CandidateRole::State::leading &&
+                     place_.state() == CandidatePlace::State::holding;
+  if (leads && context_.config.may_pause && snapshot.is_head(place_.key())) {
+    const bool names_it = pause.key == place_.key();
+    if (names_it && snapshot.queue.front().kv.lease == pause.lease) return Phase::confirmed;
+    const bool confirms = !pause.resuming && (pause.key.empty() || names_it);
+    return confirms && session_.is_written() ? Phase::confirming : Phase::bystander;
+  }
+  if (kept_key().empty() || !role_.has_stopped() || role_.is_letting_go() || !goes_on ||
+      !session_.is_connected()) {
+    return Phase::bystander;
+  }
+  const bool is_lost = snapshot.is_head(pause.key)
+                           ? pause.lease == 0 || (!snapshot.ready && !pause.resuming)
+                           : pause.lease == 0 && snapshot.queue.empty();
+  if (is_lost) return Phase::key_lost;
+  if (pause.resuming) return Phase::resuming;
+  const Place* other = pause.lease == 0 ? snapshot.acting_leader() : nullptr;
+  const Term* term = other != nullptr ? memory_.view().find(other->term()) : nullptr;
+  const bool is_foreign = term != nullptr && term->candidate.empty() && !term->has_ended();
+  return is_foreign ? Phase::displaced : Phase::kept;
+}
+
+bool CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
   const Instant now = moment.now;
   // Once the key may be on the session's lease, the service needs a deadline again.
-  if (taken_to_ != 0 && memory_.owes_demotion()) {
-    const bool is_in_time = session_.link().lease == taken_to_ && !context_.is_out_of_time(moment);
-    if (!is_in_time || !goes_on || !role_.may_lead() || merit_.is_behind()) clean_up();
+  if (take_back_ && memory_.owes_demotion()) {
+    const bool is_in_time =
+        session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
+    if (!is_in_time || !goes_on || !role_.may_lead() || position_.is_behind()) clean_up();
   }
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot == nullptr || !memory_.is_current()) return;
+  if (snapshot == nullptr || !memory_.is_current()) return false;
   const std::optional<Pause> pause = memory_.view().pause;
   if (std::exchange(was_paused_, pause.has_value()) != pause.has_value()) {
     context_.actions.emplace_back(
@@ -59,41 +83,46 @@ void CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
   }
   if (!pause || !pause->resuming) resuming_since_.reset();
   const bool is_taken_back = take_back(*snapshot);
-  if (!pause) return is_taken_back ? revoke_long_lease(now) : after_pause(now, *snapshot);
-  if (!is_taken_back && snapshot->memory_revision != taken_over_) taken_to_ = 0;
+  if (!pause) {
+    is_taken_back ? revoke_long_lease(now) : after_pause(now, *snapshot);
+    return false;
+  }
+  if (!is_taken_back) forget_failed_take_back(*snapshot);
 
-  const bool leads = role_.state() == CandidateRole::State::leading &&
-                     place_.state() == CandidatePlace::State::holding;
-  if (leads && context_.config.may_pause && snapshot->is_head(place_.key())) {
-    if (pause->key == place_.key() && snapshot->queue.front().kv.lease == pause->lease) {
+  const Phase present = phase(*snapshot, *pause, goes_on);
+  // Without the key, the registry must not name this leader either.
+  if (present >= Phase::kept && memory_.view().paused_term()->has_ended()) revoke_long_lease(now);
+  switch (present) {
+    case Phase::bystander:
+    case Phase::kept:
+      break;
+    case Phase::confirming:
+      keep(now, *snapshot, {pause->since_ms, place_.key(), pause->lease});
+      break;
+    case Phase::confirmed:
       role_.let_go();
       place_.let_go();
       memory_.on_let_go();
-      taken_to_ = 0;
-    } else if (!pause->resuming && (pause->key.empty() || pause->key == place_.key()) &&
-               session_.is_written()) {
-      Pause own = *pause;
-      own.key = place_.key();
-      keep(now, *snapshot, own);
-    }
+      take_back_.reset();
+      break;
+    case Phase::key_lost:
+      keep(now, *snapshot, *pause);
+      break;
+    case Phase::displaced:
+      yield(now, *snapshot, *pause);
+      break;
+    case Phase::resuming:
+      return resume(now, *snapshot, *pause);
   }
-  if (kept_key().empty() || !role_.has_stopped() || role_.is_letting_go()) return;
-  if (!goes_on || !session_.is_connected()) return;
-  // Without the key, the registry must not name this leader either.
-  if (memory_.view().paused_term()->has_ended()) revoke_long_lease(now);
-  // The store has lost the key or the leader's other keys, and nobody has taken its place.
-  const bool is_lost = snapshot->is_head(pause->key)
-                           ? pause->lease == 0 || (!snapshot->ready && !pause->resuming)
-                           : pause->lease == 0 && snapshot->queue.empty();
-  if (is_lost) return keep(now, *snapshot, *pause);
-  if (pause->resuming) return resume(now, *snapshot, *pause);
-  const Place* other = pause->lease == 0 ? snapshot->acting_leader() : nullptr;
-  const Term* term = other != nullptr ? memory_.view().find(other->term()) : nullptr;
-  if (term != nullptr && term->candidate.empty() && !term->has_ended())
-    yield(now, *snapshot, *pause);
+  return false;
 }
 
-// A client that knows no pauses has been elected in a wiped store. There must not be two leaders.
+// Once the memory has changed, a transaction that compares its old revision cannot arrive any more.
+void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
+  if (take_back_ && snapshot.memory_revision != take_back_->memory_revision) take_back_.reset();
+}
+
+// There must not be two leaders, so the paused one is demoted.
 void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& pause) {
   clean_up();
   if (!role_.has_stopped() || !may_send(now)) return;
@@ -106,9 +135,9 @@ void CandidatePause::keep(Instant now, const Snapshot& snapshot, const Pause& pa
   // Each pause has a lease of its own, so that a late revocation cannot hit the next pause.
   const std::uint64_t digest = digest_of(pause.key + std::to_string(pause.since_ms));
   const auto lease = static_cast<LeaseId>(digest >> 1 | 1);
-  if (std::exchange(long_lease_, lease) != lease) is_granted_ = false;
-  if (!std::exchange(is_granted_, false)) {
-    is_granting_ = true;
+  if (std::exchange(long_lease_, lease) != lease) grant_ = LongLease::unknown;
+  if (std::exchange(grant_, LongLease::unknown) != LongLease::granted) {
+    grant_ = LongLease::requested;
     context_.actions.emplace_back(
         machine::SendGrant{lease, kPauseTtl, now + machine::kRequestTimeout});
     return;
@@ -126,7 +155,7 @@ void CandidatePause::keep(Instant now, const Snapshot& snapshot, const Pause& pa
   request_ = context_.send(now, std::move(txn));
 }
 
-void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& pause) {
+bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& pause) {
   const CandidateConfig& config = context_.config;
   const Instant since = resuming_since_.value_or(now);
   resuming_since_ = since;
@@ -134,46 +163,45 @@ void CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   const bool has_key = snapshot.is_head(pause.key);
   const bool may_recover = has_key && !config.never_leads;
   // The service may have come back without its data, or another one may have taken writes.
-  const bool lacks_data = merit_.is_behind() || merit_.is_overtaken();
-  const bool has_data = !config.max_lag || (merit_.final_position() && !lacks_data);
+  const bool lacks_data = position_.is_behind() || position_.is_overtaken();
+  const bool has_data = !config.max_lag || (position_.final_position() && !lacks_data);
   const bool takes_back = may_recover && role_.may_lead() && has_data;
   if (!takes_back) {
     const Duration patience =
         role_.is_unhealthy() || lacks_data ? std::min(kRecoveryTime, config.ttl) : config.ttl;
-    if (may_recover && !context_.is_due(now, since + patience)) return;
+    if (may_recover && !context_.is_due_else_wake(now, since + patience)) return false;
     clean_up();
-    if (!role_.has_stopped()) return;
+    if (!role_.has_stopped()) return false;
   }
-  wants_guard_ = takes_back && config.has_guardian && config.cleans_up && memory_.owes_demotion() &&
-                 role_.state() == CandidateRole::State::idle &&
-                 !CONCLAVE_PLANTED(resumes_unguarded);
-  if ((wants_guard_ && !role_.is_guarded()) || !may_send(now)) return;
+  const bool needs_guard = takes_back && config.has_guardian && config.cleans_up &&
+                           memory_.owes_demotion() && role_.state() == CandidateRole::State::idle &&
+                           !CONCLAVE_PLANTED(resumes_unguarded);
+  if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
   // An older release may have asked for a hand-over meanwhile, which nobody expects any more.
   txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
-    taken_to_ = session_.link().lease;
-    taken_over_ = snapshot.memory_revision;
-    has_entered_ = false;
+    take_back_ = TakeBack{session_.link().lease, snapshot.memory_revision};
     txn.compares.push_back(created_at(pause.key, snapshot.queue.front().kv.create_revision));
-    add_leaders_keys(txn, pause.key, taken_to_);
+    add_leaders_keys(txn, pause.key, session_.link().lease);
   } else {
     txn.success.emplace_back(Delete{.key = pause.key});
   }
   request_ = context_.send(now, std::move(txn));
+  return needs_guard;
 }
 
 // Returns whether the term is being resumed on a key that is on the session's lease again.
 bool CandidatePause::take_back(const Snapshot& snapshot) {
-  if (taken_to_ == 0 || snapshot.queue.empty()) return false;
+  if (!take_back_ || snapshot.queue.empty()) return false;
   const Place& head = snapshot.queue.front();
-  if (head.term() != memory_.own_term() || head.kv.lease != taken_to_ ||
-      taken_to_ != session_.link().lease || !session_.may_enqueue()) {
+  if (head.term() != memory_.own_term() || head.kv.lease != take_back_->lease ||
+      take_back_->lease != session_.link().lease || !session_.may_enqueue()) {
     return false;
   }
   if (place_.state() != CandidatePlace::State::out) return true;
-  if (std::exchange(has_entered_, true)) return false;
+  if (std::exchange(take_back_->has_entered, true)) return false;
   place_.take_back(head.kv.key, {head.kv.create_revision});
   return true;
 }
@@ -185,8 +213,9 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   const bool is_of_candidate =
       head != nullptr && (head->term() == memory_.own_term() ||
                           (head->entry && head->entry->candidate == context_.candidate));
-  if (is_of_candidate && head->kv.lease != session_.link().lease && head->kv.lease != taken_to_) {
-    if (snapshot.memory_revision != taken_over_) taken_to_ = 0;
+  if (is_of_candidate && head->kv.lease != session_.link().lease &&
+      !(take_back_ && head->kv.lease == take_back_->lease)) {
+    forget_failed_take_back(snapshot);
     if (!head->entry) return;
     other_entry_ = head->entry->key;
     return clean_up_if_absent(head->entry->process);
@@ -211,7 +240,8 @@ void CandidatePause::clean_up_if_absent(const HolderInfo& holder) {
 }
 
 void CandidatePause::revoke_long_lease(Instant now) {
-  if (long_lease_ != 0 && !is_granting_) context_.revoke(now, std::exchange(long_lease_, 0));
+  if (long_lease_ != 0 && grant_ != LongLease::requested)
+    context_.revoke(now, std::exchange(long_lease_, 0));
 }
 
 void CandidatePause::clean_up() {
@@ -238,13 +268,14 @@ void CandidatePause::add_leaders_keys(Txn& txn, const std::string& key, LeaseId 
 }
 
 bool CandidatePause::may_send(Instant now) {
-  return request_ == 0 && !is_granting_ && memory_.is_stored() && context_.is_due(now, send_at_);
+  return request_ == 0 && grant_ != LongLease::requested && memory_.is_stored() &&
+         context_.is_due_else_wake(now, send_at_);
 }
 
 void CandidatePause::on_grant(Instant now, const Result<Grant>& answer) {
-  is_granting_ = false;
-  is_granted_ = answer || machine::is_lease_taken(answer.error());
-  if (is_granted_) return;
+  const bool is_granted = answer || machine::is_lease_taken(answer.error());
+  grant_ = is_granted ? LongLease::granted : LongLease::unknown;
+  if (is_granted) return;
   send_at_ = now + backoff_.next();
   if (!machine::is_transient(answer.error().code)) context_.warn(answer.error());
 }

@@ -7,8 +7,8 @@
 #include "conclave/base/backoff.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/candidate_memory.h"
-#include "conclave/election/standing/candidate_merit.h"
 #include "conclave/election/standing/candidate_place.h"
+#include "conclave/election/standing/candidate_position.h"
 #include "conclave/election/standing/candidate_role.h"
 #include "conclave/election/standing/candidate_session.h"
 
@@ -30,11 +30,11 @@ namespace conclave::election {
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
-                 const CandidateMerit& merit, CandidateRole& role, CandidatePlace& place)
+                 const CandidatePosition& position, CandidateRole& role, CandidatePlace& place)
       : context_(context),
         session_(session),
         memory_(memory),
-        merit_(merit),
+        position_(position),
         role_(role),
         place_(place) {}
 
@@ -48,11 +48,32 @@ class CandidatePause {
   std::string kept_key() const;
 
  private:
-  void follow_pause(session::Moment moment, bool goes_on);
-  void attend_guard(session::Moment moment);
+  // This candidate's part in a pause. It follows from the store, so a new process finds it again.
+  enum class Phase : std::uint8_t {
+    bystander,   // it has nothing to do: another candidate is kept, or a hook has yet to end
+    confirming,  // it leads, and moves its keys to the long lease
+    confirmed,   // its keys are on the long lease, so its term can end without a demotion
+    kept,        // its service is promoted, and has no deadline
+    key_lost,    // the store has lost the leader's keys, and nobody has taken its place
+    displaced,   // a client that knows no pauses has been elected in a wiped store
+    resuming,    // an operator has ended the pause
+  };
+  enum class LongLease : std::uint8_t { unknown, requested, granted };
+  // A transaction that moves the key back to a session, and may have been carried out.
+  struct TakeBack {
+    LeaseId lease = 0;
+    std::int64_t memory_revision = 0;  // that the transaction has compared
+    bool has_entered = false;          // the place in the queue has been told
+  };
+
+  // These two return whether the key is about to be moved back, so the guardian needs a deadline.
+  bool follow_pause(session::Moment moment, bool goes_on);
+  bool resume(Instant now, const Snapshot& snapshot, const Pause& pause);
+  Phase phase(const Snapshot& snapshot, const Pause& pause, bool goes_on) const;
+  void attend_guard(session::Moment moment, bool needs_guard);
+  void forget_failed_take_back(const Snapshot& snapshot);
   void keep(Instant now, const Snapshot& snapshot, const Pause& pause);
   void yield(Instant now, const Snapshot& snapshot, const Pause& pause);
-  void resume(Instant now, const Snapshot& snapshot, const Pause& pause);
   bool take_back(const Snapshot& snapshot);
   void after_pause(Instant now, const Snapshot& snapshot);
   void clean_up_if_absent(const HolderInfo& holder);
@@ -66,18 +87,14 @@ class CandidatePause {
   CandidateContext& context_;
   CandidateSession& session_;
   CandidateMemory& memory_;
-  const CandidateMerit& merit_;
+  const CandidatePosition& position_;
   CandidateRole& role_;
   CandidatePlace& place_;
 
   bool was_paused_ = false;
   LeaseId long_lease_ = 0;  // to be revoked after the pause; 0: none
-  bool is_granted_ = false;
-  bool is_granting_ = false;
-  LeaseId taken_to_ = 0;         // the session to which the key may have been moved back
-  std::int64_t taken_over_ = 0;  // the revision of the memory that this move has compared
-  bool has_entered_ = false;
-  bool wants_guard_ = false;  // it is about to move the key back; valid during advance()
+  LongLease grant_ = LongLease::unknown;
+  std::optional<TakeBack> take_back_;
   std::string other_entry_;   // of the other process of this candidate that was last seen leading
   TermId examined_term_ = 0;  // the last one whose process it has looked for
   TermId disowned_term_ = 0;  // its service was demoted while another process's key led

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/election/planted_bugs.h"
 #include "conclave/election/standing/succession.h"
@@ -14,8 +15,6 @@ namespace {
 
 // How long a candidate that stops for its own reasons tries to give the turn to a successor.
 constexpr Duration kGivingTimeout = std::chrono::seconds(1);
-// Without a maximum lag, how long the head waits for a candidate that may be better.
-constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
 
 session::TurnConfig turn_of(const CandidateConfig& config) {
   return {.name = config.name, .kind = "elect", .value = config.value};
@@ -36,7 +35,19 @@ bool CandidatePlace::is_asked() const {
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
-bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
+// A service that a pause has left promoted has to be demoted in a term before it hands over.
+bool CandidatePlace::is_asked_to_pass() const {
+  return is_asked() && !takes_back_ && !(state_ == State::resuming && is_lag_guarded());
+}
+
+Situation::Stage CandidatePlace::stage() const {
+  if (resumes()) return Situation::Stage::resuming;
+  if (state_ != State::deciding) return Situation::Stage::campaigning;
+  return is_recording_ ? Situation::Stage::chosen : Situation::Stage::choosing;
+}
+
+bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, bool may_campaign) {
+  bool is_eligible = may_campaign && verdict.kind != Verdict::Kind::stay_out;
   const bool demotion_fails = role_.state() == CandidateRole::State::demotion_failed;
   if (ends_unless_resumed_ && state_ != State::catching_up && state_ != State::resuming) {
     context_.end(std::nullopt);
@@ -48,12 +59,11 @@ bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
     memory_.on_demoted();
   }
   // While a service that was left promoted is being demoted, its key keeps the others back.
-  const bool must_leave = !is_eligible && role_.has_stopped() && !lingers();
+  const bool must_leave = !is_eligible && role_.has_stopped() && !keeps_place_for_now(verdict);
   switch (state_) {
     case State::out:
-      if (is_eligible && role_.has_stopped() &&
-          (!demotion_fails || CONCLAVE_PLANTED(stands_undemoted)) && session_.may_enqueue() &&
-          context_.is_due(moment.now, std::max(enter_at_, role_.rests_until()))) {
+      if (is_eligible && role_.has_stopped() && session_.may_enqueue() &&
+          context_.is_due_else_wake(moment.now, std::max(enter_at_, role_.rests_until()))) {
         enter();
       }
       break;
@@ -62,7 +72,7 @@ bool CandidatePlace::advance(session::Moment moment, bool is_eligible) {
       break;
     case State::deciding:
     case State::resuming:
-      if (is_eligible) return decide(moment);
+      if (is_eligible) return use_turn(moment, verdict);
       if (must_leave) leave();
       break;
     case State::catching_up:
@@ -94,6 +104,7 @@ void CandidatePlace::on_session_lost() {
 }
 
 void CandidatePlace::enter() {
+  CONCLAVE_CHECK(state_ == State::out, "a candidate has one key in the queue at a time");
   const CandidateConfig& config = context_.config;
   session::TurnConfig turn = turn_of(config);
   turn.lease = session_.link().lease;
@@ -113,11 +124,13 @@ void CandidatePlace::enter() {
 }
 
 void CandidatePlace::let_go() {
+  CONCLAVE_CHECK(state_ == State::holding, "a pause keeps only the key of a term");
   state_ = State::out;
   last_term_ = StopReason::quit;
 }
 
 void CandidatePlace::take_back(const std::string& key, Fence fence) {
+  CONCLAVE_CHECK(state_ == State::out, "a candidate has one key in the queue at a time");
   session::TurnConfig turn = turn_of(context_.config);
   // These two only spell the key. A turn that needs its own key to exist adopts it and creates
   // none.
@@ -163,39 +176,41 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   }
 }
 
-// Every rule by which the head of the queue yields to another candidate belongs here.
-bool CandidatePlace::decide(session::Moment moment) {
-  const bool resumes = state_ == State::resuming;
-  Signal given;
-  if (!session_.is_foreign()) {
-    const Snapshot* snapshot = snapshot_as_head();
-    if (snapshot == nullptr) {
-      if (context_.reader.snapshot() != nullptr) leave();
-      return false;
-    }
-    // Later terms have been written back to the store, so the choice has to be made again.
-    if (is_recording_ && memory_.view().terms.back().id != memory_.own_term()) {
-      leave();
-      return false;
-    }
-    const bool chooses = !resumes && !is_recording_;
-    if (chooses && waits_for_others(moment.now, *snapshot)) return false;
-    // A service that a pause has left promoted has to be demoted in a term before it hands over.
-    const bool is_guarded = takes_back_ || (resumes && is_lag_guarded());
-    if ((is_asked() && !is_guarded) || (chooses && better_waiter(*snapshot) != nullptr)) {
+bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
+  // A candidate without an entry leads in its turn, as etcdctl does.
+  if (session_.is_foreign()) return begin_term(moment, {});
+  if (context_.reader.snapshot() == nullptr) return false;
+  const Snapshot* snapshot = snapshot_as_head();
+  // If later terms have been written back to the store, the choice has to be made again.
+  if (snapshot == nullptr ||
+      (is_recording_ && memory_.view().terms.back().id != memory_.own_term())) {
+    leave();
+    return false;
+  }
+  switch (verdict.kind) {
+    case Verdict::Kind::lead:
+      return begin_term(moment, snapshot->given.value_or(Signal{}));
+    case Verdict::Kind::pass:
       state_ = State::passing;
       give_by_ = Instant::max();
       give(moment.now);
-      return false;
-    }
-    given = snapshot->given.value_or(Signal{});
+      break;
+    case Verdict::Kind::wait:
+    case Verdict::Kind::stay_out:
+      context_.wake_at(verdict.until);
+      break;
   }
+  return false;
+}
+
+bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
+  const bool resumes = state_ == State::resuming;
   // The store has just answered, so a renewal that is overdue comes soon.
   if (context_.is_out_of_time(moment)) {
-    context_.is_due(moment.now, moment.now + kPauseAfterLoss);
+    context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
   }
-  memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? merit_.position() : Rank(),
+  memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
                      given.force);
   // Under a maximum lag the next choice depends on this term, so it is stored before it begins.
   is_recording_ = !resumes && context_.config.max_lag && !memory_.is_stored();
@@ -209,36 +224,12 @@ bool CandidatePlace::decide(session::Moment moment) {
 }
 
 // A candidate that only waits for a better one keeps its place until the store has taken its
-// hindrance. A full store would not let it enter again when the wait is over.
-bool CandidatePlace::lingers() const {
-  if (!merit_.hindrance().starts_with(kWaitingFor) || !role_.may_lead() || context_.ending)
-    return false;
+// reason. A full store would not let it enter again when the wait is over.
+bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
+  if (!is_wait_for_absent(verdict.reason) || context_.ending) return false;
   const Snapshot* snapshot = context_.reader.snapshot();
   const Place* own = snapshot != nullptr ? snapshot->find(key_) : nullptr;
   return own == nullptr || !own->entry || !own->entry->waits_for_better();
-}
-
-bool CandidatePlace::waits_for_others(Instant now, const Snapshot& snapshot) {
-  const CandidateConfig& config = context_.config;
-  if (!config.remembers || (snapshot.given && snapshot.given->force)) return false;
-  if (snapshot.given && snapshot.given->has_caught_up && !merit_.is_outdated()) return false;
-  if (!merit_.is_fresh()) return true;
-  if (snapshot.given && snapshot.given->by_operator) return false;
-  if (snapshot.given && !config.max_lag) return false;
-  return is_choice_open(snapshot, memory_.view(), merit_.entry()) &&
-         !context_.is_due(now, has_turn_since_ + (config.max_lag ? config.ttl : kEnteringTimeout));
-}
-
-// A turn that was given is kept, so that changing ranks cannot pass it round for ever. But an older
-// release gives it by rank alone, so it still goes on to a candidate that is in sync.
-const Place* CandidatePlace::better_waiter(const Snapshot& snapshot) const {
-  const Memory& view = memory_.view();
-  const Standing own = Standing::of(view, merit_.entry());
-  const Place* better = better_than(snapshot, view, own);
-  if (better == nullptr || !snapshot.given || CONCLAVE_PLANTED(passes_given_turn)) return better;
-  const bool yields =
-      !snapshot.given->by_operator && !own.in_sync && is_in_sync(view, better->entry.value());
-  return yields ? better : nullptr;
 }
 
 // Whether the pending hand-over has to wait until the successor has caught up.
@@ -250,7 +241,7 @@ bool CandidatePlace::is_lag_guarded() const {
 }
 
 void CandidatePlace::catch_up(Instant now) {
-  const bool is_late = context_.is_due(now, give_by_);
+  const bool is_late = context_.is_due_else_wake(now, give_by_);
   if (context_.reader.snapshot() == nullptr) {
     if (is_late && context_.ending) leave();
     return;
@@ -262,7 +253,7 @@ void CandidatePlace::catch_up(Instant now) {
     const Rank reached = !successor || successor->is_outdated || successor->is_unread ? Rank()
                          : successor->candidate.empty() ? successor->rank
                                                         : successor->position;
-    const Rank needed = merit_.final_position();
+    const Rank needed = position_.final_position();
     if (!is_lag_guarded() ||
         (needed && reached >= needed && has_followed(memory_.view(), successor.value()))) {
       state_ = State::handing_over;
@@ -283,14 +274,16 @@ void CandidatePlace::catch_up(Instant now) {
 // Once a transaction that gives the turn away may be under way, the candidate never leads on this
 // key: the transaction could arrive in the middle of its term.
 void CandidatePlace::give(Instant now) {
-  if (context_.is_due(now, give_by_)) return leave();
+  CONCLAVE_CHECK(is_giving(), "a candidate that may still lead does not give the turn away");
+  if (context_.is_due_else_wake(now, give_by_)) return leave();
   if (context_.reader.snapshot() == nullptr || !may_send(now)) return;
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr) return leave();
   const Signal* request = is_asked() ? snapshot->pending_request() : nullptr;
-  const Place* successor = request != nullptr         ? snapshot->find(request->to)
-                           : state_ == State::passing ? better_waiter(*snapshot)
-                                                      : nullptr;
+  const Place* successor = request != nullptr ? snapshot->find(request->to)
+                           : state_ == State::passing
+                               ? better_in_queue(*snapshot, memory_.view(), position_.entry())
+                               : nullptr;
   const bool is_unchecked = state_ == State::handing_over && is_lag_guarded() &&
                             snapshot->request_revision != caught_up_request_;
   if (successor == nullptr || is_unchecked) return leave();
@@ -394,7 +387,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
                        (has_followed(view, *own->entry) || CONCLAVE_PLANTED(preempts_out_of_sync));
   const std::optional<Signal> request =
       preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
-  context_.is_due(now, preemption.timer());
+  context_.wake_at(preemption.timer());
   if (!may_ask || !request || !may_send(now)) return;
   request_ = context_.send(now, request_txn(context_.keys, *snapshot, *own, *request));
 }

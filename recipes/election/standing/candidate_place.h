@@ -6,18 +6,19 @@
 #include <string_view>
 
 #include "conclave/base/backoff.h"
+#include "conclave/election/rules/verdict.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/candidate_memory.h"
-#include "conclave/election/standing/candidate_merit.h"
+#include "conclave/election/standing/candidate_position.h"
 #include "conclave/election/standing/candidate_role.h"
 #include "conclave/election/standing/candidate_session.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::election {
 
-// A candidate's place in the queue: when it enters, whether it keeps the turn or gives it to
-// another, and when it leaves. It also makes and answers requests for a hand-over. It looks at the
-// role, but never gives the service an order.
+// A candidate's place in the queue. It carries out the verdict (rules/verdict.h): it enters or
+// leaves the queue, and keeps the turn or gives it to another. It also makes and answers requests
+// for a hand-over. It looks at the role, but never gives the service an order.
 class CandidatePlace {
  public:
   enum class State : std::uint8_t {
@@ -34,11 +35,12 @@ class CandidatePlace {
   };
 
   CandidatePlace(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
-                 const CandidateMerit& merit, const CandidateRole& role)
-      : context_(context), session_(session), memory_(memory), merit_(merit), role_(role) {}
+                 const CandidatePosition& position, const CandidateRole& role)
+      : context_(context), session_(session), memory_(memory), position_(position), role_(role) {}
 
-  // Takes the step that is due. Returns true if the service is to be promoted now.
-  bool advance(session::Moment moment, bool is_eligible);
+  // Takes the step that is due. Returns true if the service is to be promoted now. Without
+  // `may_campaign` it leaves the queue, whatever the verdict is.
+  bool advance(session::Moment moment, const Verdict& verdict, bool may_campaign);
   void answer_request(Instant now);
   // Asks the leader for the turn if `preemption` says so.
   void preempt(Instant now, Preemption& preemption);
@@ -64,7 +66,7 @@ class CandidatePlace {
 
   State state() const { return state_; }
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
-  // Whether its term goes on after a pause or a cancelled hand-over, whatever its merit is.
+  // Whether its term goes on after a pause or a cancelled hand-over, without a new choice.
   bool resumes() const {
     return state_ == State::resuming || (state_ == State::waiting && takes_back_);
   }
@@ -73,10 +75,16 @@ class CandidatePlace {
     return takes_back_ && state_ != State::out && state_ != State::leaving;
   }
   void on_promoted() { takes_back_ = false; }
+  Situation::Stage stage() const;
+  Instant has_turn_since() const { return has_turn_since_; }
   Instant may_enter_at() const { return enter_at_; }
   // Whether a request for a hand-over is pending that can be met.
   bool is_asked() const;
+  // Whether it can meet that request without a term of its own.
+  bool is_asked_to_pass() const;
   const std::string& key() const { return key_; }
+  // Empty while it is out of the queue.
+  std::string key_in_queue() const { return state_ == State::out ? "" : key_; }
   Fence fence() const { return fence_; }
   const Signal& ready() const { return ready_; }
   Instant deadline() const { return has_led_ ? Instant::max() : context_.config.deadline; }
@@ -85,12 +93,11 @@ class CandidatePlace {
  private:
   const Snapshot* snapshot_as_head() const;
   bool is_giving() const { return state_ == State::passing || state_ == State::handing_over; }
-  bool may_send(Instant now) { return request_ == 0 && context_.is_due(now, send_at_); }
+  bool may_send(Instant now) { return request_ == 0 && context_.is_due_else_wake(now, send_at_); }
   void enter();
-  bool decide(session::Moment moment);
-  bool lingers() const;
-  bool waits_for_others(Instant now, const Snapshot& snapshot);
-  const Place* better_waiter(const Snapshot& snapshot) const;
+  bool use_turn(session::Moment moment, const Verdict& verdict);
+  bool begin_term(session::Moment moment, const Signal& given);
+  bool keeps_place_for_now(const Verdict& verdict) const;
   bool is_lag_guarded() const;
   void catch_up(Instant now);
   void give(Instant now);
@@ -99,7 +106,7 @@ class CandidatePlace {
   CandidateContext& context_;
   CandidateSession& session_;
   CandidateMemory& memory_;
-  const CandidateMerit& merit_;
+  const CandidatePosition& position_;
   const CandidateRole& role_;
 
   State state_ = State::out;

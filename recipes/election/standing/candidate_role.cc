@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/election/planted_bugs.h"
 
 namespace conclave::election {
@@ -18,12 +19,12 @@ CandidateRole::CandidateRole(CandidateContext& context)
       rank_(context.config.rank),
       is_changing_(context.config.changing),
       awaits_rank_(context.config.changing),
-      inherits_demotion_(context.config.inherits_demotion),
+      leftover_(context.config.inherits_demotion ? Leftover::inherited : Leftover::none),
       preemption_(context.config.patience) {}
 
 void CandidateRole::set_healthy(bool healthy) {
   // A service that comes back may have forgotten whom it follows.
-  if (healthy && health_ == Health::failing) forget_leader();
+  if (healthy && health_ == Health::failing) following_.forget_leader();
   health_ = healthy ? Health::passing : Health::failing;
 }
 
@@ -33,17 +34,31 @@ void CandidateRole::set_rank(Rank rank) {
 }
 
 void CandidateRole::lift_penalty_if_due(Instant now) {
-  if (ranks_last_until_ && context_.is_due(now, *ranks_last_until_)) ranks_last_until_.reset();
+  if (ranks_last_until_ && context_.is_due_else_wake(now, *ranks_last_until_))
+    ranks_last_until_.reset();
+}
+
+Reason CandidateRole::reason() const {
+  if (leftover_ == Leftover::inherited && !CONCLAVE_PLANTED(ignores_inherited_demotion)) {
+    return Reason::demotion_fails;
+  }
+  if (state_ == State::demotion_failed && !CONCLAVE_PLANTED(stands_undemoted)) {
+    return Reason::demotion_fails;
+  }
+  if (is_cleaning_up()) return Reason::demotes_leftover;
+  if (!is_healthy()) return Reason::unhealthy;
+  if (awaits_rank_) return Reason::priority_unknown;
+  if (context_.ending && context_.config.remembers) return Reason::ending;
+  return Reason::none;
 }
 
 bool CandidateRole::may_lead() const {
-  const bool inherits = inherits_demotion_ && !CONCLAVE_PLANTED(ignores_inherited_demotion);
-  return is_healthy() && !awaits_rank_ && !inherits && !is_cleaning_up_;
+  return is_healthy() && !awaits_rank_ && leftover_ == Leftover::none;
 }
 
 bool CandidateRole::runs_hook() const {
   return state_ == State::promoting || state_ == State::demoting ||
-         (runs_follow_hook_ && context_.config.has_follow_hook);
+         (following_.runs_hook() && context_.config.has_follow_hook);
 }
 
 Entry CandidateRole::entry(Entry entry) const {
@@ -52,38 +67,26 @@ Entry CandidateRole::entry(Entry entry) const {
   entry.rank = ranks_last_until_ ? std::nullopt : rank_;
   entry.changing = is_changing_;
   entry.preempts = context_.config.preempts;
-  if (state_ == State::demotion_failed || inherits_demotion_) {
-    entry.hindrance = "its demotion fails";
-  } else if (is_cleaning_up_) {
-    entry.hindrance = "it finishes an earlier demotion";
-  } else if (!is_healthy()) {
-    entry.hindrance = "not healthy";
-  } else if (awaits_rank_) {
-    entry.hindrance = "its priority is not known yet";
-  } else if (context_.ending && context_.config.remembers) {
-    entry.hindrance = "it is ending";
-  }
+  entry.set_reason(reason());
   return entry;
 }
 
 void CandidateRole::promote(const std::string& key, Fence fence) {
+  CONCLAVE_CHECK(state_ == State::idle || CONCLAVE_PLANTED(stands_undemoted),
+                 "a service is promoted only after its last demotion has succeeded");
   state_ = State::promoting;
-  guarded_until_.reset();
-  is_busy_following_ = runs_follow_hook_ = false;
-  forget_leader();
+  end_guard();
+  following_.on_promotion();
   context_.actions.emplace_back(
       Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
 }
 
 void CandidateRole::clean_up(Fence fence) {
-  // The service is at that demotion already.
-  if (inherits_demotion_) return;
-  state_ = State::demoting;
-  stop_reason_ = StopReason::lost;
-  is_cleaning_up_ = true;
-  runs_follow_hook_ = false;
-  guarded_until_.reset();
-  forget_leader();
+  CONCLAVE_CHECK(state_ == State::idle, "a service with a term is demoted by that term's end");
+  if (leftover_ == Leftover::inherited) return;
+  begin_clean_up();
+  end_guard();
+  following_.on_demotion();
   context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up,
                                       .reason = stop_reason_,
                                       .value = context_.config.value,
@@ -91,9 +94,21 @@ void CandidateRole::clean_up(Fence fence) {
                                       .insists = context_.config.insists_on_clean_up});
 }
 
+void CandidateRole::begin_clean_up() {
+  state_ = State::demoting;
+  stop_reason_ = StopReason::lost;
+  leftover_ = Leftover::demoting;
+}
+
+void CandidateRole::end_guard() {
+  if (has_guard_order()) guard_ = Guard::none;
+}
+
 void CandidateRole::guard(const std::string& key, Fence fence, Instant valid_until) {
-  if (guarded_until_ >= valid_until) return;
-  if (!std::exchange(guarded_until_, valid_until)) has_confirmed_guard_ = false;
+  CONCLAVE_CHECK(state_ == State::idle, "a service with a term has that term's deadline");
+  if (has_guard_order() && guarded_until_ >= valid_until) return;
+  if (!has_guard_order()) guard_ = Guard::ordered;
+  guarded_until_ = valid_until;
   context_.actions.emplace_back(Order{.kind = Order::Kind::guard,
                                       .key = key,
                                       .value = context_.config.value,
@@ -102,13 +117,14 @@ void CandidateRole::guard(const std::string& key, Fence fence, Instant valid_unt
 }
 
 void CandidateRole::let_go() {
+  CONCLAVE_CHECK(state_ == State::leading || has_guard_order(), "a pause keeps only a leader");
   state_ = State::idle;
-  is_letting_go_ = true;
-  guarded_until_.reset();
+  guard_ = Guard::letting_go;
   context_.actions.emplace_back(Order{.kind = Order::Kind::let_go});
 }
 
 void CandidateRole::demote(Instant now, StopReason reason) {
+  CONCLAVE_CHECK(state_ != State::idle, "only a service with a term or a demotion is stopped");
   if (state_ == State::promoting || state_ == State::leading) {
     const bool is_announced = state_ == State::leading && !context_.config.as_leader.key.empty() &&
                               !CONCLAVE_PLANTED(demotes_announced);
@@ -129,7 +145,7 @@ void CandidateRole::demote(Instant now, StopReason reason) {
 void CandidateRole::finish_withdrawal(Instant now, bool is_withdrawn) {
   if (state_ != State::withdrawing) return;
   const bool is_urgent = stop_reason_ >= StopReason::out_of_time;
-  if (!is_urgent && !is_withdrawn && !context_.is_due(now, withdraw_by_)) return;
+  if (!is_urgent && !is_withdrawn && !context_.is_due_else_wake(now, withdraw_by_)) return;
   state_ = State::demoting;
   order_stop();
 }
@@ -140,12 +156,10 @@ void CandidateRole::order_stop() {
 
 void CandidateRole::on_report(Instant now, Report report) {
   const bool acts = state_ == State::promoting || state_ == State::leading;
-  if (is_letting_go_ && (report == Report::out_of_time || report == Report::demotion_failed)) {
+  if (is_letting_go() && (report == Report::out_of_time || report == Report::demotion_failed)) {
     // The order has come too late, and the service is demoting itself.
-    state_ = State::demoting;
-    stop_reason_ = StopReason::lost;
-    is_cleaning_up_ = true;
-    is_letting_go_ = false;
+    begin_clean_up();
+    guard_ = Guard::none;
   }
   switch (report) {
     case Report::promoted:
@@ -166,33 +180,28 @@ void CandidateRole::on_report(Instant now, Report report) {
       return;
     case Report::demoted:
     case Report::demotion_given_up:
-      inherits_demotion_ = is_cleaning_up_ = is_letting_go_ = false;
+      leftover_ = Leftover::none;
+      if (is_letting_go()) guard_ = Guard::none;
       if (std::exchange(state_, State::idle) == State::idle) return;
       if (stop_reason_ == StopReason::promotion_failed) rests_until_ = now + rests_.next();
       return;
     case Report::followed:
+      following_.on_succeeded();
+      if (state_ != State::idle) following_.stop_serving();
+      return;
     case Report::following_failed:
-      has_followed_ = report == Report::followed && state_ == State::idle;
-      is_busy_following_ = report != Report::followed;
-      if (report == Report::followed && follow_order_) runs_follow_hook_ = false;
-      return;
+      return following_.on_failed();
     case Report::waiting:
-      if (--unanswered_waits_ == 0 && !follow_order_) runs_follow_hook_ = false;
-      return;
+      return following_.on_withdrawal_confirmed();
     case Report::let_go:
-      is_letting_go_ = false;
+      if (is_letting_go()) guard_ = Guard::none;
       return;
     case Report::guarded:
-      has_confirmed_guard_ = true;
+      if (has_guard_order()) guard_ = Guard::confirmed;
       return;
     case Report::work_ended:
       return;
   }
-}
-
-void CandidateRole::forget_leader() {
-  follow_order_.reset();
-  has_followed_ = false;
 }
 
 void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
@@ -210,28 +219,19 @@ void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
                         (leader->entry ? leader->entry->process.host == config.process.host
                                        : !context_.keys.entry_of(leader->kv.key).empty()));
   // If it was started twice, the other process has promoted its service.
-  if (is_self) has_followed_ = false;
+  if (is_self) following_.stop_serving();
   if (leader == nullptr || is_self) {
-    if (std::exchange(follow_order_, std::nullopt) ||
-        (runs_follow_hook_ && unanswered_waits_ == 0)) {
-      ++unanswered_waits_;
-      context_.actions.emplace_back(Order{.kind = Order::Kind::wait});
-    }
+    if (following_.withdraw()) context_.actions.emplace_back(Order{.kind = Order::Kind::wait});
     return;
   }
   const KeyValue& kv = leader->kv;
-  // A client that campaigns again in the same session has the same key, and a new fence.
-  if (follow_order_ && follow_order_->key == kv.key && follow_order_->value == kv.value &&
-      follow_order_->fence.revision == kv.create_revision) {
-    return;
-  }
-  is_busy_following_ = runs_follow_hook_ = true;
-  context_.actions.emplace_back(follow_order_.emplace(Order{.kind = Order::Kind::follow,
-                                                            .key = kv.key,
-                                                            .value = kv.value,
-                                                            .fence = {kv.create_revision},
-                                                            .lease = kv.lease,
-                                                            .mod_revision = kv.mod_revision}));
+  const Order order{.kind = Order::Kind::follow,
+                    .key = kv.key,
+                    .value = kv.value,
+                    .fence = {kv.create_revision},
+                    .lease = kv.lease,
+                    .mod_revision = kv.mod_revision};
+  if (following_.begin(order)) context_.actions.emplace_back(order);
 }
 
 }  // namespace conclave::election

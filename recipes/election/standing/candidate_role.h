@@ -7,6 +7,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/following.h"
 #include "conclave/election/standing/succession.h"
 
 namespace conclave::election {
@@ -53,32 +54,45 @@ class CandidateRole {
   bool is_healthy() const { return health_ == Health::passing; }
   bool is_unhealthy() const { return health_ == Health::failing; }
   // Whether the service has yet to confirm let_go().
-  bool is_letting_go() const { return is_letting_go_; }
+  bool is_letting_go() const { return guard_ == Guard::letting_go; }
   // Whether guard() is in force, and whether the service has confirmed it.
-  bool has_guard_order() const { return guarded_until_.has_value(); }
-  bool is_guarded() const { return has_guard_order() && has_confirmed_guard_; }
-  bool is_cleaning_up() const { return is_cleaning_up_; }
-  // The order that the service is to follow now, if any.
-  const std::optional<Order>& follow_order() const { return follow_order_; }
-  // Whether it was told to follow and has not succeeded since. That outlasts the leader's term,
-  // because a hook needs time to end.
-  bool is_busy_following() const { return is_busy_following_; }
+  bool has_guard_order() const { return guard_ >= Guard::ordered; }
+  bool is_guarded() const { return guard_ == Guard::confirmed; }
+  // Whether the demotion is not that of a term.
+  bool is_cleaning_up() const { return leftover_ == Leftover::demoting; }
+  const Following& following() const { return following_; }
   // Whether a promotion, a demotion or an attempt to follow may be changing the service's data now.
   bool runs_hook() const;
   // Whether the service serves as a follower.
-  bool is_following() const { return state_ == State::idle && has_followed_; }
-  // Every state of the service that keeps it from leading belongs here, with its text in entry().
-  // The rules about its data are in candidate_merit.h.
+  bool is_following() const { return state_ == State::idle && following_.serves(); }
+  // Why the service cannot lead, whatever its data is; `none` if it can.
+  Reason reason() const;
+  // Whether it could lead once its own demotion has succeeded, if the candidate goes on.
   bool may_lead() const;
   // A service whose promotion has failed does not campaign before this time.
   Instant rests_until() const { return rests_until_; }
-  // Returns `entry` with the process, the rank and the hindrance.
+  // Returns `entry` with the process, the rank and reason().
   Entry entry(Entry entry = {}) const;
   Preemption& preemption() { return preemption_; }
 
  private:
   enum class Health : std::uint8_t { unchecked, passing, failing };
-  void forget_leader();
+  // A service that was left promoted, although this process has no term.
+  enum class Leftover : std::uint8_t {
+    none,
+    inherited,  // an earlier process has ordered the demotion, and the service is still at it
+    demoting,
+  };
+  // The guardian's deadline for a service that a pause keeps promoted.
+  enum class Guard : std::uint8_t {
+    none,
+    letting_go,  // the guardian has yet to confirm that it has dropped the deadline
+    ordered,     // it has yet to confirm that it has a deadline again
+    confirmed,
+  };
+
+  void begin_clean_up();
+  void end_guard();
   void order_stop();
 
   CandidateContext& context_;
@@ -88,22 +102,16 @@ class CandidateRole {
   Health health_;
   Rank rank_;  // as the service has given it
   bool is_changing_;
-  bool awaits_rank_;        // until the first set_rank()
-  bool inherits_demotion_;  // until the first Report::demoted
+  bool awaits_rank_;  // until the first set_rank()
+  Leftover leftover_;
   // The penalties for a failed promotion. Only a successful one resets `rests_`.
   std::optional<Instant> ranks_last_until_;
   Instant rests_until_{};
   Backoff rests_{std::chrono::seconds(1), std::chrono::seconds(30)};
   Preemption preemption_;
-  std::optional<Order> follow_order_;  // the last one, for as long as that leader acts
-  bool has_followed_ = false;          // the service's last attempt to follow has succeeded
-  bool is_busy_following_ = false;
-  bool runs_follow_hook_ = false;  // until the hook has succeeded, or is known to have ended
-  int unanswered_waits_ = 0;
-  bool is_letting_go_ = false;
-  std::optional<Instant> guarded_until_;
-  bool has_confirmed_guard_ = false;
-  bool is_cleaning_up_ = false;  // the demotion is not that of a term
+  Following following_;
+  Guard guard_ = Guard::none;
+  Instant guarded_until_{};  // valid while has_guard_order()
 };
 
 }  // namespace conclave::election

@@ -5,7 +5,7 @@
 namespace conclave::election {
 
 void CandidateSession::open_if_due(Instant now) {
-  if (phase_ != Phase::closed || !context_.is_due(now, open_at_)) return;
+  if (phase_ != Phase::closed || !context_.is_due_else_wake(now, open_at_)) return;
   phase_ = Phase::opening;
   context_.actions.emplace_back(OpenSession{});
 }

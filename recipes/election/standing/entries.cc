@@ -108,7 +108,10 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("priority", rank);
   codec.if_set("changing", changing);
   codec.if_set("preempts", preempts);
-  codec.if_set("hindrance", hindrance);
+  std::string code(code_of(reason));
+  codec.if_set("reason", code);
+  codec.if_set("hindrance", reason_text);
+  reason = stored_reason(code, reason_text);
   codec.if_set("knows_pauses", knows_pauses);
   codec.if_set("candidate", candidate);
   codec.if_set("must_follow", must_follow);
@@ -127,8 +130,8 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("synced", synced);
   codec.if_set_unbounded("failed", failed);
   codec.if_set_unbounded("read_after", read_after);
-  codec.if_set_unbounded("mark_term", mark_term);
-  codec.if_set_unbounded("mark", mark);
+  codec.if_set_unbounded("mark_term", led_term);
+  codec.if_set_unbounded("mark", led_position);
   codec.if_set("holds", holds);
 }
 
@@ -143,13 +146,9 @@ std::optional<Entry> Entry::decode(std::string_view value) {
   return session::decode_record(std::move(*fields), Entry{.process = std::move(*process)});
 }
 
-bool Entry::waits_for_better() const {
-  return hindrance.starts_with(kWaitingFor);
-}
-
-bool Entry::is_held_by_max_lag() const {
-  return hindrance == kOutOfSync || hindrance == kBehind || hindrance == kNoPosition ||
-         hindrance == kDisputed;
+void Entry::set_reason(Reason why, std::string_view other) {
+  reason = why;
+  reason_text = sentence_of(why, other);
 }
 
 Signal Signal::given() const {
@@ -200,17 +199,17 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
   }
   snapshot.records.erase("");
   snapshot.revision = snapshot.readings_revision = revision;
-  std::set<std::string> standing;
+  std::set<std::string> queued;
   for (const KeyValue& kv : queue_kvs) {
     if (!session::is_contender(keys.queue, kv.key, kv.lease)) continue;
     Place& place = snapshot.queue.emplace_back(Place{.kv = kv});
     if (const Entry* entry = entry_for(keys, kv, entries)) {
       place.entry = *entry;
-      standing.insert(entry->key);
+      queued.insert(entry->key);
     }
   }
   for (auto& [key, entry] : entries) {
-    if (!standing.contains(key)) snapshot.ineligible.push_back(std::move(entry));
+    if (!queued.contains(key)) snapshot.ineligible.push_back(std::move(entry));
   }
   for (const KeyValue& kv : own_kvs) {
     if (kv.key == keys.ready) snapshot.ready = signal_about(snapshot, kv);
@@ -230,7 +229,8 @@ bool Snapshot::take_reading(const KeyValue& kv) {
   const std::optional<Entry> newer = Entry::decode(kv.value);
   if (entry == nullptr || !newer) return false;
   const auto take_numbers = [&](Entry& into) {
-    for (const auto number : {&Entry::rank, &Entry::position, &Entry::mark, &Entry::max_lag}) {
+    for (const auto number :
+         {&Entry::rank, &Entry::position, &Entry::led_position, &Entry::max_lag}) {
       into.*number = (*newer).*number;
     }
     into.revision = kv.mod_revision;
@@ -247,6 +247,15 @@ bool Snapshot::take_reading(const KeyValue& kv) {
   *entry = std::move(updated);
   readings_revision = kv.mod_revision;
   return true;
+}
+
+std::vector<const Entry*> Snapshot::running() const {
+  std::vector<const Entry*> all;
+  for (const Place& place : queue) {
+    if (place.entry) all.push_back(&*place.entry);
+  }
+  for (const Entry& entry : ineligible) all.push_back(&entry);
+  return all;
 }
 
 const Place* Snapshot::find(std::string_view key) const {
@@ -332,9 +341,10 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
       }
     }
     const auto record = records.find(term.candidate);
-    if (record == records.end() || record->second.mark_term != term.id) continue;
+    if (record == records.end() || record->second.led_term != term.id) continue;
     const Entry& own = record->second;
-    term.position = runs && !own.max_lag ? own.mark : std::max(term.position, own.mark);
+    term.position =
+        runs && !own.max_lag ? own.led_position : std::max(term.position, own.led_position);
   }
   return known;
 }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/election/rules/reason.h"
 #include "conclave/election/standing/memory.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/queue.h"
@@ -66,8 +67,9 @@ struct Entry {
   Rank rank = 0;
   bool changing = false;  // the rank is not fixed
   bool preempts = false;
-  std::string hindrance{};   // why it may not lead; empty: it may
-  bool knows_pauses = true;  // false for release 0.2.0
+  Reason reason = Reason::none;  // why it stays out of the queue
+  std::string reason_text{};     // the same in words
+  bool knows_pauses = true;      // false for release 0.2.0
 
   // The rest is set only by a candidate that the cluster remembers.
   std::string candidate{};   // see candidate_id()
@@ -89,8 +91,8 @@ struct Entry {
   TermId synced = 0;      // the latest term that it has followed
   TermId failed = 0;      // the latest term that it could not begin to follow
   TermId read_after = 0;  // `position` was read after this term had ended
-  TermId mark_term = 0;   // its own latest term
-  Rank mark{};            // its position as the leader of that term
+  TermId led_term = 0;    // its own latest term
+  Rank led_position{};    // its position as the leader of that term
   std::string holds{};    // its key in the queue, if a pause has kept that from an earlier session
 
   // Of the key from which it was read.
@@ -98,30 +100,18 @@ struct Entry {
   std::int64_t revision = 0;
 
   Rank current_rank() const { return is_outdated ? std::nullopt : rank; }
-  bool waits_for_better() const;
-  bool is_held_by_max_lag() const;
+  void set_reason(Reason why, std::string_view other = {});
+  bool waits_for_better() const { return is_wait_for_absent(reason); }
+  bool is_held_by_max_lag() const { return is_about_data(reason); }
   // Whether only the rules that an operator can override keep it out of the queue.
-  bool is_fit() const { return hindrance.empty() || waits_for_better() || is_held_by_max_lag(); }
+  bool is_fit() const {
+    return reason == Reason::none || waits_for_better() || is_held_by_max_lag();
+  }
 
   void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<Entry> decode(std::string_view value);
 };
-
-// The hindrances that others tell apart. They have no numbers, which would cause a write each time
-// the leader's position moves.
-inline constexpr std::string_view kOutOfSync = "it is not in sync with the last leader";
-inline constexpr std::string_view kBehind = "it lags too far behind the last leader";
-inline constexpr std::string_view kNoPosition = "its position cannot be read";
-inline constexpr std::string_view kDisputed =
-    "the last leader was chosen in a wiped or restored store and lacked data, so only --force can "
-    "choose the next";
-inline constexpr std::string_view kWaitingFor = "it waits for a better candidate: ";
-// Follows kWaitingFor in the place of a candidate's value.
-inline constexpr std::string_view kUnknownCandidate =
-    "the cluster remembers no leader, so for one TTL it allows for a wiped store";
-inline constexpr std::string_view kNeverLeads = "it never leads";
-inline constexpr std::string_view kPaused = "the election is paused";
 
 // What a request, a given turn and a ready leader say.
 struct Signal {
@@ -190,6 +180,8 @@ struct Snapshot {
   using Version = std::pair<std::int64_t, std::int64_t>;
   Version version() const { return {revision, readings_revision}; }
   bool is_head(std::string_view key) const { return !queue.empty() && queue.front().kv.key == key; }
+  // The entries of all running candidates, those in the queue first.
+  std::vector<const Entry*> running() const;
   // Null: none.
   const Place* head() const { return queue.empty() ? nullptr : &queue.front(); }
   const Place* find(std::string_view key) const;

@@ -11,7 +11,7 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
     ++wanted_serial_;
     retry_at_ = {};
   }
-  if (!context_.is_due(now, retry_at_) || request_ != 0) return;
+  if (!context_.is_due_else_wake(now, retry_at_) || request_ != 0) return;
   if (is_published() && entry + record_key == stored_entry_) return;
   Txn txn;
   only_removes_ = is_full_ && !is_withdrawn();

@@ -31,17 +31,18 @@ const Place* successor_in(const Snapshot& snapshot, const std::string& value) {
 }
 
 // ", by 300 (700 against 1000)", or nothing if it is not behind.
-std::string lag_text(const Rank& position, const Rank& mark) {
-  if (!position || !mark || *position >= *mark) return {};
-  return ", by " + std::to_string(lag_of(*position, *mark)) + " (" + std::to_string(*position) +
-         " against " + std::to_string(*mark) + ")";
+std::string lag_text(const Rank& position, const Rank& leader_position) {
+  if (!position || !leader_position || *position >= *leader_position) return {};
+  return ", by " + std::to_string(lag_of(*position, *leader_position)) + " (" +
+         std::to_string(*position) + " against " + std::to_string(*leader_position) + ")";
 }
 
 std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std::string& value) {
   for (const Entry& entry : snapshot.ineligible) {
-    if (entry.process.label != value || entry.hindrance.empty()) continue;
-    return ": " + entry.hindrance +
-           (entry.hindrance == kBehind ? lag_text(entry.position, memory.mark()) : "");
+    if (entry.process.label != value || entry.reason == Reason::none) continue;
+    return ": " + entry.reason_text +
+           (entry.reason == Reason::behind ? lag_text(entry.position, memory.leader_position())
+                                           : "");
   }
   return {};
 }
@@ -122,7 +123,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
 // Null: no successor is in the queue.
 const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   if (!config_.steps_down) return successor_in(snapshot, config_.successor);
-  const Place* best = better_than(snapshot, memory_, kAnyStanding);
+  const Place* best = better_than(snapshot, memory_, kAnyRanking);
   if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
   if (best == nullptr && snapshot.queue.size() > 1) best = &snapshot.queue[1];
   if (best != nullptr) config_.successor = best->kv.value;
@@ -136,8 +137,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     if (!config_.steps_down && entry.process.label != config_.successor.substr(0, kLabelBytesMax))
       continue;
     if (!entry.waits_for_better() && !(config_.force && entry.is_held_by_max_lag())) continue;
-    if (best == nullptr || Standing::of(memory_, entry) > Standing::of(memory_, *best))
-      best = &entry;
+    if (best == nullptr || Ranking::of(memory_, entry) > Ranking::of(memory_, *best)) best = &entry;
   }
   if (best == nullptr && config_.steps_down) {
     std::string why = "no other candidate could lead " + config_.name;
@@ -187,7 +187,7 @@ bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<En
     doubt = " reports no position";
   } else if (!is_guarded && successor && successor->is_outdated) {
     doubt = " has reported no position since its follow hook began";
-  } else if (const std::string lag = lag_text(position, memory_.mark());
+  } else if (const std::string lag = lag_text(position, memory_.leader_position());
              !is_guarded && !lag.empty()) {
     doubt = " was behind the leader at the last reading" + lag;
   }
@@ -252,12 +252,23 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
                                         snapshot.queue.front().label() +
                                         " in time, which is promoted again"});
   }
-  const bool was_refused = is_ours && request->outcome == kRequestRefused;
-  end(Error{Errc::refused,
-            "the hand-over is cancelled: " +
-                (was_refused ? config_.successor + " has left the queue; the leader stays"
-                             : "the demotion of " + snapshot.queue.front().label() +
-                                   " has failed; it keeps the turn, and repeats the demotion")});
+  end(Error{Errc::refused, "the hand-over is cancelled: " + why_cancelled(snapshot, is_ours)});
+}
+
+// A leader that cannot write its answer, as in a full store, deletes the request instead.
+std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_request) const {
+  const Place& leader = snapshot.queue.front();
+  const std::string outcome = has_request ? snapshot.request.value().outcome : "";
+  if (outcome == kRequestCancelled ||
+      (!has_request && leader.entry && leader.entry->reason == Reason::demotion_fails)) {
+    return "the demotion of " + leader.label() +
+           " has failed; it keeps the turn, and repeats the demotion";
+  }
+  if (outcome == kRequestRefused || snapshot.find(successor_key_) == nullptr) {
+    return config_.successor + " has left the queue; the leader stays";
+  }
+  return "the request is gone without an answer, as happens when the store is full; " +
+         leader.label() + " keeps the turn";
 }
 
 void HandOverMachine::on_written(const Result<TxnResult>& answer) {

@@ -42,6 +42,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   bool check_lag(const Snapshot& snapshot, const std::optional<Entry>& successor);
   void send_request(Instant now, const Snapshot& snapshot, Txn txn);
   void judge(Instant now, const Snapshot& snapshot);
+  std::string why_cancelled(const Snapshot& snapshot, bool has_request) const;
   void fail(Errc code, const std::string& why);
 
   HandOverConfig config_;

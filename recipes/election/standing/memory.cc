@@ -67,9 +67,10 @@ std::string candidate_id(std::string_view value, std::string_view host) {
   return hex(digest_of(std::string(host) + '\n' + std::string(value)));
 }
 
-std::int64_t lag_of(std::int64_t position, std::int64_t mark) {
-  if (position >= mark) return 0;
-  const std::uint64_t lag = static_cast<std::uint64_t>(mark) - static_cast<std::uint64_t>(position);
+std::int64_t lag_of(std::int64_t position, std::int64_t leader_position) {
+  if (position >= leader_position) return 0;
+  const std::uint64_t lag =
+      static_cast<std::uint64_t>(leader_position) - static_cast<std::uint64_t>(position);
   return static_cast<std::int64_t>(
       std::min<std::uint64_t>(lag, std::numeric_limits<std::int64_t>::max()));
 }
@@ -129,15 +130,15 @@ const Term* Memory::awaited_term() const {
   return pause && pause->lease == 0 ? paused_term() : nullptr;
 }
 
-const Term* Memory::marking_term() const {
+const Term* Memory::last_with_position() const {
   for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
     if (term->promoted && term->position) return &*term;
   }
   return nullptr;
 }
 
-std::optional<std::int64_t> Memory::mark() const {
-  const Term* last = marking_term();
+std::optional<std::int64_t> Memory::leader_position() const {
+  const Term* last = last_with_position();
   return last != nullptr ? last->position : std::nullopt;
 }
 
@@ -209,7 +210,7 @@ void Memory::trim() {
     const bool is_owed = !term.demoted && !term.candidate.empty() &&
                          last_of(term.candidate) == &term && terms.size() - i <= 2 * kTermsMax;
     if (terms.size() - i <= kTermsMax || is_owed || &term == last_promoted() ||
-        &term == last_promoted(1) || &term == marking_term()) {
+        &term == last_promoted(1) || &term == last_with_position()) {
       kept.push_back(term);
     }
   }

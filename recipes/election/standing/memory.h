@@ -75,7 +75,7 @@ struct Memory {
 
   // The position of the present or the last leader that had one. A leader without a position, such
   // as etcdctl, makes no replica's data newer.
-  std::optional<std::int64_t> mark() const;
+  std::optional<std::int64_t> leader_position() const;
   // The latest term, if it has ended and no other has begun; otherwise 0.
   TermId vacant_after() const;
 
@@ -93,10 +93,10 @@ struct Memory {
   bool is_stored_as(const Memory& stored) const;
 
  private:
-  const Term* marking_term() const;
+  const Term* last_with_position() const;
 };
 
-// How far `position` is below `mark`. It is never negative, and does not overflow.
-std::int64_t lag_of(std::int64_t position, std::int64_t mark);
+// How far `position` is below `leader_position`. It is never negative, and does not overflow.
+std::int64_t lag_of(std::int64_t position, std::int64_t leader_position);
 
 }  // namespace conclave::election

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "conclave/election/planted_bugs.h"
 
@@ -23,19 +22,6 @@ Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& suc
                   created_at(successor.kv.key, successor.kv.create_revision),
                   modified_at(keys.request, snapshot.request_revision)};
   return txn;
-}
-
-// Positions decide among those that are in sync, or among all if none is.
-bool depends_on_outdated_position(const Snapshot& snapshot, const Memory& memory,
-                                  const Entry& own) {
-  std::vector<const Entry*> rivals{&own};
-  for (std::size_t i = 1; i < snapshot.queue.size(); ++i) {
-    const std::optional<Entry>& entry = snapshot.queue[i].entry;
-    if (entry && entry->hindrance.empty()) rivals.push_back(&*entry);
-  }
-  const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(memory, *entry); };
-  if (!std::ranges::all_of(rivals, is_out_of_sync)) std::erase_if(rivals, is_out_of_sync);
-  return rivals.size() > 1 && std::ranges::any_of(rivals, &Entry::is_outdated);
 }
 
 }  // namespace
@@ -69,75 +55,20 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
          (before == nullptr || before->candidate != entry.candidate);
 }
 
-Standing Standing::of(const Memory& memory, const Entry& entry) {
+Ranking Ranking::of(const Memory& memory, const Entry& entry) {
   return {is_in_sync(memory, entry), entry.current_rank(),
           !entry.follow_runs || CONCLAVE_PLANTED(ignores_running_follow_hook)};
 }
 
-const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
-                             const std::map<std::string, Entry>& records, const Entry& own,
-                             bool positions_move) {
-  if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
-  const Term* last = memory.last_promoted();
-  const Entry* best = nullptr;
-  Standing highest{is_in_sync(memory, own), own.current_rank()};
-  for (const auto& [candidate, record] : records) {
-    if (candidate == own.candidate || record.never_leads) continue;
-    const Entry* running = snapshot.entry_of(candidate);
-    const bool has_led = last != nullptr && last->candidate == candidate;
-    Standing standing{is_in_sync(memory, record), record.position};
-    if (running != nullptr && running->is_fit() && !running->is_unread) {
-      const bool is_queued = snapshot.place_of(running->key) != nullptr;
-      // One that is just leaving or entering the queue still says that it waits, and so could not
-      // be given the turn yet.
-      if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
-      standing.rank = running->rank;
-    } else if (has_led && positions_move && !last->demoted) {
-      return &record;
-    }
-    if (record.is_outdated && standing.in_sync && (positions_move || !has_led)) return &record;
-    if (standing <= highest) continue;
-    best = &record;
-    highest = standing;
-  }
-  return best;
-}
-
-bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
-  if (depends_on_outdated_position(snapshot, memory, own)) return true;
-  const TermId ended = memory.vacant_after();
-  const Term* last = memory.last_promoted();
-  const auto is_unheard = [&](const Entry& entry) {
-    // It knows of a term that the store has lost, and is about to write that term back.
-    if (own.max_lag && entry.seen != 0 && memory.find(entry.seen) == nullptr) return true;
-    if (!own.max_lag || !entry.max_lag || ended == 0 || entry.read_after == ended) return false;
-    // The last leader's final position raises the mark, even if that leader is not coming back.
-    const bool has_led = last != nullptr && last->candidate == entry.candidate;
-    return (has_led || (entry.is_fit() && is_in_sync(memory, entry))) &&
-           !CONCLAVE_PLANTED(chooses_by_old_positions);
-  };
-  const auto is_coming = [&](const Entry& entry) {
-    return (entry.is_new || (own.max_lag && entry.max_lag)) &&
-           (entry.hindrance.empty() || entry.waits_for_better()) &&
-           Standing::of(memory, entry) > Standing::of(memory, own);
-  };
-  for (std::size_t i = 1; i < snapshot.queue.size(); ++i) {
-    const std::optional<Entry>& entry = snapshot.queue[i].entry;
-    if (entry && is_unheard(*entry)) return true;
-  }
-  return std::ranges::any_of(snapshot.ineligible, is_unheard) ||
-         std::ranges::any_of(snapshot.ineligible, is_coming);
-}
-
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
-                         std::optional<Standing> standing) {
+                         std::optional<Ranking> ranking) {
   if (CONCLAVE_PLANTED(ignores_priority)) return nullptr;
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
     const std::optional<Entry>& entry = snapshot.queue[i].entry;
-    if (!entry || !entry->hindrance.empty() || Standing::of(memory, *entry) <= standing) continue;
+    if (!entry || entry->reason != Reason::none || Ranking::of(memory, *entry) <= ranking) continue;
     best = &snapshot.queue[i];
-    standing = Standing::of(memory, *entry);
+    ranking = Ranking::of(memory, *entry);
   }
   return best;
 }

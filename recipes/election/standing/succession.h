@@ -3,7 +3,6 @@
 #include <chrono>
 #include <compare>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,7 +13,7 @@
 
 namespace conclave::election {
 
-// Who follows a leader, and the transactions that bring it about. Pure.
+// The order of candidates, and the transactions that give one of them the turn. Pure.
 
 // The first foreign candidate ahead of `key`, or `key` itself if that is a foreign head. Null:
 // there is none, so the turn can be given to `key`.
@@ -27,33 +26,20 @@ bool has_followed(const Memory& memory, const Entry& entry);
 bool is_in_sync(const Memory& memory, const Entry& entry);
 
 // The order of candidates. The greater one leads.
-struct Standing {
+struct Ranking {
   bool in_sync = true;
   Rank rank{};
   bool is_idle = true;  // its follow hook is not running
 
-  static Standing of(const Memory& memory, const Entry& entry);
-  friend auto operator<=>(const Standing&, const Standing&) = default;
+  static Ranking of(const Memory& memory, const Entry& entry);
+  friend auto operator<=>(const Ranking&, const Ranking&) = default;
 };
-// Below the standing of every candidate.
-inline constexpr std::optional<Standing> kAnyStanding;
+// Below the ranking of every candidate.
+inline constexpr std::optional<Ranking> kAnyRanking;
 
-// The best waiter above `standing` that can be given the turn; of equals the first. Null: none.
+// The best waiter above `ranking` that can be given the turn; of equals the first. Null: none.
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
-                         std::optional<Standing> standing);
-
-// A remembered candidate that is better than `own`, but is absent, unhealthy or without a position.
-// Null: none. With `positions_move`, a last leader counts as better if its term had no orderly end,
-// because it may have gone on writing after the store last heard of it. A follower that is in sync
-// counts as better if a hook has changed its data since the last reading.
-const Entry* better_absentee(const Snapshot& snapshot, const Memory& memory,
-                             const std::map<std::string, Entry>& records, const Entry& own,
-                             bool positions_move);
-
-// Whether the head, whose entry is `own`, should give others a moment before it chooses: one that
-// has yet to read its position after the last term or after a hook, or a better one that is about
-// to enter.
-bool is_choice_open(const Snapshot& snapshot, const Memory& memory, const Entry& own);
+                         std::optional<Ranking> ranking);
 
 // Asks the head to hand over, if it still leads, the successor is still queued, and no other
 // request has come since the snapshot.

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <stop_token>
 #include <string>
+#include <thread>
 #include <variant>
 #include <vector>
 
@@ -82,6 +83,37 @@ TEST_F(CandidateTest, AFailedDemotionCancelsAHandOverAndIsRepeated) {
   works = true;
   EXPECT_TRUE(comes_to_lead(a));
   EXPECT_FALSE(b.leads());
+}
+
+TEST_F(CandidateTest, AHandOverWhoseRequestVanishesBlamesNoDemotion) {
+  Session session = Session::open(store_).value();
+  // This leader never resigns, so the request stays until the test deletes it.
+  const Leadership term = Election(session, "db").stand("a").value();
+  const Candidate b = stand("b");
+  const std::jthread deleter([&] {
+    EXPECT_TRUE(wait_until([&] { return term.asked_to_resign().stop_requested(); }));
+    Txn deletion;
+    deletion.success = {Delete{.key = election::Keys("db").request}};
+    EXPECT_TRUE(session::commit(store_, deletion));
+  });
+  const Result<HandOver> done = Election::hand_over(store_, "db", "b");
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error().message,
+            "the hand-over is cancelled: the request is gone without an answer, as happens when "
+            "the store is full; a keeps the turn");
+}
+
+TEST(Candidate, CloseReportsAFailedDemotionAlthoughTheStoreIsGone) {
+  test::LocalStore store;
+  Candidate a = Candidate::start(store, "db", "a", {.on_demote = []() -> Result<void> {
+                                   return Error{Errc::io, "stuck"};
+                                 }})
+                    .value();
+  ASSERT_TRUE(wait_until([&] { return a.leads(); }));
+  static_cast<client::LoopExecutor&>(store.executor()).stop_after([] {});
+  const Result<void> closed = a.close();
+  ASSERT_FALSE(closed);
+  EXPECT_EQ(closed.error().code, Errc::refused);
 }
 
 TEST_F(CandidateTest, ACandidateNeverEntersWithoutItsEntry) {

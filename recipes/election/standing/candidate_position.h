@@ -10,22 +10,21 @@
 
 namespace conclave::election {
 
-// How good a candidate's data is: its position, and which terms it has followed. From that and from
-// what the cluster remembers, this class decides whether a healthy candidate has to stay out of the
-// queue. It asks the service for its position, and sends nothing to the store.
-class CandidateMerit {
+// What a candidate knows about its service's data: the position, when that was read, and which
+// terms the service has followed. This class asks the service for its position whenever a verdict
+// (rules/verdict.h) needs a fresh one. It sends nothing to the store.
+class CandidatePosition {
  public:
   // What the candidate's place in the queue has to do with it.
   struct Placement {
-    std::string entry_key{};
     std::string queue_key{};  // empty: it is not in the queue
     bool catches_up = false;  // it has been demoted, and waits for its successor
     Instant may_enter_at{};   // after a lost session
     Instant deadline = Instant::max();
   };
 
-  CandidateMerit(CandidateContext& context, const CandidateMemory& memory,
-                 const CandidateRole& role);
+  CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
+                    const CandidateRole& role);
 
   void on_position(Rank position, std::uint64_t serial);
   void on_following(TermId term, bool succeeded);
@@ -35,23 +34,23 @@ class CandidateMerit {
   // Call it before anything below, whenever an input has come.
   void advance(Instant now, const Placement& placement);
 
-  // Why the candidate must stay out of the queue; empty: it need not.
-  const std::string& hindrance() const { return hindrance_; }
-  // The role's entry with what this class adds, except for hindrance().
+  // The role's entry with what this class adds.
   Entry entry() const;
   Rank position() const {
     return facts_.is_unread || is_outdated() ? std::nullopt : facts_.position;
   }
   // See Entry::is_outdated.
   bool is_outdated() const;
-  // Whether its position was read after the last term and its last hook had ended, or need not be.
-  bool is_fresh() const;
   // The highest position of its own last term, once it has read its position after the demotion or
   // the pause.
   Rank final_position() const;
-  // Whether its last position is too far below the mark. For a leader the mark is its own, so its
-  // service has lost data.
+  // Whether its last position is too far below the leader's. If the leader is behind its own
+  // earlier position, its service has lost data.
   bool is_behind() const;
+  // The same as of the last reading. A running leader's position moves on between two readings, so
+  // only a new reading can show that this candidate has fallen behind.
+  bool was_read_behind() const { return was_read_behind_; }
+  bool has_moved() const { return has_moved_; }
   // Whether a follower has data that this paused leader lacks, as after a promotion by hand.
   bool is_overtaken() const;
 
@@ -60,9 +59,9 @@ class CandidateMerit {
   void note_need_for_position(Instant now, const Snapshot& snapshot, const Placement& placement,
                               bool is_awaited);
   Rank best_follower_in(const Snapshot& snapshot) const;
-  void judge(Instant now, const Snapshot& snapshot, const Placement& placement);
+  void note_lag(Instant now, const Snapshot& snapshot, const Placement& placement);
+  void note_first_ttl(Instant now, const Placement& placement);
   void ask_for_position(Instant now);
-  std::string find_hindrance(Instant now, const Snapshot& snapshot, const Placement& placement);
 
   CandidateContext& context_;
   const CandidateMemory& memory_;
@@ -70,9 +69,8 @@ class CandidateMerit {
   Entry facts_;              // without the fields that the role sets
   bool has_moved_ = false;   // it has reported two different positions
   bool has_loaded_ = false;  // its record, which an earlier process may have left
-  bool is_behind_ = false;
-  bool is_judged_ = false;  // is_behind_ is about the latest reading
-  std::string hindrance_;
+  bool was_read_behind_ = false;
+  bool is_judged_ = false;  // was_read_behind_ is about the latest reading
   std::optional<Instant> first_ttl_ends_;
 
   TermId to_read_after_ = 0;             // the term whose end calls for a reading

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace conclave::election {
+
+// Why a candidate does not lead. The log, `status`, `--list` and the console all print it.
+enum class Reason : std::uint8_t {
+  none,
+
+  // The service cannot lead.
+  demotion_fails,
+  demotes_leftover,
+  unhealthy,
+  priority_unknown,
+  ending,
+  not_running,
+
+  // An operator has said so.
+  never_leads,
+  paused,
+
+  // The service's data may not be good enough. `--force` overrides these.
+  disputed,
+  out_of_sync,
+  no_position,
+  behind,
+
+  // It has just come back, and waits for one TTL at most. Naming it in a hand-over ends the wait.
+  better_absent,
+  store_may_be_wiped,
+
+  // It is in the queue, and waits.
+  not_first,
+  own_position_stale,
+  position_awaited,
+  history_awaited,
+  better_entering,
+
+  // It is first in the queue, and passes the turn on.
+  hand_over,
+  better_in_queue,
+
+  // A later release has stored a reason that this one does not know.
+  unknown,
+};
+
+// The word that is stored for a reason, such as "out-of-sync". It is empty for `none`.
+std::string_view code_of(Reason reason);
+// The reason in words. `other` is the value of the candidate that the reason is about, if any.
+std::string sentence_of(Reason reason, std::string_view other = {});
+// Releases 0.2 and 0.3 store only the sentence, so `code` may be empty.
+Reason stored_reason(std::string_view code, std::string_view sentence);
+
+constexpr bool is_about_data(Reason reason) {
+  return reason >= Reason::disputed && reason < Reason::better_absent;
+}
+constexpr bool is_wait_for_absent(Reason reason) {
+  return reason == Reason::better_absent || reason == Reason::store_may_be_wiped;
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,241 @@
+// Who leads next, and why. decide() at the end of this file asks three questions, and the file
+// answers them in that order: must the candidate stay out of the queue, should it wait before it
+// chooses, and should it pass the turn to another?
+
+#include "conclave/election/rules/verdict.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "conclave/base/check.h"
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/standing/succession.h"
+
+namespace conclave::election {
+namespace {
+
+using Stage = Situation::Stage;
+
+// Without a maximum lag, how long the first in the queue waits for a candidate that may be better.
+constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
+
+Verdict stay_out(Reason reason, const Entry* other = nullptr) {
+  return {Verdict::Kind::stay_out, reason, other != nullptr ? other->process.label : ""};
+}
+
+Verdict wait_for(Reason reason, const Entry* other = nullptr, Instant until = Instant::max()) {
+  return {Verdict::Kind::wait, reason, other != nullptr ? other->process.label : "", until};
+}
+
+bool is_last_leader(const Memory& memory, const Entry& entry) {
+  const Term* last = memory.last_promoted();
+  return last != nullptr && last->candidate == entry.candidate;
+}
+
+// 1. Must the candidate stay out of the queue?
+
+// Under a maximum lag, a candidate whose data may be too old does not lead, however long it waits.
+std::optional<Verdict> objection_to_data(const Situation& at) {
+  const Signal* invitation = at.snapshot->invitation_for(at.own.key);
+  const bool is_forced =
+      invitation != nullptr && invitation->force && !CONCLAVE_PLANTED(ignores_force);
+  if (!at.own.max_lag || is_forced) return std::nullopt;
+  const Term* last = at.memory.last_promoted();
+  if (last != nullptr && last->is_disputed) return stay_out(Reason::disputed);
+  if (!is_in_sync(at.memory, at.own)) return stay_out(Reason::out_of_sync);
+  if (at.own.is_unread) return stay_out(Reason::no_position);
+  if (at.is_behind) return stay_out(Reason::behind);
+  return std::nullopt;
+}
+
+// A remembered candidate that is better than this one, but is absent, unhealthy or without a
+// position. Null: none.
+const Entry* better_absentee(const Situation& at) {
+  if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
+  const bool positions_move = at.own.max_lag || at.position_moves;
+  const Entry* best = nullptr;
+  Ranking highest{is_in_sync(at.memory, at.own), at.own.current_rank()};
+  for (const auto& [candidate, record] : at.records) {
+    if (candidate == at.own.candidate || record.never_leads) continue;
+    const Entry* running = at.snapshot->entry_of(candidate);
+    const bool has_led = is_last_leader(at.memory, record);
+    Ranking ranking{is_in_sync(at.memory, record), record.position};
+    if (running != nullptr && running->is_fit() && !running->is_unread) {
+      // A candidate that is just leaving or entering the queue still says that it waits, and so
+      // could not be given the turn yet.
+      const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
+      if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
+      ranking.rank = running->rank;
+    } else if (has_led && positions_move && !at.memory.last_promoted()->demoted) {
+      // A leader that has crashed may have gone on writing after the store last heard of it.
+      return &record;
+    }
+    // A hook has changed its data since the last reading, so its position is unknown.
+    if (record.is_outdated && ranking.in_sync && (positions_move || !has_led)) return &record;
+    if (ranking <= highest) continue;
+    best = &record;
+    highest = ranking;
+  }
+  return best;
+}
+
+// Whether the next leader has been chosen, or will be chosen without a wait for absent candidates.
+bool is_choice_under_way(const Situation& at) {
+  const Snapshot& snapshot = *at.snapshot;
+  if (snapshot.acting_leader() != nullptr || snapshot.invitation_for(at.own.key) != nullptr) {
+    return true;
+  }
+  if (snapshot.is_head(at.queue_key)) {
+    const Term* own = at.memory.find(at.own_term);
+    return snapshot.given || (own != nullptr && !own->has_ended());
+  }
+  return std::ranges::any_of(snapshot.queue, [&](const Place& place) {
+    return place.kv.key != at.queue_key && !(place.entry && place.entry->is_new);
+  });
+}
+
+// After an outage, the first candidate to come back may not be the best. So in its first TTL, a
+// candidate leaves room for a better one that the cluster remembers.
+std::optional<Verdict> objection_after_return(const Situation& at) {
+  if (!at.own.is_new || is_choice_under_way(at)) return std::nullopt;
+  if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
+  // A new election looks like one whose store was wiped, until a running candidate writes back.
+  if (at.own.max_lag && at.memory.last_promoted() == nullptr &&
+      !CONCLAVE_PLANTED(trusts_empty_store)) {
+    return stay_out(Reason::store_may_be_wiped);
+  }
+  return std::nullopt;
+}
+
+std::optional<Verdict> reason_to_stay_out(const Situation& at) {
+  if (at.own.reason != Reason::none) return stay_out(at.own.reason);
+  // A term that goes on is not chosen again. It ends only if its service has lost data.
+  if (at.stage == Stage::resuming) {
+    return at.is_behind ? std::optional(stay_out(Reason::behind)) : std::nullopt;
+  }
+  if (at.is_kept_by_pause) return stay_out(Reason::paused);
+  if (at.snapshot == nullptr) return at.last_objection;
+  if (at.own.never_leads && !CONCLAVE_PLANTED(never_lead_leads)) {
+    return stay_out(Reason::never_leads);
+  }
+  if (is_held_by_pause(*at.snapshot, at.memory, at.queue_key)) return stay_out(Reason::paused);
+  if (std::optional<Verdict> objection = objection_to_data(at)) return objection;
+  return objection_after_return(at);
+}
+
+// 2. Should the first in the queue wait before it chooses?
+
+// A rival in the queue, or this candidate, whose position has to be read again because a hook has
+// just changed its data. Positions decide among those that are in sync, or among all if none is.
+const Entry* rival_with_outdated_position(const Situation& at) {
+  std::vector<const Entry*> rivals{&at.own};
+  for (std::size_t i = 1; i < at.snapshot->queue.size(); ++i) {
+    const std::optional<Entry>& entry = at.snapshot->queue[i].entry;
+    if (entry && entry->reason == Reason::none) rivals.push_back(&*entry);
+  }
+  const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(at.memory, *entry); };
+  if (!std::ranges::all_of(rivals, is_out_of_sync)) std::erase_if(rivals, is_out_of_sync);
+  const auto outdated = std::ranges::find_if(rivals, &Entry::is_outdated);
+  return rivals.size() > 1 && outdated != rivals.end() ? *outdated : nullptr;
+}
+
+// Whether `other` has yet to read its position after the last term, and that position matters.
+bool owes_position(const Situation& at, const Entry& other) {
+  if (!at.own.max_lag || !other.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
+  const TermId ended = at.memory.vacant_after();
+  if (ended == 0 || other.read_after == ended) return false;
+  // The others' lag is measured from the last leader's final position, even if it stays away.
+  return is_last_leader(at.memory, other) || (other.is_fit() && is_in_sync(at.memory, other));
+}
+
+// Whether `other`, which is not in the queue, is better and only needs a moment to get there.
+bool is_about_to_enter(const Situation& at, const Entry& other) {
+  return (other.is_new || (at.own.max_lag && other.max_lag)) &&
+         (other.reason == Reason::none || other.waits_for_better()) &&
+         Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
+}
+
+// Returns `none` if the choice need not wait for `other`.
+Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queued) {
+  // It knows of a term that the store has lost, and is about to write that term back.
+  if (at.own.max_lag && other.seen != 0 && at.memory.find(other.seen) == nullptr) {
+    return Reason::history_awaited;
+  }
+  if (owes_position(at, other)) return Reason::position_awaited;
+  if (!is_queued && is_about_to_enter(at, other)) return Reason::better_entering;
+  return Reason::none;
+}
+
+std::optional<Verdict> reason_to_wait(const Situation& at) {
+  const Snapshot& snapshot = *at.snapshot;
+  const std::optional<Signal>& given = snapshot.given;
+  // The cluster knows no positions of candidates that it does not remember.
+  if (at.own.candidate.empty() || (given && given->force)) return std::nullopt;
+  if (given && given->has_caught_up && !at.own.is_outdated) return std::nullopt;
+  if (!has_fresh_position(at.memory, at.own)) return wait_for(Reason::own_position_stale);
+  if (given && (given->by_operator || !at.own.max_lag)) return std::nullopt;
+
+  const Instant until = at.has_turn_since + (at.own.max_lag ? at.ttl : kEnteringTimeout);
+  if (at.now >= until) return std::nullopt;
+  if (const Entry* rival = rival_with_outdated_position(at)) {
+    return wait_for(Reason::position_awaited, rival, until);
+  }
+  for (const Entry* other : snapshot.running()) {
+    if (snapshot.head()->entry && other == &*snapshot.head()->entry) continue;
+    const Reason reason = reason_to_wait_for(at, *other, snapshot.place_of(other->key) != nullptr);
+    if (reason != Reason::none) return wait_for(reason, other, until);
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory,
+                      const std::string& queue_key) {
+  return memory.pause && (snapshot.acting_leader() == nullptr || snapshot.is_head(queue_key)) &&
+         !CONCLAVE_PLANTED(promotes_in_pause);
+}
+
+bool has_fresh_position(const Memory& memory, const Entry& entry) {
+  if (!entry.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
+  const TermId ended = memory.vacant_after();
+  return !entry.is_outdated && (ended == 0 || entry.read_after == ended);
+}
+
+// 3. Should the first in the queue pass the turn to another?
+
+// A turn that was given is kept, so that changing ranks cannot pass it round for ever. But release
+// 0.2 gives the turn by rank alone, so the turn still goes on to a candidate that is in sync.
+const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+  const Ranking ranking = Ranking::of(memory, own);
+  const Place* better = better_than(snapshot, memory, ranking);
+  if (better == nullptr || !snapshot.given || CONCLAVE_PLANTED(passes_given_turn)) return better;
+  const bool yields =
+      !snapshot.given->by_operator && !ranking.in_sync && is_in_sync(memory, better->entry.value());
+  return yields ? better : nullptr;
+}
+
+Verdict decide(const Situation& situation) {
+  const Situation& at = situation;
+  if (std::optional<Verdict> objection = reason_to_stay_out(at)) return *objection;
+  if (at.stage == Stage::campaigning || at.snapshot == nullptr ||
+      !at.snapshot->is_head(at.queue_key)) {
+    return wait_for(Reason::not_first);
+  }
+
+  const bool chooses = at.stage == Stage::choosing;
+  if (std::optional<Verdict> wait = chooses ? reason_to_wait(at) : std::nullopt) return *wait;
+
+  if (at.is_asked_to_pass) {
+    const Signal* request = at.snapshot->pending_request();
+    const Place* successor = request != nullptr ? at.snapshot->find(request->to) : nullptr;
+    CONCLAVE_CHECK(successor != nullptr, "a request that can be met names a key in the queue");
+    return {Verdict::Kind::pass, Reason::hand_over, successor->label()};
+  }
+  if (const Place* better = chooses ? better_in_queue(*at.snapshot, at.memory, at.own) : nullptr) {
+    return {Verdict::Kind::pass, Reason::better_in_queue, better->label()};
+  }
+  return {Verdict::Kind::lead};
+}
+
+}  // namespace conclave::election

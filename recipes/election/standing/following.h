@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "conclave/election/standing/role.h"
+
+namespace conclave::election {
+
+// A service's attempts to follow a leader. An attempt outlasts its order, because a hook needs time
+// to end, and changes the service's data until then.
+class Following {
+ public:
+  enum class Attempt : std::uint8_t {
+    none,       // there has been none, or the last one has succeeded
+    running,    // it is repeated until it succeeds, or until the service confirms its end
+    ending,     // it has succeeded after its order was withdrawn, and its end is not confirmed yet
+    abandoned,  // it has ended without success
+  };
+
+  // Each returns whether the service has to be given that order.
+  bool begin(const Order& follow);
+  bool withdraw();
+  // Another hook takes over, which terminates the attempt.
+  void on_promotion();
+  void on_demotion();
+  // The service may have forgotten its leader, so the next begin() gives the order again.
+  void forget_leader();
+  void stop_serving() { serves_ = false; }
+
+  void on_succeeded();
+  void on_failed();
+  void on_withdrawal_confirmed();
+
+  // The order that the service is to follow now, if any.
+  const std::optional<Order>& order() const { return order_; }
+  // Whether it was told to follow and has not succeeded since.
+  bool is_busy() const { return attempt_ == Attempt::running || attempt_ == Attempt::abandoned; }
+  bool runs_hook() const { return attempt_ == Attempt::running || attempt_ == Attempt::ending; }
+  // Whether the service serves as a follower. It goes on doing so while it turns to a new leader.
+  bool serves() const { return serves_; }
+
+ private:
+  void on_hook_ended();
+
+  Attempt attempt_ = Attempt::none;
+  std::optional<Order> order_;
+  bool serves_ = false;
+  int unconfirmed_withdrawals_ = 0;
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,257 @@
+// Who leads next, and why, as a table. Each row describes an election just after a's term has
+// ended, and gives the verdict of the candidate b.
+
+#include "conclave/election/rules/verdict.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/election/standing/entries.h"
+
+namespace conclave::election {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr TermId kLastTerm = 7;
+constexpr std::int64_t kLastLeadersPosition = 1000;
+
+enum class Is : std::uint8_t {
+  queued,     // its process runs, and has a key in the queue
+  entering,   // it runs, and is about to enter the queue
+  unhealthy,  // it runs, but its check fails
+  absent,     // only the cluster remembers it
+};
+
+struct Machine {
+  const char* name;
+  Rank position;
+  Is is = Is::queued;
+  bool in_sync = true;
+  bool is_fresh = true;  // it has read its position after the term
+  bool reading_fails = false;
+  bool has_just_started = false;
+  bool never_leads = false;
+};
+
+struct Row {
+  const char* when;
+  std::vector<Machine> machines;  // b and the others, in the order of the queue
+  const char* verdict;
+  Rank max_lag{};
+  Duration waited{};  // of a TTL of 10 s
+  bool leader_crashed = false;
+  bool is_paused = false;
+  bool is_first_term = false;
+  std::optional<Signal> given{};  // how b got the turn
+};
+
+const std::vector<Row>& rows() {
+  static const std::vector<Row> all = {
+      // The order of candidates.
+      {"b has the highest position", {{"b", 990}, {"c", 980}}, "lead"},
+      {"c has a higher position", {{"b", 980}, {"c", 990}}, "pass: it passes the turn to c"},
+      {"both are equal, and b has waited longer", {{"b", 990}, {"c", 990}}, "lead"},
+      {"c is ahead, but has not followed a",
+       {{"b", 980}, {.name = "c", .position = 5000, .in_sync = false}},
+       "lead"},
+      {"c is first in the queue",
+       {{"c", 980}, {"b", 990}},
+       "wait: another candidate is ahead in the queue"},
+      {.when = "an operator has handed over to b, although c is ahead",
+       .machines = {{"b", 980}, {"c", 990}},
+       .verdict = "lead",
+       .given = Signal{.by_operator = true}},
+
+      // What keeps a candidate out, whatever the others do.
+      {"b's check fails", {{"b", 990, Is::unhealthy}}, "stay out: not healthy"},
+      {"b has --never-lead",
+       {{.name = "b", .position = 990, .never_leads = true}},
+       "stay out: it never leads"},
+      {.when = "the election is paused",
+       .machines = {{"b", 990}},
+       .verdict = "stay out: the election is paused",
+       .is_paused = true},
+
+      // --max-lag
+      {"b is far behind, and there is no --max-lag", {{"b", 10}}, "lead"},
+      {"b is within --max-lag", {{"b", 900}}, "lead", 100},
+      {"b is beyond --max-lag",
+       {{"b", 899}},
+       "stay out: it lags too far behind the last leader",
+       100},
+      {.when = "b is beyond --max-lag, and an operator forces it",
+       .machines = {{"b", 10}},
+       .verdict = "lead",
+       .max_lag = 100,
+       .given = Signal{.by_operator = true, .entry = "b", .force = true}},
+      {"b has not followed a",
+       {{.name = "b", .position = 1000, .in_sync = false}},
+       "stay out: it is not in sync with the last leader",
+       100},
+      {"b's position cannot be read",
+       {{.name = "b", .position = 1000, .reading_fails = true}},
+       "stay out: its position cannot be read",
+       100},
+      {"b's position is from before the end of the term",
+       {{.name = "b", .position = 990, .is_fresh = false}},
+       "wait: it reads its position again",
+       100},
+      {"c's position is from before the end of the term",
+       {{"b", 990}, {.name = "c", .position = 980, .is_fresh = false}},
+       "wait: it waits for the position of c",
+       100},
+      {"c has not reported its position for a TTL",
+       {{"b", 990}, {.name = "c", .position = 980, .is_fresh = false}},
+       "lead",
+       100,
+       10s},
+      {"c is ahead, and about to campaign",
+       {{"b", 980}, {"c", 990, Is::entering}},
+       "wait: a better candidate is about to campaign: c",
+       100},
+
+      // After an outage or a cold start.
+      {"c is ahead but absent, and b has been running",
+       {{"b", 980}, {"c", 990, Is::absent}},
+       "lead"},
+      {"c is ahead but absent, and b has just started",
+       {{.name = "b", .position = 980, .has_just_started = true}, {"c", 990, Is::absent}},
+       "stay out: it waits for a better candidate: c"},
+      {"c is behind and absent, and b has just started",
+       {{.name = "b", .position = 990, .has_just_started = true}, {"c", 980, Is::absent}},
+       "lead"},
+      {.when = "a has crashed, and may have written more than the cluster knows",
+       .machines = {{.name = "b", .position = 1000, .has_just_started = true},
+                    {"a", 1000, Is::absent}},
+       .verdict = "stay out: it waits for a better candidate: a",
+       .max_lag = 100,
+       .leader_crashed = true},
+      {"all have just started, and b is the best",
+       {{.name = "b", .position = 1000, .has_just_started = true},
+        {.name = "a", .position = 1000, .has_just_started = true}},
+       "lead",
+       100},
+      {.when = "the cluster remembers no leader",
+       .machines = {{.name = "b", .position = 0, .has_just_started = true}},
+       .verdict = "stay out: it waits for a better candidate: the cluster remembers no leader, so "
+                  "for one TTL it allows for a wiped store",
+       .max_lag = 100,
+       .is_first_term = true},
+  };
+  return all;
+}
+
+Entry entry_of(const Machine& machine, const Row& row) {
+  Entry entry{
+      .process = {.label = machine.name, .host = ""}, .changing = true, .candidate = machine.name};
+  entry.key = machine.name;
+  entry.must_follow = true;
+  entry.never_leads = machine.never_leads;
+  entry.max_lag = row.max_lag;
+  entry.position = machine.position;
+  entry.is_unread = machine.reading_fails;
+  entry.rank = machine.reading_fails ? Rank() : machine.position;
+  entry.is_new = machine.has_just_started;
+  entry.synced = machine.in_sync ? kLastTerm : 0;
+  entry.read_after = machine.is_fresh && machine.is != Is::absent ? kLastTerm : 0;
+  if (machine.is == Is::unhealthy) entry.set_reason(Reason::unhealthy);
+  return entry;
+}
+
+Snapshot election_of(const Row& row) {
+  Snapshot snapshot{.given = row.given};
+  if (row.is_paused) snapshot.memory.pause.emplace();
+  if (!row.is_first_term) {
+    Term& term = snapshot.memory.terms.emplace_back();
+    term.id = term.ended_ms = kLastTerm;
+    term.candidate = term.leader = "a";
+    term.promoted = true;
+    term.demoted = !row.leader_crashed;
+    term.position = kLastLeadersPosition;
+  }
+  for (const Machine& machine : row.machines) {
+    const Entry entry = snapshot.records[machine.name] = entry_of(machine, row);
+    if (machine.is == Is::queued) {
+      snapshot.queue.push_back(
+          {.kv = {.key = machine.name, .value = machine.name}, .entry = entry});
+    } else if (machine.is != Is::absent) {
+      snapshot.ineligible.push_back(entry);
+    }
+  }
+  return snapshot;
+}
+
+std::string verdict_of_b(const Row& row) {
+  const Snapshot snapshot = election_of(row);
+  const Entry& own = snapshot.records.at("b");
+  const Verdict verdict = decide(
+      {.snapshot = &snapshot,
+       .memory = snapshot.memory,
+       .records = snapshot.records,
+       .own = own,
+       .stage = snapshot.is_head("b") ? Situation::Stage::choosing : Situation::Stage::campaigning,
+       .queue_key = snapshot.find("b") != nullptr ? "b" : "",
+       .is_behind = row.max_lag && !row.is_first_term &&
+                    lag_of(own.position.value_or(0), kLastLeadersPosition) > row.max_lag,
+       .now = Instant{} + row.waited});
+  const char* const kinds[] = {"stay out: ", "wait: ", "pass: ", "lead"};
+  return kinds[static_cast<int>(verdict.kind)] + verdict.sentence();
+}
+
+TEST(Verdict, FollowsTheTable) {
+  for (const Row& row : rows()) EXPECT_EQ(verdict_of_b(row), row.verdict) << "when " << row.when;
+}
+
+// Release 0.3 stores these sentences without a code, and compares them letter by letter.
+TEST(Reasons, TheSentencesOfEarlierReleasesAreWrittenAndUnderstood) {
+  const std::pair<Reason, std::string> sentences[] = {
+      {Reason::demotion_fails, "its demotion fails"},
+      {Reason::demotes_leftover, "it finishes an earlier demotion"},
+      {Reason::unhealthy, "not healthy"},
+      {Reason::priority_unknown, "its priority is not known yet"},
+      {Reason::ending, "it is ending"},
+      {Reason::never_leads, "it never leads"},
+      {Reason::paused, "the election is paused"},
+      {Reason::disputed,
+       "the last leader was chosen in a wiped or restored store and lacked data, so only --force "
+       "can choose the next"},
+      {Reason::out_of_sync, "it is not in sync with the last leader"},
+      {Reason::no_position, "its position cannot be read"},
+      {Reason::behind, "it lags too far behind the last leader"},
+      {Reason::better_absent, "it waits for a better candidate: c"},
+      {Reason::store_may_be_wiped,
+       "it waits for a better candidate: the cluster remembers no leader, so for one TTL it allows "
+       "for a wiped store"}};
+  for (const auto& [reason, sentence] : sentences) {
+    Entry entry;
+    entry.set_reason(reason, "c");
+    EXPECT_EQ(session::Fields::of(entry.encode()).text("hindrance"), sentence);
+    EXPECT_EQ(Entry::decode(entry.encode()).value().reason, reason) << sentence;
+    const std::string without_code = Entry().encode() + "hindrance=" + sentence + "\n";
+    EXPECT_EQ(Entry::decode(without_code).value().reason, reason) << sentence;
+  }
+}
+
+TEST(Reasons, AReasonOfALaterReleaseKeepsItsCandidateOut) {
+  const Entry entry = Entry::decode(Entry().encode() + "hindrance=it is new\nreason=new\n").value();
+  EXPECT_EQ(entry.reason, Reason::unknown);
+  EXPECT_EQ(entry.reason_text, "it is new");
+  EXPECT_FALSE(entry.is_fit());
+}
+
+TEST(Reasons, EachHasItsOwnCode) {
+  for (int number = 1; number <= static_cast<int>(Reason::unknown); ++number) {
+    const auto reason = static_cast<Reason>(number);
+    EXPECT_EQ(stored_reason(code_of(reason), ""), reason);
+  }
+}
+
+}  // namespace
+}  // namespace conclave::election
