@@ -257,6 +257,7 @@ class Repairs(Hooks):
 
     def test_an_interrupted_rewind_ends_in_a_clone(self) -> None:
         old, new = self.diverge()
+        self.succeeds(old, "on-demote")
         old.data.rename(old.folder / "data.conclave/rewind")
         self.refuses(old, "check", "is being rewound")
         self.follow(old, new)
@@ -339,6 +340,7 @@ class Tablespaces(Hooks):
         self.assert_rejoins("wal_keep_size")
 
     def test_an_interrupted_rewind(self) -> None:
+        self.succeeds(self.old, "on-demote")
         self.old.data.rename(self.old.folder / "data.conclave/rewind")
         self.assert_rejoins("interrupted rewind")
 

@@ -108,7 +108,11 @@ class Settings(Hooks):
         trigger = self.folder / "trigger"
         trigger.touch()
         old, new = Server(self, "a"), Server(self, "b")
-        old.create("recovery_target = immediate", "recovery_target_timeline = current")
+        old.create()
+        old.as_owner("mkdir", old.data / "more settings")
+        old.append("postgresql.conf", "recovery_target_timeline = current", "INCLUDE_DIR 'more settings' # of the last restore")
+        old.append("more settings/a.conf", "include_if_exists = target")
+        old.append("more settings/target", "  Recovery_Target = immediate")
         old.sql("ALTER SYSTEM SET recovery_target_action = promote")
         if old.version() < 16:
             old.sql(f"ALTER SYSTEM SET promote_trigger_file = '{trigger}'")

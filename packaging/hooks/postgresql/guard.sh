@@ -27,7 +27,7 @@ find_guardian() {
 watch_guardian() {
   local name letter parent silence
   exec 2> /dev/null {silence}<> <(:)
-  while [[ -d $2 ]] && read_process "$1" && [[ $letter != [ZTt] ]]; do read -r -t 0.25 -u "$silence" || true; done
+  while [[ -d $2 ]] && read_process "$1" && [[ $letter != [ZTt] ]]; do read -r -t 0.5 -u "$silence" || true; done
 }
 
 # Permits starts for as long as the process $1 lives. This fails once the permit has been revoked.
@@ -40,9 +40,9 @@ grant_permit() {
 }
 
 revoke_permit() {
-  local options=("$state"/term.*/postmaster.opts)
-  if [[ -e ${options[0]} ]]; then run mv -f "${options[0]}" "$state/postmaster.opts" || true; fi
-  run rm -rf "$state"/term.* "$state/permit"
+  local terms=("$state"/term.*)
+  if [[ -e ${terms[0]}/postmaster.opts ]]; then run mv -f "${terms[0]}/postmaster.opts" "$state/postmaster.opts" || true; fi
+  [[ ! -d ${terms[0]} && ! -L $state/permit ]] || run rm -rf "$state"/term.* "$state/permit"
 }
 
 # Call this before standby.signal disappears.

@@ -4,8 +4,11 @@
 # Sets `name`, `letter` (the state, as ps shows it) and `parent` of the process $1.
 read_process() {
   local line
-  [[ $1 =~ ^[0-9]+$ ]] && { read -r line < "/proc/$1/stat"; } 2> /dev/null &&
-    [[ $line =~ \((.*)\)\ (.)\ ([0-9]+) ]] && name=${BASH_REMATCH[1]} letter=${BASH_REMATCH[2]} parent=${BASH_REMATCH[3]}
+  [[ -n $1 && $1 != *[!0-9]* ]] && { read -r -n 64 line < "/proc/$1/stat"; } 2> /dev/null || return 1
+  # The monitor does this every second, and a regular expression would cost several times as much.
+  name=${line#*(} line=${line##*) }
+  name=${name%) *} letter=${line:0:1} parent=${line:2}
+  parent=${parent%% *}
 }
 
 # Also sets `pid` and `status` (starting, ready, standby or stopping), and `address`, the flags that reach the server.

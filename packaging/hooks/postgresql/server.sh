@@ -128,15 +128,19 @@ parse_leader() {
 }
 
 # Whether the address $1 accepts a connection. Unlike pg_isready, this leaves no failed login in the server's log.
-# shellcheck disable=SC2016  # The inner shell expands its arguments.
+# Sets `connect_error`, which is empty after a second without an answer.
 accepts_connections() {
-  parse_value "$1" && connect_error=$(LC_ALL=C timeout 1 bash -c ': <> "/dev/tcp/$0/$1"' "$value_host" "$value_port" 2>&1)
+  connect_error=
+  parse_value "$1" || return 1
+  read -r -t 1 connect_error < <(LC_ALL=C && exec 2>&1 && : <> "/dev/tcp/$value_host/$value_port" && echo none) ||
+    kill "$!" 2> /dev/null || true
+  [[ $connect_error == none ]]
 }
 
 # Whether this machine's VALUE no longer leads to the server. Behind NAT it may never do so from here, which means nothing.
 # Nor does a slow answer, or a name that cannot be resolved.
 has_lost_address() {
-  local answered='' connect_error=
+  local answered='' connect_error
   if [[ -e $state/address ]]; then read -r answered < "$state/address"; fi
   if accepts_connections "${CONCLAVE_VALUE:-}"; then
     [[ $answered == "$CONCLAVE_VALUE" ]] || write_file "$state/address" <<< "$CONCLAVE_VALUE" 2> /dev/null || true

@@ -4,6 +4,20 @@
 # Prints the value that the configuration files give the setting $1. A running server may have another.
 setting() { run "$bin/postgres" -C "$1" -D "$data" -c config_file="$config" 2> /dev/null || true; }
 
+# Prints the lines that are no comments, of the configuration files $@ and of all that they include. This is much quicker than
+# asking `setting` for several settings. The files must lie in one directory.
+configuration_lines() {
+  local line path pattern="^[[:alpha:]_]+[[:space:]=]*('([^']*)'|([^[:space:]#]+))"
+  ((${#FUNCNAME[@]} < 20)) || return 0
+  while read -r line; do
+    echo "$line"
+    [[ ${line,,} == include* && $line =~ $pattern ]] || continue
+    path=${BASH_REMATCH[2]}${BASH_REMATCH[3]}
+    [[ $path == /* ]] || path=${1%/*}/$path
+    if [[ -d $path ]]; then configuration_lines "$path"/*.conf; else configuration_lines "$path"; fi
+  done < <(run grep -shi '^\s*[a-z]' "$@")
+}
+
 # Edits postgresql.auto.conf with the sed script $1, and appends the further arguments as lines.
 edit_settings() {
   local file=$data/postgresql.auto.conf before='' after
@@ -43,13 +57,15 @@ note_connection_options() {
 }
 
 # A primary ignores these settings, so they stay behind after a restore. A standby obeys them, and stops following or
-# promotes itself. The same list must not be cleared blindly: an empty target would hinder the next restore from a backup.
+# promotes itself. Only those that are set get an empty value, which would hinder a later restore from a backup.
 RECOVERY_TARGETS=(recovery_target recovery_target_{time,xid,lsn,name,timeline} promote_trigger_file)
 clear_recovery_targets() {
-  local name harmless
+  local name harmless lines
   # The operator is restoring to a point in time right now.
   [[ ! -e $data/recovery.signal ]] || return 0
+  lines=$(configuration_lines "$config" && configuration_lines "$data/postgresql.auto.conf")
   for name in "${RECOVERY_TARGETS[@]}"; do
+    [[ ${lines,,} == *"$name"* ]] || continue
     harmless=
     if [[ $name == *timeline ]]; then harmless=latest; fi
     [[ ! $(setting "$name") =~ ^(latest)?$ ]] || continue

@@ -107,19 +107,22 @@ launch() {
 
 # If the server is stopped, this starts it as a standby. It may still be recovering when this returns.
 start_server() {
-  local said='' sizes tried=none
+  local said='' sizes='' has_tried='' before
+  # An interrupted hook may have left some.
   lend_settings ''
   while is_stopping; do
     stop_server
     boot_as_standby || fail "cannot write in $data"
-    # The replay may stop at a record that asks for higher sizes still.
-    sizes=$(needed_sizes setting)
-    [[ $sizes != "$tried" ]] || fail_with_log "the server does not start" "${said##*$'\n'}"
-    tried=$sizes
-    lend_settings "$sizes"
+    # After a failure, the control file shows whether the WAL needs higher sizes than the configuration has.
+    if [[ -n $has_tried ]]; then
+      before=$sizes sizes=$(needed_sizes setting)
+      [[ $sizes != "$before" ]] || fail_with_log "the server does not start" "${said##*$'\n'}"
+    fi
+    has_tried=yes
+    if [[ -e $state/borrowed ]]; then run rm -f "$state/borrowed"; fi
+    [[ -z $sizes ]] || lend_settings "$sizes"
     launch
-    lend_settings ''
-    run rm -f "$state/borrowed"
+    [[ -z $sizes ]] || lend_settings ''
     if [[ -n $sizes ]] && is_running; then
       say "starts with ${sizes//$'\n'/, }, because the WAL was written with that"
       write_file "$state/borrowed" <<< "$pid ${sizes//$'\n'/, }"
