@@ -1,9 +1,10 @@
 conclave_room(runner
   SOURCES run_end.cc guardian/connection.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc
-          health/check_options.cc health/grpc_probe.cc
+          health/check_options.cc health/grpc_probe.cc health/hook_report.cc health/monitor.cc
           health/http_probe.cc health/probe.cc health/probe_connection.cc health/shell_line.cc
           hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc
+          hooks/hook_file.cc hooks/hook_folders.cc hooks/note_keeper.cc
           hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc
           permit/drain_machine.cc permit/pin_keeper.cc
           permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_policy.cc

@@ -2,17 +2,13 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
-#include <filesystem>
 #include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 #include <vector>
-
-#include <unistd.h>
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
@@ -23,6 +19,7 @@
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/election/election.h"
+#include "conclave/runner/hooks/hook_folders.h"
 #include "conclave/runner/policies/election.h"
 
 namespace conclave::cli {
@@ -45,67 +42,45 @@ struct ElectFlags {
   std::int64_t fence = 0;             // of --break
 };
 
-// The files of a folder for --hooks. Each is named as the flag that it stands for.
-constexpr const char* kHookFiles[] = {"check", "priority-from", "on-leader", "on-follower",
-                                      "on-demote"};
+// The hooks of a candidate, from its folders and its flags.
+struct Hooks {
+  runner::HookFolders folders{};                            // without the files that flags override
+  std::map<std::string, std::string, std::less<>> lines{};  // by hook, except for the checks
+  std::vector<runner::HookFile> files{};
+};
 
-// For each of those files, the shell line that runs it. A file that is absent has no entry.
-using HookLines = std::map<std::string, std::string, std::less<>>;
-
-// Errors: invalid_argument: the folder has none of the files, or has one that cannot be run.
-Result<HookLines> read_hook_folder(const std::string& folder) {
-  namespace fs = std::filesystem;
-  const auto wrong = [](const std::string& why) {
-    return Error{Errc::invalid_argument, "--hooks: " + printable(why)};
-  };
-  std::error_code error;
-  const fs::path root = fs::absolute(folder, error);
-  if (!fs::is_directory(root, error)) {
-    return wrong(shell_word(folder) + (error ? ": " + error.message() : " is not a folder"));
-  }
-  HookLines lines;
-  for (const std::string name : kHookFiles) {
-    const std::string file = root / name;
-    if (fs::symlink_status(file, error).type() == fs::file_type::not_found) {
-      // The user would believe that this script runs.
-      if (!fs::exists(file + ".sh", error)) continue;
-      return wrong(std::string(file).append(".sh would not run; rename it to ").append(name));
+// A flag overrides the files of its name.
+Result<Hooks> hooks_of(const Arguments& arguments) {
+  auto folders = runner::HookFolders::read(arguments.values("hooks"));
+  if (!folders) return folders.error();
+  Hooks hooks{.folders = *std::move(folders)};
+  for (const std::string flag : {"on-demote", "on-leader", "on-follower", "on-detach",
+                                 "before-hand-over", "priority-from", "check"}) {
+    for (runner::HookFolder& folder : hooks.folders.folders) {
+      if (arguments.has(flag)) folder.files.erase(flag);
+      if (folder.has(flag)) hooks.files.push_back({flag, folder.files[flag]});
     }
-    if (!fs::is_regular_file(file, error) || ::access(file.c_str(), X_OK) != 0) {
-      return wrong(file + (error ? ": " + error.message() : " is not an executable file"));
+    if (flag == "check") continue;
+    if (arguments.has(flag) && trimmed(arguments.text(flag)).empty()) {
+      return usage_error("--" + flag + " takes a shell line");
     }
-    lines[name] = "exec " + shell_word(file);
+    const std::string line = arguments.has(flag) ? arguments.text(flag) : hooks.folders.line(flag);
+    if (!line.empty()) hooks.lines[flag] = line;
+    const auto program = arguments.has(flag) ? runner::program_of(line) : std::nullopt;
+    if (program) hooks.files.push_back({flag, *program});
   }
-  if (lines.empty()) return wrong(folder + " has none of the files " + joined(kHookFiles, ", "));
-  return lines;
-}
-
-// The shell lines of the hooks and of --priority-from, and the check of a folder. A flag overrides
-// the file of its name.
-Result<HookLines> hook_lines(const Arguments& arguments) {
-  Result<HookLines> lines = HookLines();
-  if (arguments.has("hooks")) lines = read_hook_folder(arguments.text("hooks"));
-  if (!lines) return lines;
-  if (arguments.has("check")) lines->erase("check");
-  for (const char* flag : {"on-leader", "on-follower", "on-demote", "priority-from"}) {
-    if (!arguments.has(flag)) continue;
-    if (trimmed(arguments.text(flag)).empty()) {
-      return usage_error(std::string("--") + flag + " takes a shell line");
-    }
-    (*lines)[flag] = arguments.text(flag);
-  }
-  if (arguments.has("priority") && lines->contains("priority-from")) {
+  if (arguments.has("priority") && hooks.lines.contains("priority-from")) {
     return usage_error("--priority and the file priority-from exclude each other");
   }
-  return lines;
+  return hooks;
 }
 
 // A flag of a check that never runs would let the user believe that something is checked.
-Result<void> refuse_unused_check_flags(const Arguments& arguments, const HookLines& lines) {
-  if (arguments.has("check") || lines.contains("check")) return {};
+Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& hooks) {
+  if (arguments.has("check") || hooks.folders.first_with("check") != nullptr) return {};
   for (const Flag& flag : kCheckFlags) {
     const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
-    if (arguments.has(flag.name) && !(is_pace && lines.contains("priority-from"))) {
+    if (arguments.has(flag.name) && !(is_pace && hooks.lines.contains("priority-from"))) {
       return usage_error(std::string("--").append(flag.name) + " needs --check");
     }
   }
@@ -113,11 +88,11 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const HookLin
 }
 
 // The part of elect_flags() that reads a candidate's flags.
-Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, HookLines lines) {
+Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hooks hooks) {
+  auto& lines = hooks.lines;
   auto check = check_options(arguments);
   if (!check) return check.error();
   const bool has_folder = arguments.has("hooks");
-  if (lines.contains("check")) check->checks.emplace_back(lines["check"]);
   check->prints_errors_once = has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);
@@ -131,10 +106,19 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                   .hooks = {.on_leader = lines["on-leader"],
                                             .on_follower = lines["on-follower"],
                                             .on_demote = lines["on-demote"],
+                                            .on_detach = lines["on-detach"],
+                                            .before_hand_over = lines["before-hand-over"],
                                             .hooks_leave_running = has_folder,
                                             .identity = joined(identity, "\n")},
                                   .check = *check,
-                                  .priority_from = lines["priority-from"]};
+                                  .priority_from = lines["priority-from"],
+                                  .hook_files = hooks.files};
+  for (const runner::HookFolder& folder : hooks.folders.folders) {
+    request.folders.push_back({.name = folder.name,
+                               .check = folder.line("check"),
+                               .monitor = folder.line("monitor"),
+                               .gives_position = folder.has("priority-from")});
+  }
   request.candidate.insists_on_clean_up = has_folder || arguments.has("max-lag");
   if (arguments.has("max-lag")) {
     request.candidate.max_lag = arguments.number("max-lag");
@@ -182,10 +166,16 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   if (!flags.printing) return fail(flags.printing.error());
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
+  runner::ElectionRequest request = flags.request;
+  // A busy service answers slowly, and a failover would not help it. A refusal counts at once.
+  if (!arguments.has("check-timeout")) {
+    request.check.timeout =
+        std::max<std::chrono::milliseconds>(request.check.timeout, options->ttl / 4);
+  }
   const auto print_leader = [&](Client& client, const Leader& leader) {
     return print(formatted(*flags.printing, leader_reply(client, flags, leader, 0)));
   };
-  return finish(arguments, runner::run_candidate(*options, flags.request, print_leader));
+  return finish(arguments, runner::run_candidate(*options, request, print_leader));
 }
 
 int listen_to_election(Client& client, const ElectFlags& flags) {
@@ -349,9 +339,9 @@ ElectAction elect_action_of(const Arguments& arguments) {
 }
 
 Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& action) {
-  const auto lines = hook_lines(arguments);
-  if (!lines) return lines.error();
-  if (const auto used = refuse_unused_check_flags(arguments, *lines); !used) return used.error();
+  const auto hooks = hooks_of(arguments);
+  if (!hooks) return hooks.error();
+  if (const auto used = refuse_unused_check_flags(arguments, *hooks); !used) return used.error();
   ElectFlags flags{.action = std::string(action.flag),
                    .format = arguments.text("write-out"),
                    .printing = print_options(arguments),
@@ -371,9 +361,10 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
       return usage_error(
           "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
     }
-    const auto request = candidate_flags(arguments, *lines);
+    const auto request = candidate_flags(arguments, *hooks);
     if (!request) return request.error();
     flags.request = *request;
+    for (const std::string& text : hooks->folders.warnings) say("warning: " + printable(text));
   } else if (flags.action == "break") {
     flags.fence = arguments.number("break");
   } else if (flags.action != "listen") {

@@ -34,6 +34,10 @@ Json candidate_json(const CandidateStatus& candidate) {
   if (contender.age) out.add("age_ms", contender.age->count());
   if (candidate.priority) out.add("priority", *candidate.priority);
   if (!candidate.hindrance.empty()) out.add("hindrance", candidate.hindrance);
+  if (!candidate.warnings.empty()) out.add("warnings", Json::array(candidate.warnings));
+  if (!candidate.check_error.empty()) out.add("check_error", candidate.check_error);
+  if (!candidate.hook_error.empty()) out.add("hook_error", candidate.hook_error);
+  if (candidate.cannot_reach_leader) out.add("leader_unreachable", true);
   if (!candidate.remembered) return out;
   // "position" is the place in the queue.
   if (candidate.position) out.add("last_position", *candidate.position);

@@ -57,8 +57,12 @@ constexpr Flag kElectFlags[] = {
      .excludes = kOtherActions},
     {.name = "hooks",
      .kind = ValueKind::path,
-     .help = "folder with executables named check, priority-from, on-leader, on-follower and "
-             "on-demote; a flag of the same name overrides the file",
+     .help =
+         "folder with executables named check, priority-from, on-leader, on-follower and "
+         "on-demote, and optionally monitor, before-hand-over and on-detach; a flag of the same "
+         "name overrides the file; give it twice for a database and its virtual address",
+     .is_list = true,
+     .items_have_commas = true,
      .excludes = kOtherActions},
     {.name = "on-leader",
      .kind = ValueKind::line,
@@ -73,9 +77,19 @@ constexpr Flag kElectFlags[] = {
      .help =
          "shell line that demotes the service, also if conclave is killed; repeated if it fails",
      .excludes = kOtherActions},
+    {.name = "on-detach",
+     .kind = ValueKind::line,
+     .help =
+         "for --copies: shell line that makes the service take no more data from the last leader",
+     .excludes = kOtherActions},
+    {.name = "before-hand-over",
+     .kind = ValueKind::line,
+     .help = "shell line that runs on the leader before a hand-over; if it fails, the leader stays",
+     .excludes = kOtherActions},
     {.name = "hook-timeout",
      .kind = ValueKind::duration,
-     .help = "a hook has failed after this time (default: 1m, but one TTL for --on-demote)",
+     .help = "a hook has failed after this time without progress (default: 1m, but one TTL for "
+             "--on-demote)",
      .excludes = kOtherActions},
     {.name = "follow-timeout",
      .kind = ValueKind::duration,
@@ -150,6 +164,7 @@ constexpr std::string_view kElectDetails =
     "without campaigning, leave VALUE out and give a flag such as --leader or --step-down.\n"
     "\n"
     "With --check, only a healthy candidate campaigns, and an unhealthy leader is demoted. "
+    "Unless you give --check-timeout, a check may take a quarter of --ttl, and at least 2 s. "
     "Hooks run one at a time. Processes that a hook leaves behind are terminated, unless you "
     "give --leave-running or --hooks. If the leader cannot reach the cluster, --on-demote has a "
     "tenth of --ttl to finish, and at most 3 s.\n"
@@ -159,6 +174,10 @@ constexpr std::string_view kElectDetails =
     "  CONCLAVE_VALUE          this candidate's VALUE\n"
     "  CONCLAVE_LEADER         the leader's VALUE\n"
     "  CONCLAVE_FENCE          only for hooks: the leader's fence\n"
+    "  CONCLAVE_REPORT         a file to which a hook may append the lines \"error TEXT\", "
+    "\"warning TEXT\" and \"progress\"\n"
+    "  CONCLAVE_REASON         only for --on-demote: why the term ends\n"
+    "  CONCLAVE_SUCCESSOR      only for --before-hand-over: the successor's VALUE\n"
     "  CONCLAVE_ROLE           only for --check and --priority-from: \"leader\" after "
     "--on-leader has succeeded, \"follower\" after --on-follower has, and otherwise \"none\"";
 

@@ -158,6 +158,12 @@ struct CandidateStatus {
   // `hindrance` as a word for programs, such as "unhealthy"; docs/keys.md lists the words. It is
   // also set for a candidate that the cluster does not remember.
   std::string reason{};
+
+  // What its hooks report (docs/hooks.md). These are set only while it is running.
+  std::vector<std::string> warnings{};
+  std::string check_error{};  // why it is unhealthy
+  std::string hook_error{};   // why its last change of role has failed
+  bool cannot_reach_leader = false;
 };
 
 struct PauseStatus {

@@ -31,6 +31,10 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
                          .preempts = entry.preempts,
                          .hindrance = entry.reason_text};
   status.reason = election::code_of(entry.reason);
+  status.warnings = entry.notes.warnings;
+  status.check_error = entry.notes.check_error;
+  status.hook_error = entry.notes.hook_error;
+  status.cannot_reach_leader = entry.notes.cannot_reach_leader;
   if (entry.candidate.empty()) return status;
   const election::Term* last = memory.last_promoted();
   const election::Rank mark = memory.leader_position();
@@ -81,6 +85,7 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
     if (snapshot.entry_of(candidate) != nullptr) continue;
     record.set_reason(election::Reason::not_running);
     record.follow_runs = record.follow_fails = false;
+    record.notes = {};
     status.absent.push_back(status_outside_queue(record, memory));
   }
   if (!memory.pause) return;

@@ -76,6 +76,8 @@ struct PlantedBugs {
   bool resumes_unguarded = false;
   // The maximum lag also holds back a candidate that an operator has forced.
   bool ignores_force = false;
+  // A leader hands over although its service has not prepared for that, or has refused.
+  bool hands_over_unprepared = false;
   // A leader steps down for the next in the queue, although another is better.
   bool steps_down_to_next = false;
   // The last leader's record is pruned like any other.

@@ -56,6 +56,41 @@ std::int64_t successor_lag(const ElectionStatus& status) {
   return least.value_or(0);
 }
 
+// What the hooks of a candidate give as the cause of their failure; empty: nothing.
+std::string cause_of(const CandidateStatus& candidate) {
+  if (candidate.hook_error.empty() || candidate.check_error.empty()) {
+    return candidate.hook_error + candidate.check_error;
+  }
+  return candidate.hook_error + "; " + candidate.check_error;
+}
+
+// "; b:1: on-leader: the disk is full", for each candidate that cannot lead for a known cause.
+std::string causes_text(const ElectionStatus& status) {
+  std::string text;
+  for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
+    const std::string cause =
+        reason_of(*one) == election::Reason::cannot_demote ? one->hindrance : cause_of(*one);
+    if (!cause.empty()) text += "; " + one->contender.value + ": " + cause;
+  }
+  return text;
+}
+
+void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
+  std::vector<std::string> warnings;
+  for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
+    if (one->warnings.empty()) continue;
+    warnings.push_back(one->contender.value + ": " + joined(one->warnings, "; "));
+  }
+  if (!warnings.empty())
+    out.problem("hook_warning", "has a warning from " + joined(warnings, "; and from "));
+  const CandidateList cut_off = running_with(status, &CandidateStatus::cannot_reach_leader);
+  if (status.leader_acts && !cut_off.empty()) {
+    out.problem("leader_unreachable",
+                "has a leader that is out of reach: " + subject_and(cut_off, "cannot", "cannot") +
+                    " connect to " + status.candidates.front().contender.value);
+  }
+}
+
 void add_election_findings(summary::Summary& out, const ElectionStatus& status) {
   if (const std::optional<PauseStatus>& pause = status.pause) {
     if (pause->leader && !pause->leader_runs) {
@@ -67,9 +102,12 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
     }
   }
   if (const auto all = running_with(status, &CandidateStatus::follow_fails); !all.empty()) {
-    out.problem("follow_fails", "has a failing follower: " + subject_and(all, "fails", "fail") +
-                                    " to follow the leader");
+    out.problem("follow_fails",
+                "has a failing follower: " + subject_and(all, "fails", "fail") +
+                    " to follow the leader" +
+                    (all.front()->hook_error.empty() ? "" : " (" + all.front()->hook_error + ")"));
   }
+  add_hook_findings(out, status);
   if (!status.max_lag) return;
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
     // The key of a paused leader has no entry while its process is restarted.
@@ -142,17 +180,19 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   } else if (reason != election::Reason::none && reason != election::Reason::out_of_sync) {
     parts.push_back(candidate.hindrance);
   }
+  if (const std::string cause = cause_of(candidate); !cause.empty()) parts.push_back(cause);
   return joined(parts, ", ");
 }
 
 std::string vacancy_text(const ElectionStatus& status) {
   if (!status.candidates.empty()) {
-    return status.candidates.front().contender.value + " is not promoted yet";
+    return status.candidates.front().contender.value + " is not promoted yet" + causes_text(status);
   }
   if (status.pause) return "the election is paused";
   const CandidateList held = running_with(status, is_held);
   if (held.empty() && !status.max_lag && !is_awaited(status)) {
-    return status.aside.empty() ? "there is no candidate" : "no candidate is fit to stand";
+    return status.aside.empty() ? "there is no candidate"
+                                : "no candidate is fit to stand" + causes_text(status);
   }
   std::vector<std::string> missing;
   for (const auto* group : {&status.absent, &status.aside}) {

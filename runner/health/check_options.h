@@ -30,12 +30,15 @@ struct CheckOptions {
   Pace pace{};
   std::chrono::milliseconds timeout{2000};
   bool prints_errors_once = false;  // see ShellLine::Options
+  bool takes_reports = false;       // the same
 
   bool has_check() const { return !checks.empty(); }
 };
 
-// Runs all checks once; a shell line gets the environment. Returns soon after a stop request.
-using CheckRun = std::function<Result<void>(const std::stop_token&, const ShellLine::Environment&)>;
+// Runs all checks once. A shell line gets the environment, and its warnings are added to the
+// report. Returns soon after a stop request.
+using CheckRun =
+    std::function<Result<void>(const std::stop_token&, const ShellLine::Environment&, HookReport&)>;
 
 // The function is empty if there is no check. Forks a process for each shell line, so call it
 // before Supervisor::fork_guardian(). Errors: io: a TLS file cannot be used, or the kernel refuses.

@@ -40,12 +40,15 @@ Result<ShellLine> ShellLine::prepare(const std::string& text, Options options,
       ::dup2(errors.get(), STDERR_FILENO);
     }
   }
+  std::optional<ReportFile> reports;
+  if (options.takes_reports) reports.emplace();
   auto line = GuardedCommand::prepare({"/bin/sh", "-c", text},
                                       {.repeated = true, .outlasts_readers = true}, command_line);
   if (options.captures_output) ::dup2(own_output.get(), STDOUT_FILENO);
   if (errors.valid()) ::dup2(own_errors.get(), STDERR_FILENO);
+  if (reports) reports->stop_passing_on();
   if (!line) return line.error();
-  return ShellLine(*std::move(line), std::move(read_end), std::move(errors));
+  return ShellLine(*std::move(line), std::move(read_end), std::move(errors), std::move(reports));
 }
 
 Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop,
@@ -55,7 +58,9 @@ Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop
     line_.end_now();
     runs_ = !await_end(line_, stop, deadline);
     take_output();
+    if (reports_) reports_->take();
   }
+  if (reports_) environment = reports_->named_in(std::move(environment));
   std::optional<CommandEnd> end;
   if (!runs_) {
     start_once(line_, std::move(environment));
@@ -67,6 +72,7 @@ Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop
     runs_ = !await_end(line_, {}, BootClock::now() + 2 * KillSchedule::kGrace);
   }
   std::string output = take_output();
+  if (reports_) report_ = reports_->take();
   if (!stop.stop_requested()) print_new_errors();
   if (!end || BootClock::now() >= deadline) return Error{Errc::io, "has not ended in time"};
   if (!end->started) return Error{Errc::io, "cannot be run"};
@@ -75,6 +81,7 @@ Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop
   }
   const int ended = end->wait_status;
   const int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
+  if (status != 0 && !report_.error.empty()) return Error{Errc::io, "fails: " + report_.error};
   if (status != 0) return Error{Errc::io, "has ended with " + std::to_string(status)};
   return output;
 }

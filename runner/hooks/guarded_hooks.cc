@@ -12,10 +12,13 @@
 #include <poll.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/split.h"
 #include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
@@ -28,14 +31,49 @@ namespace {
 // A packet to the hook guardian has four bytes: the serial of the latest order, and an order's
 // kind, reason and `insists`. A ToGuardian follows, whose kind `start` stands for that order.
 // A packet from the guardian has a byte for the latest serial that it has read, a byte for an
-// election::Report, and a CommandEnd.
+// election::Report, and a CommandEnd. Or else it has kHookEndMark in the place of the report, a
+// byte for a HookJob, and the lines of a HookReport.
+constexpr char kHookEndMark = 0x7f;
 
-// poll() does not count the time in which the machine is suspended.
-constexpr std::chrono::milliseconds kLongestHookWait(200);
+// While something runs, or the candidate is gone, the guardian looks this often for what wakes no
+// poll(): a hook's progress, a stopped guardian, the candidate's next process.
+constexpr int kLongestHookWaitMs = 200;
+
+// CONCLAVE_REASON, in the words of the history.
+const char* reason_word(election::StopReason reason) {
+  switch (reason) {
+    case election::StopReason::hand_over:
+      return "hand-over";
+    case election::StopReason::quit:
+      return "quit";
+    case election::StopReason::unhealthy:
+      return "unhealthy";
+    case election::StopReason::promotion_failed:
+      return "promotion-failed";
+    case election::StopReason::out_of_time:
+      return "cut-off";
+    case election::StopReason::lost:
+      break;
+  }
+  return "lost";
+}
+
+const std::string& line_of(const HookSetting& setting, HookJob job) {
+  return job == HookJob::promote  ? setting.on_leader
+         : job == HookJob::follow ? setting.on_follower
+         : job == HookJob::demote ? setting.on_demote
+         : job == HookJob::detach ? setting.on_detach
+                                  : setting.before_hand_over;
+}
 
 // Empty: it has succeeded.
-std::string hook_failure(HookJob job, const CommandEnd& end) {
+std::string hook_failure(HookJob job, const CommandEnd& end,
+                         std::optional<Duration> exceeded_limit) {
   if (!end.started) return "cannot be run";
+  if (exceeded_limit) {
+    return "was cut short after " + go_duration(*exceeded_limit) + " without progress; " +
+           (job == HookJob::follow ? "--follow-timeout" : "--hook-timeout") + " sets that limit";
+  }
   if (job == HookJob::demote && end.cause == EndCause::lost) {
     return "was killed as the lease ran out; it has a tenth of --ttl for that, and 3 s at most";
   }
@@ -63,13 +101,17 @@ class HookGuardian {
     ::pthread_sigmask(SIG_SETMASK, &signals, nullptr);
     // The supervisor's other guardians end when its ends of their connections are closed in all
     // processes.
-    for (int fd = STDERR_FILENO + 1; fd < connection_.get(); ++fd) {
-      if (::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
+    for (int fd = STDERR_FILENO + 1; fd < std::max(connection_.get(), 256); ++fd) {
+      if (fd != connection_.get() && ::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
     }
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGCHLD);
     signals_ = UniqueFd(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
+    // Unlike poll(), this timer counts the time in which the machine is suspended.
+    timer_ = UniqueFd(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
     for (;;) {
+      hear_signals();
       while (read_request()) act();
       collect();
       machine_.on_timer(BootClock::now());
@@ -115,7 +157,8 @@ class HookGuardian {
       if (command_) command_->extend(valid_until_);
       return machine_.extend(BootClock::now(), valid_until_);
     }
-    if (order.kind == Kind::follow || order.kind == Kind::wait) of_leader_ = body.environment;
+    if (order.kind == Kind::follow) of_leader_ = body.environment;
+    if (order.kind == Kind::detach || order.kind == Kind::prepare) of_errand_ = body.environment;
     // An order to guard that only moves the deadline may lack the key.
     if (order.kind == Kind::lead || order.kind == Kind::clean_up ||
         (order.kind == Kind::guard && !machine_.is_demotion_due())) {
@@ -155,16 +198,27 @@ class HookGuardian {
   void start_hook(HookJob job) {
     job_ = job;
     has_tried_ = got_sigterm_;
-    const std::string& line = job == HookJob::promote  ? setting_.on_leader
-                              : job == HookJob::follow ? setting_.on_follower
-                                                       : setting_.on_demote;
-    if (line.empty()) return machine_.on_end(BootClock::now(), job, true);
+    const std::string& line = line_of(setting_, job);
+    if (line.empty()) {
+      if (job == HookJob::promote || job == HookJob::follow) pass_on({});
+      return machine_.on_end(BootClock::now(), job, true);
+    }
+    // Each run has a file of its own, because a daemon that it starts keeps the file open.
+    ReportFile& reports = reports_.emplace();
     auto hook = GuardedCommand::prepare(
         {"/bin/sh", "-c", line},
         {.leave_running = setting_.hooks_leave_running, .outlasts_readers = true}, command_line_);
+    reports.stop_passing_on();
     if (!hook) return on_hook_end({});
+    GuardedHooks::Environment environment = job == HookJob::follow ? of_leader_
+                                            : job == HookJob::detach || job == HookJob::prepare
+                                                ? of_errand_
+                                                : of_term_;
+    if (job == HookJob::demote) {
+      environment.emplace_back("CONCLAVE_REASON", reason_word(machine_.stop_reason()));
+    }
     // The machine keeps the deadlines of hooks.
-    start_once(*hook, job == HookJob::follow ? of_leader_ : of_term_);
+    start_once(*hook, reports.named_in(std::move(environment)));
     hook_.emplace(*std::move(hook));
   }
 
@@ -177,17 +231,29 @@ class HookGuardian {
 
   void on_hook_end(const CommandEnd& end) {
     hook_.reset();
-    const std::string failure = hook_failure(job_, end);
+    HookReport report = std::exchange(reports_, std::nullopt).value().take();
+    const std::optional<Duration> exceeded_limit = machine_.exceeded_limit();
+    const std::string failure = hook_failure(job_, end, exceeded_limit);
     if (!failure.empty()) {
-      const std::string name = job_ == HookJob::promote  ? "--on-leader "
-                               : job_ == HookJob::follow ? "--on-follower "
-                                                         : "--on-demote ";
-      if (told_ != name + failure) tell_in_passing("conclave: " + name + failure);
-      told_ = name + failure;
+      const std::string text = std::string("--") + hook_name(job_) + " " + failure +
+                               (report.error.empty() ? "" : ": " + report.error);
+      if (std::exchange(told_, text) != text) tell_in_passing("conclave: " + text);
     } else {
       told_.clear();
     }
+    if (failure.empty() || report.error.empty())
+      report.error = failure.empty() ? "" : "it " + failure;
+    // A hook that had to make room for another has found nothing out.
+    if (end.cause != EndCause::abandoned || exceeded_limit) pass_on(report);
     machine_.on_end(BootClock::now(), job_, failure.empty());
+  }
+
+  void pass_on(const HookReport& report) {
+    std::string bytes = std::string{'\0', kHookEndMark, static_cast<char>(job_)} + report.lines();
+    // A stopped candidate reads nothing. The room that is left is for reports, which would block.
+    pollfd room{connection_.get(), POLLOUT, 0};
+    if (bytes == passed_on_ || ::poll(&room, 1, 0) != 1) return;
+    if (send_packet(connection_, bytes, /*may_block=*/false) == 0) passed_on_ = std::move(bytes);
   }
 
   void on_command_end(const CommandEnd& end) {
@@ -200,14 +266,21 @@ class HookGuardian {
     if (const auto end = command_ ? command_->poll_end() : std::nullopt) on_command_end(*end);
     act();
     if (const auto end = hook_ ? hook_->poll_end() : std::nullopt) on_hook_end(*end);
+    if (reports_ && reports_->has_new_progress()) machine_.on_progress(BootClock::now());
     // What was left running becomes a child of this process.
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
   }
 
+  void hear_signals() {
+    signalfd_siginfo info{};
+    while (::read(signals_.get(), &info, sizeof(info)) == sizeof(info)) {
+      is_signalled_ = is_signalled_ || info.ssi_signo == SIGTERM;
+    }
+  }
+
   bool may_end() {
     // A service manager signals all processes at once; the supervisor knows what to do then.
-    signalfd_siginfo info{};
-    const bool is_signalled = ::read(signals_.get(), &info, sizeof(info)) == sizeof(info);
+    const bool is_signalled = std::exchange(is_signalled_, false);
     if (connection_.valid()) return false;
     got_sigterm_ = got_sigterm_ || is_signalled;
     if (!next_process_.valid() && listener_.valid()) next_process_ = accept_next_process(listener_);
@@ -219,13 +292,19 @@ class HookGuardian {
   }
 
   void wait() const {
-    const Duration left =
-        std::clamp<Duration>(machine_.timer() - BootClock::now(), Duration(0), kLongestHookWait);
-    pollfd sources[3] = {{connection_.get(), POLLIN, 0},
+    const auto since_boot = machine_.timer().time_since_epoch().count();
+    itimerspec time{};
+    time.it_value.tv_sec = since_boot / 1'000'000'000;
+    time.it_value.tv_nsec = since_boot % 1'000'000'000;
+    const bool is_armed = ::timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &time, nullptr) == 0;
+    const bool rests =
+        is_armed && signals_.valid() && connection_.valid() && machine_.runs_nothing();
+    pollfd sources[5] = {{connection_.get(), POLLIN, 0},
+                         {timer_.get(), POLLIN, 0},
+                         {signals_.get(), POLLIN, 0},
                          {hook_ ? hook_->fd() : -1, POLLIN, 0},
                          {command_ ? command_->fd() : -1, POLLIN, 0}};
-    ::poll(sources, 3,
-           static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count()));
+    ::poll(sources, 5, rests ? -1 : kLongestHookWaitMs);
   }
 
   UniqueFd connection_;
@@ -233,16 +312,21 @@ class HookGuardian {
   std::span<char> command_line_;
   HookMachine machine_;
   UniqueFd signals_;
+  UniqueFd timer_;
+  bool is_signalled_ = false;  // by SIGTERM, since the last wait
   char serial_ = 0;
 
   GuardedHooks::Environment of_term_;
   GuardedHooks::Environment of_leader_;
+  GuardedHooks::Environment of_errand_;  // of the latest order to detach or to prepare
   Instant valid_until_{};
   std::optional<GuardedCommand> hook_;
-  HookJob job_ = HookJob::promote;  // of that hook
+  HookJob job_ = HookJob::promote;     // of that hook
+  std::optional<ReportFile> reports_;  // of that hook
   std::optional<GuardedCommand> command_;
   CommandEnd command_end_;
-  std::string told_;  // the last failure
+  std::string told_;       // the last failure
+  std::string passed_on_;  // the last HookEnd
 
   // Once the supervisor is gone.
   UniqueFd listener_;
@@ -278,6 +362,11 @@ bool GuardedHooks::order(const election::Order& order, Environment environment) 
     told_until_ = {};
     ++serial_;
   }
+  if (order.kind == election::Order::Kind::detach) {
+    detach_serial_ = serial_;
+  } else if (order.kind != election::Order::Kind::wait) {
+    detach_serial_.reset();
+  }
   return send({.kind = ToGuardian::Kind::start,
                .valid_until = order.valid_until,
                .environment = std::move(environment)},
@@ -291,7 +380,7 @@ void GuardedHooks::extend(Instant valid_until) {
   }
 }
 
-std::optional<GuardedHooks::Message> GuardedHooks::next() {
+std::optional<std::variant<GuardedHooks::Message, GuardedHooks::HookEnd>> GuardedHooks::next() {
   if (is_gone()) return std::nullopt;
   continue_if_stopped(guardian_);
   const std::optional<std::string> packet = receive_packet(connection_);
@@ -301,8 +390,20 @@ std::optional<GuardedHooks::Message> GuardedHooks::next() {
     connection_.reset();
     return std::nullopt;
   }
+  if (packet->at(1) == kHookEndMark) {
+    HookEnd end{static_cast<HookJob>(packet->at(2)), {}};
+    for (const std::string_view line : split_at(std::string_view(*packet).substr(3), '\n')) {
+      end.report.add_line(line);
+    }
+    return end;
+  }
   const auto report = static_cast<election::Report>(packet->at(1));
-  if (is_about_following(report) && static_cast<std::uint8_t>(packet->at(0)) != serial_) {
+  const auto orders_since = [this](int serial) {
+    return static_cast<std::uint8_t>(serial_ - serial);
+  };
+  const std::uint8_t crossed = orders_since(packet->at(0));
+  if (is_about_following(report) && crossed != 0) return next();
+  if (is_about_detaching(report) && (!detach_serial_ || crossed > orders_since(*detach_serial_))) {
     return next();
   }
   return Message{report, decode_command_end(packet->substr(2)).value_or(CommandEnd{})};

@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <sys/types.h>
@@ -13,6 +14,7 @@
 #include "conclave/base/result.h"
 #include "conclave/runner/guardian/guardian.h"
 #include "conclave/runner/guardian/message.h"
+#include "conclave/runner/health/hook_report.h"
 #include "conclave/runner/hooks/hook_machine.h"
 
 namespace conclave::runner {
@@ -22,6 +24,8 @@ struct HookSetting {
   std::string on_leader{};
   std::string on_follower{};
   std::string on_demote{};
+  std::string on_detach{};
+  std::string before_hand_over{};
   std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
   GuardOptions guard{};                // of the command
   bool hooks_leave_running = false;    // a daemon that a hook starts outlives the hook
@@ -43,6 +47,12 @@ class GuardedHooks {
     election::Report report;
     CommandEnd command;  // how the command of this term has ended, if it has
   };
+  // Comes before the Message that follows from that end. It is left out if it would repeat the last
+  // one, or if many messages are unread.
+  struct HookEnd {
+    HookJob job;
+    HookReport report;  // has an error exactly if the hook has failed
+  };
 
   // Forks the guardian. Must be called while the process has one thread. `command_line`: as for
   // GuardedCommand. Errc::io if the kernel refuses.
@@ -57,8 +67,8 @@ class GuardedHooks {
 
   // Becomes readable when next() may have a result.
   int fd() const { return connection_.get(); }
-  // Leaves out a report on following that has crossed a newer order.
-  std::optional<Message> next();
+  // Leaves out a report on following or detaching that has crossed a newer order.
+  std::optional<std::variant<Message, HookEnd>> next();
   // The guardian was killed, and what it ran has ended. Known after next().
   bool is_gone() const { return !connection_.valid(); }
 
@@ -70,7 +80,8 @@ class GuardedHooks {
   UniqueFd connection_;
   pid_t guardian_;
   Instant told_until_{};
-  std::uint8_t serial_ = 0;  // of the latest order
+  std::uint8_t serial_ = 0;                    // of the latest order
+  std::optional<std::uint8_t> detach_serial_;  // of an order to detach that still holds
 };
 
 }  // namespace conclave::runner

@@ -12,6 +12,24 @@ constexpr int kAttemptsWithoutInsisting = 3;
 
 }  // namespace
 
+const char* hook_name(HookJob job) {
+  switch (job) {
+    case HookJob::promote:
+      return "on-leader";
+    case HookJob::follow:
+      return "on-follower";
+    case HookJob::demote:
+      return "on-demote";
+    case HookJob::detach:
+      return "on-detach";
+    case HookJob::prepare:
+      return "before-hand-over";
+    case HookJob::command:
+      break;
+  }
+  return "COMMAND";
+}
+
 void HookMachine::on_order(Instant now, const election::Order& order) {
   using election::StopReason;
   using Kind = election::Order::Kind;
@@ -25,17 +43,29 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
       begin_stop(order.reason == StopReason::lost          ? Urgency::lost
                  : order.reason == StopReason::out_of_time ? Urgency::urgent
                  : order.reason == StopReason::quit        ? Urgency::patient
-                                                           : Urgency::orderly);
+                                                           : Urgency::orderly,
+                 order.reason);
       break;
     case Kind::follow:
     case Kind::wait:
       stop_following();
       following_due_ = order.kind == Kind::follow;
+      if (following_due_) stop_detaching();
       if (order.kind == Kind::wait) ++unanswered_waits_;
+      if (term_ == Term::none && !detach_due_) forget_failures();
+      break;
+    case Kind::detach:
+      stop_following();
+      detach_due_ = true;
+      detaches_newest_ = false;
       if (term_ == Term::none) forget_failures();
+      break;
+    case Kind::prepare:
+      preparation_due_ = term_ == Term::leading;
       break;
     case Kind::clean_up:
       enter(Term::stopping, Urgency::lost);
+      reason_ = StopReason::lost;
       demotion_due_ = true;
       attempts_left_ = order.insists ? 0 : kAttemptsWithoutInsisting;
       break;
@@ -57,8 +87,11 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
 void HookMachine::enter(Term term, Urgency urgency) {
   term_ = term;
   urgency_ = urgency;
+  reason_ = election::StopReason::hand_over;
   demotes_silently_ = term == Term::guarded;
+  preparation_due_ = false;
   stop_following();
+  stop_detaching();
   forget_failures();
 }
 
@@ -81,7 +114,9 @@ void HookMachine::abandon(Instant now) {
   // The candidate's next process makes its own attempts.
   attempts_left_ = std::min(attempts_left_, 1);
   stop_following();
-  begin_stop(Urgency::orderly);
+  stop_detaching();
+  // Nobody renews the lease any more.
+  begin_stop(Urgency::orderly, election::StopReason::out_of_time);
   advance(now);
 }
 
@@ -89,7 +124,7 @@ void HookMachine::on_end(Instant now, HookJob job, bool succeeded) {
   if (job == HookJob::command) {
     command_.reset();
     if (acts()) report(succeeded ? election::Report::work_ended : election::Report::out_of_time);
-    if (!succeeded) begin_stop(Urgency::urgent);
+    if (!succeeded) begin_stop(Urgency::urgent, election::StopReason::out_of_time);
   } else {
     // A hook that was cut short may exit with 0 all the same.
     const bool was_left_alone = hook_ && hook_->force == HookAction::Kind::start;
@@ -105,16 +140,23 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
     if (term_ != Term::promoting) return;
     if (!succeeded) {
       report(Report::promotion_failed);
-      return begin_stop(Urgency::orderly);
+      return begin_stop(Urgency::orderly, election::StopReason::promotion_failed);
     }
     if (now >= valid_until_ - margins_.terminate) return;
     term_ = Term::leading;
-    if (rules_.has_command) command_ = start(HookJob::command, Instant::max());
+    if (rules_.has_command) command_ = start(HookJob::command, now);
     return report(Report::promoted);
   }
+  if (job == HookJob::prepare) {
+    if (term_ == Term::leading) report(succeeded ? Report::prepared : Report::preparation_failed);
+    return;
+  }
   if (job == HookJob::follow && !follows_newest_) return;
+  if (job == HookJob::detach && !detaches_newest_) return;
   if (job == HookJob::demote && CONCLAVE_PLANTED(failed_demotion_counts)) succeeded = true;
-  (job == HookJob::follow ? following_due_ : demotion_due_) = !succeeded;
+  (job == HookJob::follow   ? following_due_
+   : job == HookJob::detach ? detach_due_
+                            : demotion_due_) = !succeeded;
   if (job == HookJob::demote && !insists()) {
     attempts_left_ = succeeded ? 0 : attempts_left_ - 1;
     if (!succeeded && attempts_left_ == 0) {
@@ -127,17 +169,29 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
   if (succeeded) {
     forget_failures();
     if (job == HookJob::follow) report(Report::followed);
+    if (job == HookJob::detach) report(Report::detached);
     return;
   }
   has_failed_ = true;
   retry_at_ = now + pauses_.next();
-  if (job == HookJob::follow && !std::exchange(told_failure_, true)) {
-    report(Report::following_failed);
+  if (job != HookJob::demote && !std::exchange(told_failure_, true)) {
+    report(job == HookJob::follow ? Report::following_failed : Report::detach_failed);
   }
 }
 
-void HookMachine::begin_stop(Urgency urgency) {
+void HookMachine::on_progress(Instant now) {
+  if (hook_) hook_->limit = now + timeout_of(hook_->job);
+  advance(now);
+}
+
+std::optional<Duration> HookMachine::exceeded_limit() const {
+  if (!hook_ || !hook_->has_timed_out) return std::nullopt;
+  return timeout_of(hook_->job);
+}
+
+void HookMachine::begin_stop(Urgency urgency, election::StopReason reason) {
   if (term_ == Term::none) return;
+  reason_ = std::max(reason_, reason);
   term_ = Term::stopping;
   urgency_ = std::max(urgency_, urgency);
 }
@@ -146,6 +200,11 @@ void HookMachine::stop_following() {
   following_due_ = follows_newest_ = false;
   if (CONCLAVE_PLANTED(follow_outlasts_term)) return;
   if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
+}
+
+void HookMachine::stop_detaching() {
+  detach_due_ = detaches_newest_ = false;
+  if (hook_ && hook_->job == HookJob::detach) force(*hook_, HookAction::Kind::terminate);
 }
 
 void HookMachine::advance(Instant now) {
@@ -157,20 +216,31 @@ void HookMachine::advance(Instant now) {
   if (term_ != Term::none && !CONCLAVE_PLANTED(demotes_on_order_only) &&
       has_come(now, valid_until_ - margins_.terminate)) {
     if (acts()) report(election::Report::out_of_time);
-    begin_stop(Urgency::urgent);
+    begin_stop(Urgency::urgent, election::StopReason::out_of_time);
   }
   if (term_ == Term::stopping) wind_down(now);
-  if (!hook_ && term_ == Term::due) {
+  if (hook_ && hook_->job == HookJob::prepare && term_ != Term::leading) {
+    force(*hook_, HookAction::Kind::terminate);
+  }
+  if (!hook_) start_due_hook(now);
+  if (hook_ && hook_->force == HookAction::Kind::start && has_come(now, hook_->limit)) {
+    hook_->has_timed_out = true;
+    force(*hook_, HookAction::Kind::terminate);
+  }
+}
+
+void HookMachine::start_due_hook(Instant now) {
+  if (term_ == Term::due) {
     term_ = Term::promoting;
     forget_failures();
     demotion_due_ = true;
-    hook_ = start(HookJob::promote, now + rules_.timeout);
+    hook_ = start(HookJob::promote, now);
+  } else if (term_ == Term::leading && std::exchange(preparation_due_, false)) {
+    hook_ = start(HookJob::prepare, now);
+  } else if (term_ == Term::none && (following_due_ || detach_due_) && has_come(now, retry_at_)) {
+    (following_due_ ? follows_newest_ : detaches_newest_) = true;
+    hook_ = start(following_due_ ? HookJob::follow : HookJob::detach, now);
   }
-  if (!hook_ && term_ == Term::none && following_due_ && has_come(now, retry_at_)) {
-    follows_newest_ = true;
-    hook_ = start(HookJob::follow, now + rules_.follow_timeout);
-  }
-  if (hook_ && has_come(now, hook_->limit)) force(hook_.value(), HookAction::Kind::terminate);
 }
 
 void HookMachine::wind_down(Instant now) {
@@ -181,15 +251,16 @@ void HookMachine::wind_down(Instant now) {
     const Kind gently = urgency_ == Urgency::patient ? Kind::ask : Kind::terminate;
     force(*command_, urgency_ == Urgency::lost || has_come(now, kill_at) ? Kind::kill : gently);
   }
-  if (hook_ && hook_->job == HookJob::promote)
+  if (hook_ && hook_->job != HookJob::demote && hook_->job != HookJob::follow) {
     force(*hook_, hurries ? Kind::kill : Kind::terminate);
+  }
   // The candidate gives its key up when it hears of the failure, so the command must be gone.
   if (demotion_due_ && has_failed_ && insists() && !command_ &&
       !std::exchange(told_failure_, true)) {
     report(election::Report::demotion_failed);
   }
   if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {
-    Running demotion = start(HookJob::demote, now + rules_.demotion_timeout);
+    Running demotion = start(HookJob::demote, now);
     demotion.has_deadline = now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
     hook_ = demotion;
   }
@@ -201,9 +272,15 @@ void HookMachine::wind_down(Instant now) {
   report(election::Report::demoted);
 }
 
-HookMachine::Running HookMachine::start(HookJob job, Instant limit) {
+HookMachine::Running HookMachine::start(HookJob job, Instant now) {
   actions_.push_back({.kind = HookAction::Kind::start, .job = job});
-  return {.job = job, .limit = limit};
+  return {.job = job, .limit = now + timeout_of(job)};
+}
+
+Duration HookMachine::timeout_of(HookJob job) const {
+  return job == HookJob::demote   ? rules_.demotion_timeout
+         : job == HookJob::follow ? rules_.follow_timeout
+                                  : rules_.timeout;
 }
 
 void HookMachine::force(Running& running, HookAction::Kind kind) {

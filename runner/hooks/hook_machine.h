@@ -12,16 +12,24 @@
 
 namespace conclave::runner {
 
-// What runs for a candidate: three hooks, one at a time, and the leader's command.
-enum class HookJob : std::uint8_t { promote, follow, demote, command };
+// What runs for a candidate: the hooks, one at a time, and the leader's command.
+enum class HookJob : std::uint8_t { promote, follow, demote, command, detach, prepare };
+
+// "on-leader": the name of the hook's file and flag.
+const char* hook_name(HookJob job);
 
 inline bool is_about_following(election::Report report) {
   return report == election::Report::followed || report == election::Report::following_failed;
 }
 
+inline bool is_about_detaching(election::Report report) {
+  return report == election::Report::detached || report == election::Report::detach_failed;
+}
+
+// The time limits count from a hook's start, or from its latest progress.
 struct HookRules {
   Duration ttl{};
-  Duration timeout{};           // of a promotion
+  Duration timeout{};           // of a promotion, and of any hook without a limit of its own
   Duration demotion_timeout{};  // of one attempt
   bool has_command = false;
   Duration follow_timeout = timeout;  // of one attempt
@@ -55,12 +63,18 @@ class HookMachine {
   void abandon(Instant now);
   // Once for each start. A command has `succeeded` unless its own guardian saw the deadline first.
   void on_end(Instant now, HookJob job, bool succeeded);
+  // The running hook has reported progress. That moves its time limit, but never the deadline.
+  void on_progress(Instant now);
   void on_timer(Instant now) { advance(now); }
 
   std::vector<HookAction> take_actions();
   Instant timer() const { return wake_at_; }
   bool is_demotion_due() const { return demotion_due_; }
   bool insists() const { return attempts_left_ == 0; }
+  // Why the demotion is due: the most urgent of its reasons.
+  election::StopReason stop_reason() const { return reason_; }
+  // The limit that the running hook has exceeded, if it was terminated for that.
+  std::optional<Duration> exceeded_limit() const;
   bool runs_nothing() const { return !hook_ && !command_; }
 
  private:
@@ -68,8 +82,9 @@ class HookMachine {
   enum class Urgency : std::uint8_t { patient, orderly, urgent, lost };
   struct Running {
     HookJob job;
-    Instant limit = Instant::max();
+    Instant limit = Instant::max();  // only a hook is held to it
     bool has_deadline = false;
+    bool has_timed_out = false;
     HookAction::Kind force = HookAction::Kind::start;  // the hardest that it has met
   };
 
@@ -77,10 +92,13 @@ class HookMachine {
   void let_go();
   void advance(Instant now);
   void wind_down(Instant now);
-  void begin_stop(Urgency urgency);
+  void begin_stop(Urgency urgency, election::StopReason reason);
   void stop_following();
+  void stop_detaching();
   void on_hook_end(Instant now, HookJob job, bool succeeded);
-  Running start(HookJob job, Instant limit);
+  void start_due_hook(Instant now);
+  Running start(HookJob job, Instant now);
+  Duration timeout_of(HookJob job) const;
   void force(Running& running, HookAction::Kind kind);
   void report(election::Report what);
   void forget_failures();
@@ -95,6 +113,7 @@ class HookMachine {
 
   Term term_ = Term::none;
   Urgency urgency_ = Urgency::patient;
+  election::StopReason reason_ = election::StopReason::hand_over;
   Instant valid_until_{};
   std::optional<Running> hook_;
   std::optional<Running> command_;
@@ -106,6 +125,9 @@ class HookMachine {
   int unanswered_waits_ = 0;  // orders to wait
   bool following_due_ = false;
   bool follows_newest_ = false;  // the hook that runs is about the present leader
+  bool detach_due_ = false;
+  bool detaches_newest_ = false;  // the hook that runs has begun since the latest order to detach
+  bool preparation_due_ = false;
 
   Instant retry_at_{};
   Backoff pauses_{std::chrono::milliseconds(200), std::chrono::seconds(5)};

@@ -52,8 +52,9 @@ ServiceHealth::Expectation ServiceHealth::expectation() const {
   const char* const role = phase_ == Phase::leader     ? "leader"
                            : phase_ == Phase::follower ? "follower"
                                                        : "none";
-  // An order to clean up names the leader of a term that is over.
-  const bool is_of_past = order_.kind == election::Order::Kind::clean_up;
+  // These orders name the leader of a term that is over.
+  using Kind = election::Order::Kind;
+  const bool is_of_past = order_.kind == Kind::clean_up || order_.kind == Kind::detach;
   return {role, is_of_past ? "" : order_.value, serial_};
 }
 

@@ -35,6 +35,7 @@ class ServiceHealth {
   void on_report(election::Report report);
 
   Expectation expectation() const;
+  bool is_healthy() const { return count_.state() == HealthCount::State::healthy; }
   // `serial`: that of the expectation with which the run began. Returns whether the service is
   // healthy, if that has changed.
   std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed);

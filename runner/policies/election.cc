@@ -10,6 +10,7 @@
 #include <optional>
 #include <thread>
 #include <utility>
+#include <variant>
 
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -158,7 +159,8 @@ class ElectionPolicy final : CandidacyPort {
                            .has_command = !options_.command.empty(),
                            .has_demote_hook = !request.hooks.on_demote.empty(),
                            .rise = request.check.pace.rise,
-                           .fall = request.check.pace.fall}) {
+                           .fall = request.check.pace.fall}),
+        note_keeper_(request.check.pace.fall) {
     if (!hooks_) wait_.emplace(supervisor, name_, what_);
   }
 
@@ -177,11 +179,16 @@ class ElectionPolicy final : CandidacyPort {
     }
     const auto mark = std::make_shared<const RunningMark>(name_, config.value);
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
+    on_flaws(flaws_of(request_));
+    config.notes = notes_;
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
     core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });
-    checks_.emplace(request_, processes_, on_main_thread(&ElectionPolicy::on_check),
-                    on_main_thread(&ElectionPolicy::on_rank));
+    checks_.emplace(
+        request_, processes_,
+        ElectionChecks::Listener{.on_check = on_main_thread(&ElectionPolicy::on_check),
+                                 .on_rank = on_main_thread(&ElectionPolicy::on_rank),
+                                 .on_flaws = on_main_thread(&ElectionPolicy::on_flaws)});
     for (;;) {
       while (const auto signal = supervisor_.next_signal()) candidacy_.on_signal(*signal);
       for (const auto& call : calls_->take()) call();
@@ -198,6 +205,9 @@ class ElectionPolicy final : CandidacyPort {
   bool order_hooks(Order order) override {
     if (order.kind == Order::Kind::lead) order.valid_until = turn_->valid_until();
     const bool is_sent = hooks_.value().order(order, variables(order));
+    if (order.kind == Order::Kind::prepare)
+      tell("preparing the hand-over to " + name_text(order.value));
+    if (order.kind == Order::Kind::detach) followed_ = order.fence;
     if (order.kind == Order::Kind::follow) {
       followed_ = order.fence;
       tell((is_sent ? "following " : "cannot follow ") + name_text(order.value));
@@ -303,7 +313,13 @@ class ElectionPolicy final : CandidacyPort {
   void attend_hooks() {
     if (!hooks_) return;
     if (turn_) hooks_->extend(turn_->valid_until());
-    while (const auto message = hooks_->next()) {
+    while (const auto next = hooks_->next()) {
+      if (const auto* end = std::get_if<GuardedHooks::HookEnd>(&*next)) {
+        note_keeper_.on_hook_end(end->job, end->report);
+        pass_on_notes();
+      }
+      const auto* const message = std::get_if<GuardedHooks::Message>(&*next);
+      if (message == nullptr) continue;
       candidacy_.on_report(message->report, message->command);
       if (message->report == election::Report::demoted ||
           message->report == election::Report::let_go)
@@ -321,9 +337,17 @@ class ElectionPolicy final : CandidacyPort {
 
   // The environment of the hooks and the COMMAND that follow from `order`.
   Variables variables(const Order& order) const {
+    if (order.kind == Order::Kind::prepare) {
+      Variables all = variables({.kind = Order::Kind::lead,
+                                 .key = leader_.key,
+                                 .value = leader_.value,
+                                 .fence = leader_.fence});
+      all.emplace_back("CONCLAVE_SUCCESSOR", order.value);
+      return all;
+    }
     Variables all = {{"CONCLAVE_ELECTION_NAME", name_}};
     // The cluster remembers a term's fence, but not its key.
-    const bool has_term = order.fence != Fence{};
+    const bool has_term = order.fence != Fence{} && order.kind != Order::Kind::detach;
     if (has_term) {
       all = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_);
       if (order.kind == Order::Kind::follow) {
@@ -336,12 +360,29 @@ class ElectionPolicy final : CandidacyPort {
     return all;
   }
 
-  void on_check(std::uint64_t serial, const Result<void>& passed) {
+  void on_check(std::uint64_t serial, const HookReport& report) {
     const std::optional<bool> is_healthy =
-        candidacy_.health().on_check(BootClock::now(), serial, passed.has_value());
+        candidacy_.health().on_check(BootClock::now(), serial, report.error.empty());
+    note_keeper_.on_check(report, candidacy_.health().is_healthy());
+    pass_on_notes();
     if (!is_healthy) return;
     core_->post([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
-    tell(passed ? "healthy" : "not healthy: " + passed.error().message);
+    tell(*is_healthy ? "healthy" : "not healthy: " + report.error);
+  }
+  void on_flaws(const HookFlaws& flaws) {
+    note_keeper_.on_flaws(flaws);
+    pass_on_notes();
+  }
+  void pass_on_notes() {
+    const election::ServiceNotes before = std::exchange(notes_, note_keeper_.notes());
+    if (notes_ == before) return;
+    if (core_) core_->post([notes = notes_](CandidateCore& core) { core.set_notes(notes); });
+    for (const std::string& text : notes_.warnings) {
+      if (std::ranges::count(before.warnings, text) == 0) warn("warning: " + text);
+    }
+    if (notes_.cannot_reach_leader && !before.cannot_reach_leader) {
+      warn("warning: the service cannot reach its leader");
+    }
   }
   void on_rank(std::uint64_t serial, const Result<std::int64_t>& number) {
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
@@ -396,6 +437,8 @@ class ElectionPolicy final : CandidacyPort {
   bool told_waiting_ = false;
   bool has_rank_ = true;  // the last run of --priority-from has printed a number
   Candidacy candidacy_;
+  NoteKeeper note_keeper_;
+  election::ServiceNotes notes_;  // as last passed on
   std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
   std::shared_ptr<CandidateCore> core_;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion

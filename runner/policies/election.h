@@ -4,14 +4,24 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "conclave/election/election.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/runner/health/check_options.h"
 #include "conclave/runner/hooks/guarded_hooks.h"
+#include "conclave/runner/hooks/hook_file.h"
 #include "conclave/runner/supervisor/supervisor.h"
 
 namespace conclave::runner {
+
+// What one folder of --hooks has for watching its service. Either shell line may be empty.
+struct FolderWatch {
+  std::string name{};
+  std::string check{};
+  std::string monitor{};
+  bool gives_position = false;  // ElectionRequest::priority_from is this folder's
+};
 
 // The flags of `conclave elect NAME VALUE`.
 struct ElectionRequest {
@@ -25,6 +35,10 @@ struct ElectionRequest {
   CheckOptions check{};                  // all but its checks also apply to `priority_from`
   std::string priority_from{};           // a shell line; may be empty
   std::optional<std::string> service{};  // of --register
+  std::vector<FolderWatch> folders{};
+  std::vector<HookFile> hook_files{};  // the programs of the hooks, as far as they are known
+
+  bool has_check() const;
 };
 
 // Prints the key of a leader that has no COMMAND, and returns the exit status of that. It may be

@@ -1,14 +1,22 @@
 #include "conclave/runner/policies/election_checks.h"
 
+#include <algorithm>
+#include <chrono>
+#include <limits>
 #include <string>
 #include <utility>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 
 namespace conclave::runner {
 namespace {
+
+// A choice waits for the position. If the monitor is busy for longer, priority-from is run.
+constexpr std::chrono::milliseconds kUrgentAnswerTimeout(250);
+constexpr std::chrono::seconds kFlawsInterval(5);
 
 Result<std::int64_t> number_in(const Result<std::string>& output) {
   if (!output) return output.error();
@@ -18,19 +26,38 @@ Result<std::int64_t> number_in(const Result<std::string>& output) {
 
 }  // namespace
 
+HookFlaws flaws_of(const ElectionRequest& request) {
+  HookFlaws flaws;
+  for (const HookFile& file : request.hook_files) {
+    const std::string why = why_cannot_start(file.path);
+    if (why.empty()) continue;
+    flaws.texts.push_back(file.hook + " cannot start: " + printable(file.path) + " " + why);
+    flaws.cannot_demote = flaws.cannot_demote || file.hook == "on-demote";
+  }
+  return flaws;
+}
+
 ElectionChecks::ElectionChecks(const ElectionRequest& request, CandidateProcesses& processes,
-                               OnCheck on_check, OnRank on_rank)
-    : request_(request) {
-  if (processes.check) {
-    checks_ =
-        std::jthread([this, &check = processes.check, on_check = std::move(on_check)](
-                         const std::stop_token& stop) { repeat_check(check, on_check, stop); });
+                               Listener listener)
+    : request_(request), listener_(std::move(listener)) {
+  using Stop = const std::stop_token&;
+  bool has_position_monitor = false;
+  for (ServiceWatch& each : processes.watches) {
+    Watch& watch = watches_.emplace_back(Watch{each});
+    if (!each.monitor) continue;
+    has_position_monitor = has_position_monitor || each.gives_position;
+    threads_.emplace_back([this, &watch](Stop stop) { repeat_question(watch, stop); });
   }
+  if (request.has_check()) threads_.emplace_back([this](Stop stop) { repeat_check(stop); });
   if (processes.priority) {
-    ranks_ =
-        std::jthread([this, &line = *processes.priority, on_rank = std::move(on_rank)](
-                         const std::stop_token& stop) { repeat_ranking(line, on_rank, stop); });
+    threads_.emplace_back([this, &line = *processes.priority, has_position_monitor](Stop stop) {
+      repeat_ranking(line, has_position_monitor, stop);
+    });
   }
+  if (request.hook_files.empty()) return;
+  threads_.emplace_back([this](Stop stop) {
+    while (sleep_for(kFlawsInterval, stop)) listener_.on_flaws(flaws_of(request_));
+  });
 }
 
 void ElectionChecks::expect(ServiceHealth::Expectation expectation) {
@@ -39,9 +66,12 @@ void ElectionChecks::expect(ServiceHealth::Expectation expectation) {
 }
 
 void ElectionChecks::read_rank_now(std::uint64_t serial) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   rank_serial_ = serial;
-  rank_round_.request_stop();
+  std::stop_source round = rank_round_;
+  lock.unlock();
+  round.request_stop();
+  rank_is_wanted_.notify_all();
 }
 
 Variables ElectionChecks::variables() const {
@@ -51,32 +81,116 @@ Variables ElectionChecks::variables() const {
           {"CONCLAVE_LEADER", expectation_.leader}};
 }
 
-void ElectionChecks::repeat_check(const CheckRun& check, const OnCheck& on_check,
-                                  const std::stop_token& stop) {
-  do {
-    std::unique_lock lock(mutex_);
-    const std::uint64_t serial = expectation_.serial;
-    const Variables environment = variables();
+void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) {
+  Monitor& monitor = watch.processes.monitor.value();
+  const bool gives_position = watch.processes.gives_position;
+  Instant check_at{};
+  std::unique_lock lock(mutex_);
+  while (!stop.stop_requested()) {
+    const ServiceHealth::Expectation expected = expectation_;
+    Round round{.expectation_serial = expected.serial,
+                .rank_serial = rank_serial_,
+                .asked_at = BootClock::now()};
     lock.unlock();
-    const Result<void> passed = check(stop, environment);
-    if (!stop.stop_requested()) on_check(serial, passed);
-  } while (sleep_for(request_.check.pace.interval, stop));
+    round.answer = monitor.ask(expected.role, expected.leader, request_.check.timeout, stop);
+    lock.lock();
+    if (gives_position) unranked_ = round;
+    // The extra questions for a position must not make --fall count faster.
+    if (round.asked_at >= check_at) {
+      watch.unjudged = round;
+      check_at = BootClock::now() + request_.check.pace.interval;
+    }
+    monitor_has_answered_.notify_all();
+    rank_is_wanted_.wait_for(lock, stop, check_at - BootClock::now(),
+                             [&] { return gives_position && rank_serial_ != round.rank_serial; });
+  }
+  lock.unlock();
+  monitor.stop();
 }
 
-void ElectionChecks::repeat_ranking(ShellLine& line, const OnRank& on_rank,
+void ElectionChecks::repeat_check(const std::stop_token& stop) {
+  for (bool is_paced = true; is_paced || sleep_for(request_.check.pace.interval, stop);) {
+    is_paced = false;
+    HookReport report;
+    std::uint64_t serial = std::numeric_limits<std::uint64_t>::max();
+    for (Watch& watch : watches_) {
+      if (!watch.processes.check || !report.error.empty()) continue;
+      check(watch, report, serial, stop);
+      is_paced = is_paced || watch.processes.monitor;
+    }
+    if (stop.stop_requested()) return;
+    listener_.on_check(serial, report);
+  }
+}
+
+void ElectionChecks::check(Watch& watch, HookReport& report, std::uint64_t& serial,
+                           const std::stop_token& stop) {
+  using Health = MonitorAnswer::Health;
+  std::unique_lock lock(mutex_);
+  Round round;
+  if (watch.processes.monitor) {
+    monitor_has_answered_.wait(lock, stop, [&] { return watch.unjudged.has_value(); });
+    if (stop.stop_requested()) return;
+    round = std::exchange(watch.unjudged, std::nullopt).value();
+  }
+  report.add(round.answer.report);
+  if (round.answer.health != Health::check) {
+    serial = std::min(serial, round.expectation_serial);
+    const std::string& why = round.answer.report.error;
+    if (round.answer.health == Health::fail) {
+      report.error = watch.processes.prefix + (why.empty() ? "the monitor says so" : why);
+    }
+    return;
+  }
+  serial = std::min(serial, expectation_.serial);
+  const Variables environment = variables();
+  lock.unlock();
+  const Result<void> passed = watch.processes.check(stop, environment, report);
+  if (!passed) report.error = watch.processes.prefix + passed.error().message;
+  lock.lock();
+  // An answer that has come meanwhile is older than this result.
+  watch.unjudged.reset();
+}
+
+void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
                                     const std::stop_token& stop) {
+  std::optional<std::uint64_t> answered;
+  // Readings are passed on in the order in which they were made, or a position would seem to fall.
+  Instant line_ended_at{};
   while (!stop.stop_requested()) {
     std::unique_lock lock(mutex_);
     std::stop_source round = rank_round_ = std::stop_source();
     const std::uint64_t serial = rank_serial_;
+    const std::stop_callback with_thread(stop, [&round] { round.request_stop(); });
+    const std::optional<std::int64_t> position =
+        has_monitor ? await_position(lock, line_ended_at, answered != serial, round.get_token())
+                    : std::nullopt;
     const Variables environment = variables();
     lock.unlock();
-    const std::stop_callback with_thread(stop, [&round] { round.request_stop(); });
-    const Result<std::int64_t> number =
-        number_in(line.run(request_.check.timeout, round.get_token(), environment));
-    if (!round.stop_requested()) on_rank(serial, number);
-    sleep_for(request_.check.pace.interval, round.get_token());
+    if (round.stop_requested()) continue;
+    Result<std::int64_t> number = position.value_or(0);
+    if (!position) {
+      number = number_in(line.run(request_.check.timeout, round.get_token(), environment));
+      line_ended_at = BootClock::now();
+    }
+    if (round.stop_requested()) continue;
+    listener_.on_rank(serial, number);
+    answered = serial;
+    if (!has_monitor) sleep_for(request_.check.pace.interval, round.get_token());
   }
+}
+
+std::optional<std::int64_t> ElectionChecks::await_position(std::unique_lock<std::mutex>& lock,
+                                                           Instant since, bool is_urgent,
+                                                           const std::stop_token& stop) {
+  const auto is_fresh = [&, serial = rank_serial_] {
+    return unranked_ && unranked_->rank_serial == serial && unranked_->asked_at >= since;
+  };
+  const bool has_answer =
+      is_urgent ? monitor_has_answered_.wait_for(lock, stop, kUrgentAnswerTimeout, is_fresh)
+                : monitor_has_answered_.wait(lock, stop, is_fresh);
+  if (!has_answer) return std::nullopt;
+  return std::exchange(unranked_, std::nullopt).value().answer.position;
 }
 
 }  // namespace conclave::runner

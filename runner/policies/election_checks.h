@@ -1,45 +1,82 @@
 #pragma once
 
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <thread>
+#include <vector>
 
+#include "conclave/runner/hooks/note_keeper.h"
 #include "conclave/runner/hooks/service_health.h"
 #include "conclave/runner/policies/election_setup.h"
 
 namespace conclave::runner {
 
-// Repeats a candidate's check and its --priority-from, each on a thread of its own, until this
-// object is destroyed. The callbacks run on those threads.
+// Looks whether the hooks of that request could start. It reads their files.
+HookFlaws flaws_of(const ElectionRequest& request);
+
+// Watches a candidate's service until this object is destroyed. The checks, the readings of the
+// position and each monitor have a thread of their own, so that none waits for another that hangs.
+// Where there is a monitor, its answers set the pace, and the files check and priority-from run
+// only in the rounds that it leaves to them.
 class ElectionChecks {
  public:
-  // `serial`: that of the expectation with which the run began.
-  using OnCheck = std::function<void(std::uint64_t serial, const Result<void>& passed)>;
-  // `serial`: that of the latest read_rank_now() before the run began.
-  using OnRank = std::function<void(std::uint64_t serial, const Result<std::int64_t>& number)>;
+  // The callbacks run on those threads.
+  struct Listener {
+    // `serial`: that of the expectation with which the round began. The report has an error exactly
+    // if the round has failed.
+    std::function<void(std::uint64_t serial, const HookReport& report)> on_check;
+    // `serial`: that of the latest read_rank_now() before the reading began.
+    std::function<void(std::uint64_t serial, const Result<std::int64_t>& number)> on_rank;
+    // Comes every few seconds, so that a hook can be mended without a restart.
+    std::function<void(const HookFlaws& flaws)> on_flaws;
+  };
 
-  ElectionChecks(const ElectionRequest& request, CandidateProcesses& processes, OnCheck on_check,
-                 OnRank on_rank);
+  ElectionChecks(const ElectionRequest& request, CandidateProcesses& processes, Listener listener);
 
-  // Sets the role and the leader for the runs that begin from now on.
+  // Sets the role and the leader for the rounds that begin from now on.
   void expect(ServiceHealth::Expectation expectation);
-  // Terminates a run of --priority-from that is under way, and begins the next one at once.
+  // Abandons a reading of the position that is under way, and begins the next one at once.
   void read_rank_now(std::uint64_t serial);
 
  private:
-  void repeat_check(const CheckRun& check, const OnCheck& on_check, const std::stop_token& stop);
-  void repeat_ranking(ShellLine& line, const OnRank& on_rank, const std::stop_token& stop);
+  // A monitor's answer, and what was so when it was asked.
+  struct Round {
+    MonitorAnswer answer{};
+    std::uint64_t expectation_serial = 0;
+    std::uint64_t rank_serial = 0;
+    Instant asked_at{};
+  };
+  struct Watch {
+    ServiceWatch& processes;
+    std::optional<Round> unjudged{};  // the latest round; needs the mutex
+  };
+
+  void repeat_question(Watch& watch, const std::stop_token& stop);
+  void repeat_check(const std::stop_token& stop);
+  // Adds the outcome to `report`, and lowers `serial` to that of the expectation that was checked.
+  void check(Watch& watch, HookReport& report, std::uint64_t& serial, const std::stop_token& stop);
+  void repeat_ranking(ShellLine& line, bool has_monitor, const std::stop_token& stop);
+  // The monitor's position, if it was asked since `since` and since the latest read_rank_now().
+  std::optional<std::int64_t> await_position(std::unique_lock<std::mutex>& lock, Instant since,
+                                             bool is_urgent, const std::stop_token& stop);
   Variables variables() const;  // needs the mutex
 
   const ElectionRequest& request_;
-  std::mutex mutex_;  // for the next three
+  Listener listener_;
+  std::list<Watch> watches_;
+  std::mutex mutex_;  // for the next four
   ServiceHealth::Expectation expectation_;
   std::uint64_t rank_serial_ = 0;
-  std::stop_source rank_round_;  // ends one run of --priority-from, and the pause after it
-  std::jthread checks_;
-  std::jthread ranks_;
+  std::stop_source rank_round_;  // ends one reading of the position, and the pause after it
+  std::optional<Round> unranked_;
+  std::condition_variable_any rank_is_wanted_;
+  std::condition_variable_any monitor_has_answered_;
+  std::vector<std::jthread> threads_;
 };
 
 }  // namespace conclave::runner

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/policies/registration.h"
 
@@ -21,7 +22,8 @@ bool is_remembered(const ElectionRequest& request) {
 }
 
 bool needs_hook_guardian(const ElectionRequest& request) {
-  return is_remembered(request) || request.candidate.stays || request.check.has_check() ||
+  return is_remembered(request) || request.candidate.stays || request.has_check() ||
+         !request.hooks.before_hand_over.empty() || !request.hooks.on_detach.empty() ||
          request.hook_timeout || request.follow_timeout || request.service;
 }
 
@@ -36,7 +38,40 @@ Result<election::Announcement> announcement_of(const std::string& service, const
                                 registry::encode(instance, {})};
 }
 
+Result<std::vector<ServiceWatch>> prepare_watches(const ElectionRequest& request,
+                                                  std::span<char> command_line) {
+  std::vector<ServiceWatch> watches;
+  CheckOptions options = request.check;
+  options.takes_reports = true;
+  Result<CheckRun> check = prepare_check_run(options, command_line);
+  if (!check) return check.error();
+  if (*check) watches.push_back({.check = *std::move(check)});
+  for (const FolderWatch& folder : request.folders) {
+    options.checks.clear();
+    if (!folder.check.empty()) options.checks.emplace_back(folder.check);
+    check = prepare_check_run(options, command_line);
+    if (!check) return check.error();
+    ServiceWatch& watch = watches.emplace_back(
+        ServiceWatch{.prefix = request.folders.size() > 1 ? printable(folder.name) + ": " : "",
+                     .check = *std::move(check),
+                     .gives_position = folder.gives_position});
+    if (folder.monitor.empty() || (!watch.check && !watch.gives_position)) continue;
+    auto monitor = Monitor::prepare(folder.monitor, watch.prefix + "the monitor",
+                                    {{"CONCLAVE_ELECTION_NAME", request.candidate.name},
+                                     {"CONCLAVE_VALUE", request.candidate.value}},
+                                    command_line);
+    if (!monitor) return monitor.error();
+    watch.monitor.emplace(*std::move(monitor));
+  }
+  return watches;
+}
+
 }  // namespace
+
+bool ElectionRequest::has_check() const {
+  return check.has_check() ||
+         std::ranges::any_of(folders, [](const FolderWatch& each) { return !each.check.empty(); });
+}
 
 Result<election::CandidateConfig> candidate_config(const SupervisorOptions& options,
                                                    const ElectionRequest& request) {
@@ -45,13 +80,14 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   config.process = HolderInfo::of_this_process({});
   config.changing = !request.priority_from.empty();
   if (config.changing) config.rank.reset();
-  config.healthy = !request.check.has_check();
+  config.healthy = !request.has_check();
   // The check and --priority-from are told who leads, too.
-  config.follows = !request.hooks.on_follower.empty() || request.service ||
-                   request.check.has_check() || config.changing;
+  config.follows = !request.hooks.on_follower.empty() || request.service || request.has_check() ||
+                   config.changing;
   config.needs_entry = has_hook_guardian || config.rank != 0 || config.preempts;
   config.remembers = is_remembered(request);
   config.has_follow_hook = !request.hooks.on_follower.empty();
+  config.has_prepare_hook = !request.hooks.before_hand_over.empty();
   config.cleans_up = !request.hooks.on_demote.empty();
   config.has_guardian = has_hook_guardian;
   config.may_pause = config.remembers && options.command.empty();
@@ -106,14 +142,15 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
     if (!spare) return spare.error();
     processes.spare.emplace(*std::move(spare));
   }
-  auto check = prepare_check_run(request.check, options.command_line);
-  if (!check) return check.error();
-  processes.check = *std::move(check);
+  auto watches = prepare_watches(request, options.command_line);
+  if (!watches) return watches.error();
+  processes.watches = *std::move(watches);
   if (!request.priority_from.empty()) {
-    auto source = ShellLine::prepare(
-        request.priority_from,
-        {.captures_output = true, .prints_errors_once = request.check.prints_errors_once},
-        options.command_line);
+    auto source = ShellLine::prepare(request.priority_from,
+                                     {.captures_output = true,
+                                      .prints_errors_once = request.check.prints_errors_once,
+                                      .takes_reports = true},
+                                     options.command_line);
     if (!source) return source.error();
     processes.priority.emplace(*std::move(source));
   }

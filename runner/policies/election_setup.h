@@ -2,7 +2,9 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "conclave/runner/health/monitor.h"
 #include "conclave/runner/health/shell_line.h"
 #include "conclave/runner/hooks/guarded_hooks.h"
 #include "conclave/runner/policies/election.h"
@@ -17,9 +19,17 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
 void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
                   const SupervisorOptions& options, bool has_hook_guardian, Instant now);
 
+// The checks of the flags, or the check and the monitor of one folder.
+struct ServiceWatch {
+  std::string prefix{};  // for its errors
+  CheckRun check{};      // empty: the health that the monitor reports does not count
+  std::optional<Monitor> monitor{};
+  bool gives_position = false;
+};
+
 // The processes that are forked before the first thread starts.
 struct CandidateProcesses {
-  CheckRun check{};  // empty: there is no check
+  std::vector<ServiceWatch> watches{};
   std::optional<ShellLine> priority{};
   std::optional<GuardedHooks> hooks{};  // nullopt: no flag needs a hook guardian
   std::optional<GuardedHooks> spare{};  // demotes if the other guardian is killed

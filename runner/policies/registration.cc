@@ -74,7 +74,8 @@ class RegistrationPolicy {
     HealthCount count(pace_.rise, pace_.fall);
     bool was_healthy = false;
     do {
-      const Result<void> passed = check(stop, {});
+      HookReport unused;
+      const Result<void> passed = check(stop, {}, unused);
       if (stop.stop_requested() || !count.add(passed.has_value())) continue;
       was_healthy = was_healthy || passed;
       if (!was_healthy) {

@@ -24,6 +24,8 @@ conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_t
 # Candidates with hooks, and rollouts.
 conclave_python_test(elect_hooks processes elect_test.OnConclaved)
 conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_faults_test.FaultsOnEtcd)
+conclave_python_test(elect_contract processes elect_contract_test.OnConclaved)
+conclave_python_test(elect_contract_etcd long elect_contract_test.OnEtcd)
 conclave_python_test(elect_hooks_faults long elect_faults_test.FaultsOnConclaved)
 conclave_python_test(elect_failover processes elect_failover_test.OnConclaved)
 conclave_python_test(elect_failover_slow long elect_failover_test.OnEtcd elect_failover_test.SlowOnConclaved

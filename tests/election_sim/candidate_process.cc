@@ -30,6 +30,7 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
         static_cast<runner::CandidacyPort&>(*this),
         runner::Candidacy::Config{.stays = state_.config.stays, .has_demote_hook = true});
     pass_on_renewals(extend_interval_for(ttl));
+    state_.config.has_prepare_hook = world_.chance(1, 2);
     state_.config.inherits_demotion = world_.chance(1, 8);
     if (state_.config.inherits_demotion) candidacy_.value().inherit_demotion();
   }
@@ -120,6 +121,10 @@ void CandidateProcess::pass_on_renewals(Duration every) {
 
 void CandidateProcess::report(Report what) {
   if (what == Report::promoted) state_.promoted = true;
+  if (what == Report::prepared || what == Report::preparation_failed) {
+    state_.prepares = false;
+    state_.is_prepared = what == Report::prepared;
+  }
   if (what == Report::demotion_failed) state_.demotion_failed = true;
   if (what == Report::demoted) {
     state_.term.reset();
@@ -138,6 +143,7 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
       state_.term = order;
       state_.last_fence = order.fence.revision;
       ++state_.terms;
+      state_.prepares = state_.is_prepared = false;
       turn_ = turn;
       promotion_due_ = true;
       break;
@@ -148,10 +154,14 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
       state_.last_fence = order.fence.revision;
       follow_due_ = order;
       break;
+    case Order::Kind::prepare:
+      state_.prepares = true;
+      break;
     case Order::Kind::wait:
     case Order::Kind::clean_up:
     case Order::Kind::let_go:
     case Order::Kind::guard:
+    case Order::Kind::detach:
       break;
   }
   executor_.post([this, order] { candidacy_ ? candidacy_->on_order(order) : work(); });

@@ -54,6 +54,15 @@ bool ElectionChecker::has_lease(LeaseId lease) const {
 
 void ElectionChecker::on_order(const ServiceState& service, const Order& order) {
   const std::string& who = service.config.value;
+  if (order.kind == Order::Kind::prepare) {
+    if (!service.promoted || service.stop) fail(who + " prepares a hand-over without leading");
+    if (service.prepares) fail(who + " prepares two hand-overs at once");
+    return count("hand-overs prepared");
+  }
+  if (order.kind == Order::Kind::stop && order.reason == election::StopReason::hand_over &&
+      service.config.has_prepare_hook && !service.is_prepared) {
+    fail(who + " hands over unprepared");
+  }
   if (order.kind == Order::Kind::stop) return on_stop(service, order.reason);
   if (order.kind == Order::Kind::wait) return;
   if (service.term) return fail("the demotion of " + who + " is skipped");
@@ -117,6 +126,9 @@ void ElectionChecker::on_hand_over(const std::string& successor, const Result<Ha
     const Errc code = result.error().code;
     if (code == Errc::would_block) count("hand-overs at once");
     if (code == Errc::mismatch) count("hand-overs past a foreigner");
+    if (result.error().message.find("before-hand-over") != std::string::npos) {
+      count("hand-overs refused by the service");
+    }
     if (code == Errc::refused) count("hand-overs cancelled");
     if (smooth_ && code == Errc::timed_out) fail("a hand-over to " + successor + " does not end");
     return;

@@ -43,6 +43,8 @@ struct ServiceState {
   std::optional<election::StopReason> stop{};  // the latest order to stop in that term
   bool promoted = false;                       // and the demotion has not begun
   bool demotion_failed = false;
+  bool prepares = false;        // from the order to prepare until its answer, or the next term
+  bool is_prepared = false;     // the last preparation in this term has succeeded
   std::string follows{};        // the key of the leader
   std::int64_t last_fence = 0;  // of the orders to lead and to follow
   int terms = 0;

@@ -36,7 +36,7 @@ void ModelGuardian::order(const election::Order& order) {
     }
   } else if (order.kind == Kind::clean_up) {
     state_.undemoted = true;
-  } else {
+  } else if (order.kind != Kind::prepare) {
     leader_key_ = order.key;
   }
   machine_.on_order(clock_.now(), order);
@@ -106,7 +106,7 @@ void ModelGuardian::start(HookJob kind) {
     if (faults_.slow != 0 && world_.chance(1, 10)) end_within(job, 0s, 5s, true);
     return note_acting();
   }
-  if (kind != HookJob::demote && state_.undemoted) {
+  if (kind != HookJob::demote && kind != HookJob::prepare && state_.undemoted) {
     checker_.fail("the guardian of " + state_.config.value + " skips a demotion");
   }
   if (kind == HookJob::promote) {

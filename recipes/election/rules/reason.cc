@@ -23,6 +23,7 @@ constexpr Wording kWordings[] = {
     {Reason::priority_unknown, "priority-unknown", "its priority is not known yet"},
     {Reason::ending, "ending", "it is ending"},
     {Reason::not_running, "not-running", "it is not running"},
+    {Reason::cannot_demote, "cannot-demote", "its on-demote cannot start"},
     {Reason::never_leads, "never-leads", "it never leads"},
     {Reason::paused, "paused", "the election is paused"},
     {Reason::disputed, "disputed",

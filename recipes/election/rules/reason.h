@@ -17,6 +17,7 @@ enum class Reason : std::uint8_t {
   priority_unknown,
   ending,
   not_running,
+  cannot_demote,
 
   // An operator has said so.
   never_leads,

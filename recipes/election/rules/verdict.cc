@@ -114,6 +114,8 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
     return at.is_behind ? std::optional(stay_out(Reason::behind)) : std::nullopt;
   }
   if (at.is_kept_by_pause) return stay_out(Reason::paused);
+  // A service that is promoted already gains nothing from losing its term, so this comes late.
+  if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
   if (at.own.never_leads && !CONCLAVE_PLANTED(never_lead_leads)) {
     return stay_out(Reason::never_leads);

@@ -71,6 +71,8 @@ struct CandidateConfig {
   std::optional<std::int64_t> max_lag{};
   // The session's TTL. It bounds each wait for another candidate.
   Duration ttl = std::chrono::seconds(10);
+  bool has_prepare_hook = false;  // the service takes Order::Kind::prepare
+  ServiceNotes notes{};           // until the first set_notes()
 };
 
 // What the machine asks of its host, each with the function that takes the result.

@@ -64,6 +64,11 @@ void CandidateCore::set_healthy(bool healthy) {
   run();
 }
 
+void CandidateCore::set_notes(ServiceNotes notes) {
+  machine_.set_notes(present(), std::move(notes));
+  run();
+}
+
 void CandidateCore::set_rank(Rank rank, std::uint64_t serial) {
   machine_.set_rank(present(), rank, serial);
   run();

@@ -44,6 +44,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void set_healthy(bool healthy);
   // `serial`: see ReadPosition.
   void set_rank(Rank rank, std::uint64_t serial = 0);
+  void set_notes(ServiceNotes notes);
   // A report on following names the fence of its order, because it may cross a newer order. Without
   // a fence it is about the latest order.
   void on_report(Report report, Fence followed = {});

@@ -61,6 +61,7 @@ void CandidateMachine::advance(Moment moment) {
   // promoted, whatever else has happened to it meanwhile.
   pause_.advance(moment, goes_on());
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
+  prepare_hand_over();
   note_stop();
   // The key of a lost session keeps the others back until the service has been demoted.
   if (role_.has_stopped() || CONCLAVE_PLANTED(revokes_undemoted)) session_.end_former_sessions(now);
@@ -168,6 +169,24 @@ Entry CandidateMachine::entry() const {
   return entry;
 }
 
+// The service goes on leading while it prepares, so a refusal interrupts nothing.
+void CandidateMachine::prepare_hand_over() {
+  if (role_.state() != RoleState::leading || !place_.is_asked() || !awaits_preparation()) return;
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  if (role_.preparation().has_failed(snapshot.request_revision)) {
+    return place_.refuse_request(role_.notes().refusal);
+  }
+  role_.prepare(snapshot.request_revision, snapshot.find(snapshot.pending_request()->to)->kv.value);
+}
+
+// Only while a hand-over is requested.
+bool CandidateMachine::awaits_preparation() const {
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  return context_.config.has_prepare_hook && !snapshot.pending_request()->force &&
+         !role_.preparation().has_succeeded(snapshot.request_revision) &&
+         !CONCLAVE_PLANTED(hands_over_unprepared);
+}
+
 void CandidateMachine::note_stop() {
   if (role_.state() < RoleState::withdrawing || role_.is_cleaning_up()) return;
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -221,7 +240,9 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (!role_.is_healthy() && !CONCLAVE_PLANTED(unhealthy_leader_stays))
     return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
-  if (role_.state() == RoleState::leading && place_.is_asked()) return StopReason::hand_over;
+  if (role_.state() == RoleState::leading && place_.is_asked() && !awaits_preparation()) {
+    return StopReason::hand_over;
+  }
   return std::nullopt;
 }
 
@@ -266,6 +287,11 @@ void CandidateMachine::set_healthy(Moment moment, bool healthy) {
 void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial) {
   role_.set_rank(rank);
   position_.on_position(rank, serial);
+  advance(moment);
+}
+
+void CandidateMachine::set_notes(Moment moment, ServiceNotes notes) {
+  role_.set_notes(std::move(notes));
   advance(moment);
 }
 

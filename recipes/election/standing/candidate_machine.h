@@ -30,6 +30,7 @@ class CandidateMachine {
 
   void set_healthy(Moment moment, bool healthy);
   void set_rank(Moment moment, Rank rank, std::uint64_t serial = 0);
+  void set_notes(Moment moment, ServiceNotes notes);
   void on_report(Moment moment, Report report, Fence followed = {});
   void quit(Moment moment);
 
@@ -61,6 +62,8 @@ class CandidateMachine {
   void write_to_store(Instant now);
   void finish_if_due(Moment moment);
   Entry entry() const;
+  void prepare_hand_over();
+  bool awaits_preparation() const;
   void note_stop();
   bool may_finish(Moment moment);
   void end_at_deadline(Instant now);

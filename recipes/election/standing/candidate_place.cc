@@ -265,6 +265,7 @@ void CandidatePlace::catch_up(Instant now) {
   }
   cancelled_request_ = snapshot->request_revision;
   cancelled_as_ = kRequestBehind;
+  refusal_.clear();
   state_ = State::resuming;
   context_.actions.emplace_back(
       Remark{"the hand-over is cancelled: the successor has not caught up"});
@@ -349,6 +350,14 @@ void CandidatePlace::on_quit(Instant now) {
   give_by_ = std::min(give_by_, now + kGivingTimeout);
 }
 
+void CandidatePlace::refuse_request(const std::string& why) {
+  const Snapshot& snapshot = *snapshot_as_head();
+  cancelled_request_ = snapshot.request_revision;
+  // A candidate that preempts would repeat a request that was merely refused, at once and for ever.
+  cancelled_as_ = snapshot.pending_request()->by_operator ? kRequestRefused : kRequestCancelled;
+  refusal_ = why.empty() ? "it has failed" : why;
+}
+
 // Tells the asker why nothing comes of a request, and clears away those to earlier leaders.
 void CandidatePlace::answer_request(Instant now) {
   const Snapshot* snapshot = snapshot_as_head();
@@ -357,6 +366,7 @@ void CandidatePlace::answer_request(Instant now) {
   if (request != nullptr && role_.state() == CandidateRole::State::demotion_failed) {
     cancelled_request_ = snapshot->request_revision;
     cancelled_as_ = kRequestCancelled;
+    refusal_.clear();
   }
   const bool is_entering = request != nullptr && snapshot->may_enter(request->entry);
   const bool is_cancelled = snapshot->request_revision == cancelled_request_;
@@ -372,6 +382,7 @@ void CandidatePlace::answer_request(Instant now) {
   } else {
     Signal answer = *request;
     answer.outcome = is_cancelled ? cancelled_as_ : kRequestRefused;
+    if (is_cancelled) answer.refusal = refusal_;
     txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
   }
   request_ = context_.send(now, std::move(txn));

@@ -42,6 +42,8 @@ class CandidatePlace {
   // `may_campaign` it leaves the queue, whatever the verdict is.
   bool advance(session::Moment moment, const Verdict& verdict, bool may_campaign);
   void answer_request(Instant now);
+  // The service will not hand over for the pending request. Only while is_asked().
+  void refuse_request(const std::string& why);
   // Asks the leader for the turn if `preemption` says so.
   void preempt(Instant now, Preemption& preemption);
 
@@ -121,7 +123,8 @@ class CandidatePlace {
   Instant give_by_ = Instant::max();     // while is_giving(), it just leaves at this time
   std::int64_t cancelled_request_ = 0;   // the revision of a request that is not to be met
   std::string_view cancelled_as_;        // the outcome of that request
-  std::int64_t caught_up_request_ = 0;   // the revision of a request whose successor has all data
+  std::string refusal_;  // the service's reason for it; empty: the service has not refused it
+  std::int64_t caught_up_request_ = 0;  // the revision of a request whose successor has all data
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool is_recording_ = false;         // it has chosen itself, and waits until its term is stored

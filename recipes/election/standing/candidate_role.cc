@@ -20,7 +20,8 @@ CandidateRole::CandidateRole(CandidateContext& context)
       is_changing_(context.config.changing),
       awaits_rank_(context.config.changing),
       leftover_(context.config.inherits_demotion ? Leftover::inherited : Leftover::none),
-      preemption_(context.config.patience) {}
+      preemption_(context.config.patience),
+      notes_(context.config.notes) {}
 
 void CandidateRole::set_healthy(bool healthy) {
   // A service that comes back may have forgotten whom it follows.
@@ -67,6 +68,7 @@ Entry CandidateRole::entry(Entry entry) const {
   entry.rank = ranks_last_until_ ? std::nullopt : rank_;
   entry.changing = is_changing_;
   entry.preempts = context_.config.preempts;
+  entry.notes = notes_;
   entry.set_reason(reason());
   return entry;
 }
@@ -75,10 +77,17 @@ void CandidateRole::promote(const std::string& key, Fence fence) {
   CONCLAVE_CHECK(state_ == State::idle || CONCLAVE_PLANTED(stands_undemoted),
                  "a service is promoted only after its last demotion has succeeded");
   state_ = State::promoting;
+  preparation_.forget();
   end_guard();
   following_.on_promotion();
   context_.actions.emplace_back(
       Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
+}
+
+void CandidateRole::prepare(std::int64_t request, const std::string& successor) {
+  CONCLAVE_CHECK(state_ == State::leading, "only a service that leads prepares a hand-over");
+  if (!preparation_.begin(request)) return;
+  context_.actions.emplace_back(Order{.kind = Order::Kind::prepare, .value = successor});
 }
 
 void CandidateRole::clean_up(Fence fence) {
@@ -199,7 +208,12 @@ void CandidateRole::on_report(Instant now, Report report) {
     case Report::guarded:
       if (has_guard_order()) guard_ = Guard::confirmed;
       return;
+    case Report::prepared:
+    case Report::preparation_failed:
+      return preparation_.on_answer(report == Report::prepared);
     case Report::work_ended:
+    case Report::detached:
+    case Report::detach_failed:
       return;
   }
 }

@@ -4,8 +4,11 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "conclave/base/backoff.h"
+#include "conclave/election/service/notes.h"
+#include "conclave/election/service/preparation.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/following.h"
 #include "conclave/election/standing/succession.h"
@@ -29,11 +32,14 @@ class CandidateRole {
 
   void set_healthy(bool healthy);
   void set_rank(Rank rank);
+  void set_notes(ServiceNotes notes) { notes_ = std::move(notes); }
   void on_report(Instant now, Report report);
   void lift_penalty_if_due(Instant now);
 
   // Only while idle.
   void promote(const std::string& key, Fence fence);
+  // Orders the preparation for that hand-over, unless it has begun. Only while leading.
+  void prepare(std::int64_t request, const std::string& successor);
   // Begins the demotion, or makes a demotion that has begun more urgent. Not while idle.
   void demote(Instant now, StopReason reason);
   // `is_withdrawn`: the store no longer announces the service as leader.
@@ -60,6 +66,8 @@ class CandidateRole {
   bool is_guarded() const { return guard_ == Guard::confirmed; }
   // Whether the demotion is not that of a term.
   bool is_cleaning_up() const { return leftover_ == Leftover::demoting; }
+  const ServiceNotes& notes() const { return notes_; }
+  const Preparation& preparation() const { return preparation_; }
   const Following& following() const { return following_; }
   // Whether a promotion, a demotion or an attempt to follow may be changing the service's data now.
   bool runs_hook() const;
@@ -110,6 +118,8 @@ class CandidateRole {
   Backoff rests_{std::chrono::seconds(1), std::chrono::seconds(30)};
   Preemption preemption_;
   Following following_;
+  Preparation preparation_;
+  ServiceNotes notes_;
   Guard guard_ = Guard::none;
   Instant guarded_until_{};  // valid while has_guard_order()
 };

@@ -113,6 +113,10 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("hindrance", reason_text);
   reason = stored_reason(code, reason_text);
   codec.if_set("knows_pauses", knows_pauses);
+  codec.if_set("warnings", notes.warnings);
+  codec.if_set("check_error", notes.check_error);
+  codec.if_set("hook_error", notes.hook_error);
+  codec.if_set("leader_unreachable", notes.cannot_reach_leader);
   codec.if_set("candidate", candidate);
   codec.if_set("must_follow", must_follow);
   codec.if_set("may_pause", may_pause);
@@ -171,6 +175,7 @@ void Signal::describe(session::FieldCodec& codec) {
   codec.if_set("entry", entry);
   codec.if_set("force", force);
   codec.if_set("caught_up", has_caught_up);
+  codec.if_set("refusal", refusal);
 }
 
 std::string Signal::encode() const {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/election/rules/reason.h"
+#include "conclave/election/service/notes.h"
 #include "conclave/election/standing/memory.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/queue.h"
@@ -70,6 +71,7 @@ struct Entry {
   Reason reason = Reason::none;  // why it stays out of the queue
   std::string reason_text{};     // the same in words
   bool knows_pauses = true;      // false for release 0.2.0
+  ServiceNotes notes{};          // `refusal` and `cannot_demote` are not stored
 
   // The rest is set only by a candidate that the cluster remembers.
   std::string candidate{};   // see candidate_id()
@@ -125,6 +127,7 @@ struct Signal {
   std::string entry{};
   bool force = false;          // no maximum lag applies to that successor
   bool has_caught_up = false;  // that successor has reached the leader's final position
+  std::string refusal{};       // why the leader's service has not prepared for the hand-over
 
   // Of a request: what its successor is told with the turn.
   Signal given() const;
@@ -132,9 +135,10 @@ struct Signal {
   std::string encode() const;
   static std::optional<Signal> decode(std::string_view value);
 };
-// The successor could not be given the turn; the leader has not stopped.
+// The successor could not be given the turn, or the leader's service has refused. The leader has
+// not stopped.
 inline constexpr std::string_view kRequestRefused = "refused";
-// The leader's demotion has failed.
+// The leader's demotion has failed, or its service has refused a preemption.
 inline constexpr std::string_view kRequestCancelled = "cancelled";
 // The successor has not reached the leader's final position in time.
 inline constexpr std::string_view kRequestBehind = "behind";

@@ -259,6 +259,10 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
 std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_request) const {
   const Place& leader = snapshot.queue.front();
   const std::string outcome = has_request ? snapshot.request.value().outcome : "";
+  if (has_request && !snapshot.request.value().refusal.empty()) {
+    return "before-hand-over has failed on " + leader.label() + ": " +
+           snapshot.request.value().refusal + "; the leader stays, and --force skips that hook";
+  }
   if (outcome == kRequestCancelled ||
       (!has_request && leader.entry && leader.entry->reason == Reason::demotion_fails)) {
     return "the demotion of " + leader.label() +

@@ -39,6 +39,12 @@ struct Order {
     // or `valid_until` comes near, and does not report that. The order comes again with later
     // times, until `lead`, `clean_up` or `let_go`.
     guard,
+    // Stop taking data from the former leader. An attempt to follow is terminated first. A later
+    // order to follow, lead, clean up or guard cancels this one, which then gets no answer.
+    detach,
+    // A hand-over to the candidate `value` is planned. The service goes on leading, and answers
+    // with Report::prepared or `preparation_failed`, unless its term stops first.
+    prepare,
   };
   Kind kind = Kind::wait;
   StopReason reason = StopReason::quit;
@@ -68,6 +74,10 @@ enum class Report : std::uint8_t {
   guarded,            // answers Order::Kind::guard
   demotion_given_up,  // takes the place of `demoted`; see Order::insists
   waiting,            // comes once for each Order::Kind::wait, when no attempt to follow is running
+  detached,
+  detach_failed,  // the service repeats it
+  prepared,
+  preparation_failed,  // the service refuses the hand-over
 };
 
 }  // namespace conclave::election

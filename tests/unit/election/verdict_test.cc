@@ -38,6 +38,7 @@ struct Machine {
   bool reading_fails = false;
   bool has_just_started = false;
   bool never_leads = false;
+  bool cannot_demote = false;
 };
 
 struct Row {
@@ -71,6 +72,9 @@ const std::vector<Row>& rows() {
 
       // What keeps a candidate out, whatever the others do.
       {"b's check fails", {{"b", 990, Is::unhealthy}}, "stay out: not healthy"},
+      {"b's on-demote cannot start",
+       {{.name = "b", .position = 990, .cannot_demote = true}},
+       "stay out: its on-demote cannot start"},
       {"b has --never-lead",
        {{.name = "b", .position = 990, .never_leads = true}},
        "stay out: it never leads"},
@@ -154,6 +158,7 @@ Entry entry_of(const Machine& machine, const Row& row) {
   entry.key = machine.name;
   entry.must_follow = true;
   entry.never_leads = machine.never_leads;
+  entry.notes.cannot_demote = machine.cannot_demote;
   entry.max_lag = row.max_lag;
   entry.position = machine.position;
   entry.is_unread = machine.reading_fails;

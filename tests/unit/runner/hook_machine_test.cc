@@ -19,11 +19,12 @@ class HookMachineTest : public testing::Test {
 
   std::string did() {
     constexpr const char* kKinds[] = {"start ", "ask ", "terminate ", "kill "};
-    constexpr const char* kJobs[] = {"promote", "follow", "demote", "command"};
-    constexpr const char* kReports[] = {"promoted",   "promotion_failed",  "out_of_time",
-                                        "work_ended", "demotion_failed",   "demoted",
-                                        "followed",   "following_failed",  "let_go",
-                                        "guarded",    "demotion_given_up", "waiting"};
+    constexpr const char* kJobs[] = {"promote", "follow", "demote", "command", "detach", "prepare"};
+    constexpr const char* kReports[] = {
+        "promoted",        "promotion_failed", "out_of_time",       "work_ended",
+        "demotion_failed", "demoted",          "followed",          "following_failed",
+        "let_go",          "guarded",          "demotion_given_up", "waiting",
+        "detached",        "detach_failed",    "prepared",          "preparation_failed"};
     std::string text;
     for (const HookAction& action : machine_.take_actions()) {
       if (!text.empty()) text += ", ";
@@ -42,6 +43,10 @@ class HookMachineTest : public testing::Test {
   }
   std::string stop(Duration time, StopReason reason) {
     machine_.on_order(at(time), {.kind = Kind::stop, .reason = reason});
+    return did();
+  }
+  std::string order(Duration time, Kind kind) {
+    machine_.on_order(at(time), {.kind = kind, .valid_until = at(time + 9s)});
     return did();
   }
   std::string wake(Duration expected) {
@@ -74,6 +79,55 @@ TEST_F(HookMachineTest, DemotionStartsInTimeEndsAtTheDeadlineAndIsRepeated) {
   EXPECT_EQ(wake(20400ms), "start demote");
   EXPECT_EQ(end(21s, HookJob::demote), "demoted");
   EXPECT_EQ(machine_.timer(), Instant::max());
+}
+
+TEST_F(HookMachineTest, ProgressMovesTheTimeLimit) {
+  begin();
+  machine_.extend(at(0s), at(1h));
+  machine_.on_progress(at(50s));
+  EXPECT_EQ(machine_.exceeded_limit(), std::nullopt);
+  EXPECT_EQ(wake(110s), "terminate promote");
+  EXPECT_EQ(machine_.exceeded_limit(), 60s);
+}
+
+TEST_F(HookMachineTest, ProgressDoesNotMoveTheDeadline) {
+  promote();
+  EXPECT_EQ(stop(1s, StopReason::hand_over), "start demote");
+  EXPECT_EQ(machine_.stop_reason(), StopReason::hand_over);
+  machine_.on_progress(at(7s));
+  EXPECT_EQ(wake(8s), "kill demote");
+  EXPECT_EQ(machine_.stop_reason(), StopReason::out_of_time);
+}
+
+TEST_F(HookMachineTest, PreparationIsAnsweredAndYieldsToADemotion) {
+  promote();
+  EXPECT_EQ(order(1s, Kind::prepare), "start prepare");
+  EXPECT_EQ(end(2s, HookJob::prepare, false), "preparation_failed");
+  EXPECT_EQ(order(2s, Kind::prepare), "start prepare");
+  EXPECT_EQ(end(3s, HookJob::prepare), "prepared");
+  EXPECT_EQ(order(3s, Kind::prepare), "start prepare");
+  EXPECT_EQ(wake(7s), "out_of_time, kill prepare");
+  EXPECT_EQ(end(7s, HookJob::prepare), "start demote");
+}
+
+TEST_F(HookMachineTest, DetachingWaitsForTheFollowHookAndIsRepeated) {
+  EXPECT_EQ(order(0s, Kind::follow), "start follow");
+  EXPECT_EQ(order(1s, Kind::detach), "terminate follow");
+  EXPECT_EQ(end(2s, HookJob::follow), "start detach");
+  EXPECT_EQ(end(2s, HookJob::detach, false), "detach_failed");
+  EXPECT_EQ(order(2s, Kind::wait), "waiting");
+  EXPECT_EQ(wake(2200ms), "start detach");
+  EXPECT_EQ(end(3s, HookJob::detach), "detached");
+  EXPECT_EQ(machine_.timer(), Instant::max());
+}
+
+TEST_F(HookMachineTest, DetachingThatALaterOrderHasCancelledIsNotReported) {
+  EXPECT_EQ(order(0s, Kind::detach), "start detach");
+  EXPECT_EQ(order(1s, Kind::follow), "terminate detach");
+  EXPECT_EQ(order(1s, Kind::detach), "");
+  EXPECT_EQ(end(2s, HookJob::detach), "start detach");
+  EXPECT_EQ(order(2s, Kind::lead), "terminate detach");
+  EXPECT_EQ(end(3s, HookJob::detach), "start promote");
 }
 
 TEST_F(HookMachineTest, FailedPromotionIsDemoted) {

@@ -1,0 +1,111 @@
+#include "conclave/runner/health/hook_report.h"
+
+#include <algorithm>
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+#include "conclave/base/text/utf8.h"
+
+namespace conclave::runner {
+namespace {
+
+constexpr std::size_t kReportLineBytesMax = 1024;
+// Scripts use the low numbers for redirections of their own.
+constexpr int kLowestReportFd = 60;
+
+void add_warning(std::vector<std::string>& warnings, const std::string& text) {
+  if (text.empty() || warnings.size() >= HookReport::kWarningsMax) return;
+  if (std::ranges::find(warnings, text) == warnings.end()) warnings.push_back(text);
+}
+
+}  // namespace
+
+bool HookReport::add_line(std::string_view line) {
+  line = trimmed(line);
+  const std::string_view word = take_until(line, ' ');
+  const std::string text = printable(as_utf8(trimmed(line).substr(0, kTextBytesMax)));
+  if (word == "error") {
+    error = text;
+  } else if (word == "warning") {
+    add_warning(warnings, text);
+  } else if (word == "leader-unreachable") {
+    cannot_reach_leader = true;
+  } else if (word == "progress") {
+    has_progress = true;
+  } else {
+    return false;
+  }
+  return true;
+}
+
+void HookReport::add(const HookReport& other) {
+  for (const std::string& text : other.warnings) add_warning(warnings, text);
+  cannot_reach_leader = cannot_reach_leader || other.cannot_reach_leader;
+}
+
+std::string HookReport::lines() const {
+  std::string text = "error " + error + "\n";
+  for (const std::string& warning : warnings) text += "warning " + warning + "\n";
+  return cannot_reach_leader ? text + "leader-unreachable\n" : text;
+}
+
+std::vector<std::string> LineBuffer::add(std::string_view bytes) {
+  std::vector<std::string> lines;
+  while (!bytes.empty()) {
+    const bool is_whole = bytes.find('\n') != std::string_view::npos;
+    partial_ += take_until(bytes, '\n').substr(0, kReportLineBytesMax - partial_.size());
+    if (is_whole) lines.push_back(take_rest());
+  }
+  return lines;
+}
+
+ReportFile::ReportFile() {
+  const UniqueFd made(::memfd_create("report", MFD_CLOEXEC));
+  file_ = UniqueFd(::fcntl(made.get(), F_DUPFD, kLowestReportFd));
+  const std::string path = "/dev/fd/" + std::to_string(file_.get());
+  if (::access(path.c_str(), W_OK) == 0) path_ = path;
+}
+
+void ReportFile::stop_passing_on() const {
+  ::fcntl(file_.get(), F_SETFD, FD_CLOEXEC);
+}
+
+ReportFile::Environment ReportFile::named_in(Environment environment) const {
+  environment.emplace_back("CONCLAVE_REPORT", path_);
+  return environment;
+}
+
+bool ReportFile::has_new_progress() {
+  read_new_lines();
+  return std::exchange(report_.has_progress, false);
+}
+
+HookReport ReportFile::take() {
+  read_new_lines();
+  report_.add_line(buffer_.take_rest());
+  if (offset_ != 0 && ::ftruncate(file_.get(), 0) == 0) offset_ = 0;
+  return std::exchange(report_, {});
+}
+
+void ReportFile::read_new_lines() {
+  // The hook guardian has deadlines to keep, however much a hook writes.
+  constexpr off_t kBacklogBytesMax = 65536;
+  const off_t end = ::lseek(file_.get(), 0, SEEK_END);
+  // A hook that writes with > in the place of >> empties the file.
+  if (end < offset_) offset_ = 0;
+  offset_ = std::max(offset_, end - kBacklogBytesMax);
+  if (end <= offset_) return;
+  std::string bytes(static_cast<std::size_t>(end - offset_), '\0');
+  const ssize_t size = ::pread(file_.get(), bytes.data(), bytes.size(), offset_);
+  if (size <= 0) return;
+  offset_ += size;
+  bytes.resize(static_cast<std::size_t>(size));
+  for (const std::string& line : buffer_.add(bytes)) report_.add_line(line);
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,159 @@
+#include "conclave/runner/health/monitor.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstddef>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "conclave/base/os/stop.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+#include "conclave/runner/guardian/notice.h"
+
+namespace conclave::runner {
+namespace {
+
+// A question fits into an empty pipe, so writing it never blocks.
+constexpr std::size_t kQuestionLeaderBytesMax = 2048;
+
+std::size_t unread_bytes(const UniqueFd& pipe) {
+  int size = 0;
+  return ::ioctl(pipe.get(), FIONREAD, &size) == 0 ? static_cast<std::size_t>(size) : 0;
+}
+
+// Does not block, as long as nobody else reads from the pipe.
+std::string take_unread(const UniqueFd& pipe) {
+  std::string bytes(unread_bytes(pipe), '\0');
+  const ssize_t size = bytes.empty() ? 0 : ::read(pipe.get(), bytes.data(), bytes.size());
+  bytes.resize(static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  return bytes;
+}
+
+}  // namespace
+
+bool MonitorAnswer::take_line(std::string_view line) {
+  line = trimmed(line);
+  const std::string_view word = take_until(line, ' ');
+  const auto number = parse_integer<std::int64_t>(trimmed(line));
+  if ((word != "ok" && word != "fail" && word != "check") || (!number && trimmed(line) != "-")) {
+    return false;
+  }
+  health = word == "ok" ? Health::ok : word == "fail" ? Health::fail : Health::check;
+  position = number ? std::optional<std::int64_t>(*number) : std::nullopt;
+  return true;
+}
+
+Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Environment environment,
+                                 std::span<char> command_line) {
+  Pipe questions;
+  Pipe answers;
+  for (Pipe* pipe : {&questions, &answers}) {
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC) != 0) return errno_error("cannot make a pipe", errno);
+    *pipe = {UniqueFd(ends[0]), UniqueFd(ends[1])};
+  }
+  // The line inherits the standard input and output that its guardian was forked with.
+  const UniqueFd own_input(::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+  const UniqueFd own_output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
+  if (!own_input.valid() || !own_output.valid()) return errno_error("cannot make a pipe", errno);
+  ::dup2(questions.read_end.get(), STDIN_FILENO);
+  ::dup2(answers.write_end.get(), STDOUT_FILENO);
+  auto guarded = GuardedCommand::prepare(
+      {"/bin/sh", "-c", line}, {.repeated = true, .outlasts_readers = true}, command_line);
+  ::dup2(own_input.get(), STDIN_FILENO);
+  ::dup2(own_output.get(), STDOUT_FILENO);
+  if (!guarded) return guarded.error();
+  // Its reports go to standard output. The variable is for code that it shares with other hooks.
+  environment.emplace_back("CONCLAVE_REPORT", "/dev/null");
+  return Monitor(*std::move(guarded), std::move(questions), std::move(answers), std::move(name),
+                 std::move(environment));
+}
+
+MonitorAnswer Monitor::ask(std::string_view role, std::string_view leader, Duration timeout,
+                           const std::stop_token& stop) {
+  const Instant deadline = BootClock::now() + timeout;
+  if (state_ != State::running && !start(deadline, stop)) return {};
+  // What it has printed without a question says nothing about this round.
+  take_unread(answers_.read_end);
+  const std::string question = std::string(role) + " " +
+                               printable(std::string(leader.substr(0, kQuestionLeaderBytesMax))) +
+                               "\n";
+  Result<MonitorAnswer> answer = Error{Errc::io, "cannot be asked"};
+  if (::write(questions_.write_end.get(), question.data(), question.size()) > 0) {
+    answer = await_answer(deadline, stop);
+  }
+  if (answer) {
+    has_answered_ = true;
+    told_.clear();
+    pauses_.reset();
+    return *std::move(answer);
+  }
+  line_.terminate();
+  state_ = State::ending;
+  if (stop.stop_requested()) return {};
+  if (answer.error().code == Errc::timed_out && has_answered_) {
+    return {.health = MonitorAnswer::Health::fail,
+            .report = {.error = "no answer within " + go_duration(timeout)}};
+  }
+  start_at_ = BootClock::now() + pauses_.next();
+  if (std::exchange(told_, answer.error().message) != answer.error().message) {
+    remark(name_ + " " + told_ + "; using check and priority-from until it works");
+  }
+  return {};
+}
+
+bool Monitor::start(Instant deadline, const std::stop_token& stop) {
+  if (BootClock::now() < start_at_) return false;
+  if (state_ == State::ending) {
+    line_.end_now();
+    // One that hangs in the kernel must not use up the time of the hooks that stand in for it.
+    const Instant soon = BootClock::now() + std::chrono::milliseconds(200);
+    if (!await_end(line_, stop, std::min(deadline, soon))) return false;
+  }
+  take_unread(questions_.read_end);
+  take_unread(answers_.read_end);
+  start_once(line_, environment_);
+  state_ = State::running;
+  return true;
+}
+
+Result<MonitorAnswer> Monitor::await_answer(Instant deadline, const std::stop_token& stop) {
+  const StopEvent stopped(stop);
+  MonitorAnswer answer;
+  LineBuffer buffer;
+  for (;;) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(
+        std::clamp<Duration>(deadline - BootClock::now(), Duration(0), std::chrono::minutes(1)));
+    pollfd sources[3] = {
+        {answers_.read_end.get(), POLLIN, 0}, {line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
+    ::poll(sources, 3, static_cast<int>(left.count()));
+    for (const std::string& line : buffer.add(take_unread(answers_.read_end))) {
+      if (trimmed(line).empty() || answer.report.add_line(line)) continue;
+      if (!answer.take_line(line)) {
+        return Error{Errc::io, "has printed \"" + printable(line.substr(0, 60)) +
+                                   "\" in the place of an answer"};
+      }
+      if (unread_bytes(questions_.read_end) == 0) return answer;
+      return Error{Errc::io, "has answered before it has read the question"};
+    }
+    if (line_.poll_end()) return Error{Errc::io, "has ended"};
+    if (stop.stop_requested() || BootClock::now() >= deadline) {
+      return Error{Errc::timed_out, "has not answered in time"};
+    }
+  }
+}
+
+void Monitor::stop() {
+  if (state_ == State::stopped) return;
+  line_.terminate();
+  await_end(line_, {}, BootClock::now() + 2 * KillSchedule::kGrace);
+  state_ = State::ending;
+}
+
+}  // namespace conclave::runner

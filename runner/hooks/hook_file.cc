@@ -1,0 +1,99 @@
+#include "conclave/runner/hooks/hook_file.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+
+namespace conclave::runner {
+namespace {
+
+// Takes a word as the kernel does from the line "#!", for which a carriage return is no blank.
+std::string take_word(std::string_view& text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  const std::string_view word = text.substr(0, text.find_first_of(" \t"));
+  text.remove_prefix(word.size());
+  return std::string(word);
+}
+
+bool is_executable_file(const std::string& path) {
+  struct stat status {};
+  return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
+         ::access(path.c_str(), X_OK) == 0;
+}
+
+// Empty: no folder of PATH has it.
+std::string found_in_path(const std::string& program) {
+  const char* const set = ::secure_getenv("PATH");
+  for (const std::string_view folder : split_at(
+           set != nullptr ? set : "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+           ':')) {
+    std::string path = std::string(folder.empty() ? "." : folder) + "/" + program;
+    if (is_executable_file(path)) return path;
+  }
+  return {};
+}
+
+// Empty if the file cannot be read, which a binary does not need.
+std::string first_line_of(const std::string& path) {
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  char bytes[256];
+  const ssize_t size = ::read(file.get(), bytes, sizeof(bytes));
+  std::string_view text(bytes, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  return std::string(take_until(text, '\n'));
+}
+
+std::string why_interpreter_cannot_start(std::string_view line) {
+  const bool has_crlf = line.ends_with('\r');
+  std::string interpreter = take_word(line);
+  if (interpreter.empty()) return {};
+  bool is_found = is_executable_file(interpreter);
+  if (is_found && interpreter.ends_with("/env")) {
+    interpreter = take_word(line);
+    // With options or variables, only env knows what it runs.
+    if (interpreter.empty() || interpreter[0] == '-' || interpreter.find('=') != line.npos)
+      return {};
+    is_found = interpreter.find('/') != line.npos ? is_executable_file(interpreter)
+                                                  : !found_in_path(interpreter).empty();
+  }
+  // Perl and Python accept a carriage return after their options, but a shell does not.
+  if (has_crlf && (interpreter.ends_with('\r') || interpreter.ends_with("sh"))) {
+    return "has Windows line ends (CRLF)";
+  }
+  return is_found ? "" : "needs the interpreter " + printable(interpreter) + ", which is missing";
+}
+
+}  // namespace
+
+std::optional<std::string> program_of(const std::string& line) {
+  std::string_view rest = trimmed(line);
+  if (rest.find_first_of(";&|\n") != rest.npos) return std::nullopt;
+  std::string word = take_word(rest);
+  if (word == "exec") word = take_word(rest);
+  if (word.find_first_of("$`'\"\\=<>(){}[]*?~#!") != word.npos) return std::nullopt;
+  // Any other word may be one of the shell's own commands.
+  if (word == "." || word.find_first_of("./") == word.npos) return std::nullopt;
+  return word;
+}
+
+std::string why_cannot_start(const std::string& program) {
+  const std::string path = program.find('/') != program.npos ? program : found_in_path(program);
+  if (path.empty()) return "is not in PATH";
+  if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) return "does not exist";
+  if (!is_executable_file(path)) return "is not an executable file";
+  const std::string line = first_line_of(path);
+  return line.starts_with("#!") ? why_interpreter_cannot_start(std::string_view(line).substr(2))
+                                : "";
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,44 @@
+#include "conclave/runner/hooks/note_keeper.h"
+
+#include <algorithm>
+
+namespace conclave::runner {
+
+void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
+  // A round that fails may end before it gets to its warnings.
+  if (report.error.empty() || !report.warnings.empty()) of_check_ = report;
+  rounds_without_leader_ =
+      report.cannot_reach_leader ? std::min(rounds_without_leader_ + 1, fall_) : 0;
+  if (is_healthy) check_error_.clear();
+  if (!is_healthy && !report.error.empty()) check_error_ = report.error;
+}
+
+void NoteKeeper::on_hook_end(HookJob job, const HookReport& report) {
+  if (job == HookJob::prepare) {
+    refusal_ = report.error;
+    return;
+  }
+  of_hook_ = report;
+  if (!report.error.empty()) {
+    hook_error_ = std::string(hook_name(job)) + ": " + report.error;
+    failed_job_ = job;
+  } else if (job == failed_job_ || job == HookJob::promote || job == HookJob::follow) {
+    // The demotion after a failed promotion must not hide why that has failed.
+    hook_error_.clear();
+  }
+}
+
+election::ServiceNotes NoteKeeper::notes() const {
+  HookReport all;
+  all.add({.warnings = flaws_.texts});
+  all.add(of_hook_);
+  all.add(of_check_);
+  return {.warnings = all.warnings,
+          .check_error = check_error_,
+          .hook_error = hook_error_,
+          .refusal = refusal_,
+          .cannot_reach_leader = rounds_without_leader_ >= fall_,
+          .cannot_demote = flaws_.cannot_demote};
+}
+
+}  // namespace conclave::runner

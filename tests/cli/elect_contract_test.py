@@ -1,0 +1,295 @@
+"""What docs/hooks.md promises to those who write hooks, on real processes."""
+import signal
+import time
+
+from elect_test import A, B, C, Candidates
+from rig import PEERS, Process
+
+# Answers with the file VALUE.answer, and hangs while VALUE.monitor.hangs exists.
+MONITOR = """echo "$CONCLAVE_VALUE monitor starts" >> events
+while read -r role leader; do
+  echo "$CONCLAVE_VALUE asked $role $leader" >> events
+  while [ -e "$CONCLAVE_VALUE.monitor.hangs" ]; do sleep 0.05; done
+  cat "$CONCLAVE_VALUE.answer" || exit
+done"""
+REPORT = '>> "$CONCLAVE_REPORT"'
+
+
+class Folders(Candidates):
+    def write(self, name: str, text: str) -> None:
+        """Atomically, because a hook may be reading the file."""
+        fresh = self.folder / "fresh"
+        fresh.write_bytes(text.encode())
+        fresh.chmod(0o755)
+        fresh.rename(self.folder / name)
+
+    def hooks(self, name: str = "hooks", **scripts: str) -> str:
+        (self.folder / name).mkdir()
+        for hook, text in scripts.items():
+            self.write(f"{name}/{hook.replace('_', '-')}", f"#!/bin/sh\n{text}\n")
+        return name
+
+    def database(self, **scripts: str) -> str:
+        return self.hooks(**{"on_leader": "sh hook lead", "on_follower": "sh hook follow", "on_demote": "sh hook demote",
+                             **scripts})
+
+    def monitored(self, monitor: str = MONITOR, **scripts: str) -> str:
+        for value in (A, B):
+            self.write(f"{value}.answer", "ok 5\n")
+        return self.database(monitor=monitor, check="sh hook check", priority_from="sh hook position; echo 1", **scripts)
+
+    def campaign(self, value: str, *flags: object) -> Process:
+        return self.conclave("elect", "db", value, "--stay", "--ttl", self.ttl, "--register", "db", *flags)
+
+    def two(self, folder: str, *flags: object) -> tuple[Process, Process]:
+        flags = ("--hooks", folder, "--check-interval", "100ms", *flags)
+        first = self.campaign(A, *flags)
+        self.serves("db", A)
+        second = self.campaign(B, *flags)
+        self.serves("db-replica", B)
+        return first, second
+
+    def logged(self) -> str:
+        return (self.folder / "log").read_text()
+
+    def logs(self, text: str) -> None:
+        self.until(text, lambda: text in self.logged())
+
+    def rounds_pass(self, value: str, count: int = 5) -> None:
+        self.sees(f"{value} asked", len(self.events(f"{value} asked")) + count)
+
+    def lists(self, text: str) -> None:
+        self.until(text, lambda: text in self.ask("elect", "db", "--list").stdout)
+
+
+class OnConclaved(Folders):
+    def test_a_monitor_replaces_the_check_and_the_position(self) -> None:
+        self.two(self.monitored())
+        self.sees(f"{A} asked leader {A}")
+        self.sees(f"{B} asked follower {A}")
+        self.write(f"{A}.answer", "ok 4711\n")
+        self.lists("4711")
+        positions = self.events(f"{A} position")
+        self.rounds_pass(A)
+        self.assertEqual(self.events(f"{A} position"), positions)
+        self.assertEqual(self.events(f"{A} check"), [])
+        self.write(f"{A}.answer", "error the disk is on fire\nfail 4711\n")
+        self.serves("db", B)
+        self.logs("not healthy: the disk is on fire")
+        self.assertEqual(len(self.events(f"{A} monitor starts")), 1)
+
+    def test_a_monitor_leaves_a_round_to_the_files(self) -> None:
+        self.two(self.monitored())
+        self.write(f"{A}.answer", "check -\n")
+        self.sees(f"{A} check begins", 3)
+        self.sees(f"{A} position begins", 3)
+        self.touch(f"{A}.check.fails")
+        self.serves("db", B)
+
+    def test_a_monitor_that_hangs_fails_the_check_and_is_restarted(self) -> None:
+        self.two(self.monitored(), "--check-timeout", "1s")
+        self.touch(f"{A}.monitor.hangs")
+        self.serves("db", B)
+        self.logs("not healthy: no answer within 1s")
+        self.remove(f"{A}.monitor.hangs")
+        self.serves("db-replica", A)
+        self.assertGreater(len(self.events(f"{A} monitor starts")), 1)
+
+    def test_a_monitor_that_exits_or_prints_nonsense_deposes_nobody(self) -> None:
+        self.two(self.monitored(), "--fall", 1, "--check-timeout", "30s")
+        self.write(f"{A}.answer", "ok lots\n")
+        self.logs('has printed "ok lots"')
+        self.remove(f"{A}.answer")
+        self.logs("the monitor has ended")
+        self.write(f"{A}.answer", "ok 4711\n")
+        self.lists("4711")
+        self.assertEqual(self.events(f"{A} demote"), [])
+
+    def test_a_position_that_was_not_asked_for_is_not_used(self) -> None:
+        self.campaign(A, "--hooks", self.monitored("while echo ok 4711; do sleep 0.01; done"))
+        self.logs("before it has read the question")
+        self.serves("db", A)
+        self.assertNotIn("4711", self.ask("elect", "db", "--list").stdout)
+
+    def test_an_answer_from_before_a_hook_chooses_no_leader(self) -> None:
+        """B's follow hook rewinds it, while its monitor sits on the position from before."""
+        monitor = ('while read -r _; do read -r answer < "$CONCLAVE_VALUE.answer"; sh hook asked; echo "$answer"; done')
+        folder = self.monitored(monitor)
+        self.write(f"{folder}/priority-from", '#!/bin/sh\ncut -c 4- "$CONCLAVE_VALUE.answer"\n')
+        self.write(f"{B}.answer", "ok 4711\n")
+        self.touch(f"{B}.follow.hangs")
+        flags = ("--hooks", folder, "--check-interval", "100ms", "--check-timeout", "60s")
+        self.campaign(A, *flags)
+        self.serves("db", A)
+        self.campaign(B, *flags, "--preempt")
+        self.sees(f"{B} follow begins")
+        self.touch(f"{B}.asked.hangs")
+        self.until("a question is open", lambda: self.events(f"{B} asked")[-1].endswith("begins"))
+        self.write(f"{B}.answer", "ok 3\n")
+        self.remove(f"{B}.follow.hangs")
+        self.lists("priority 3")
+        self.remove(f"{B}.asked.hangs")
+        self.rounds_pass(B, 60)
+        self.assertEqual(self.events(f"{A} demote"), [])
+
+    def test_a_monitor_ends_with_its_candidate(self) -> None:
+        folder = self.monitored('sleep 600 & echo $! > "$CONCLAVE_VALUE.pid"\n' + MONITOR)
+        for value, process, how in zip((A, B), self.two(folder), (signal.SIGKILL, signal.SIGTERM)):
+            child = self.folder.joinpath("/proc", (self.folder / f"{value}.pid").read_text().strip())
+            self.assertTrue(child.exists())
+            process.send_signal(how)
+            self.until("the monitor's child has ended", lambda: not child.exists())
+
+    def test_a_folder_may_have_some_other_script_named_monitor(self) -> None:
+        folder = self.monitored("sleep 600")
+        self.write(f"{folder}/on-detach.sh", "")
+        self.two(folder, "--fall", 1)
+        self.logs("the monitor has not answered in time")
+        self.do("elect", "db", "--step-down")
+        self.serves("db", B)
+        self.assertNotIn("not healthy", self.logged())
+
+    def test_a_slow_check_gets_a_quarter_of_the_ttl(self) -> None:
+        self.ttl = 120
+        self.campaign(A, "--hooks", self.database(check="sleep 3"), "--fall", 1)
+        self.campaign(B, "--check", "sleep 3", "--check-timeout", "2s", "--fall", 1)
+        self.serves("db", A)
+        self.logs("not healthy: the check has not ended in time")
+
+    def test_progress_moves_the_time_limit(self) -> None:
+        work = f"while [ -e works ]; do echo progress {REPORT}; sleep 0.1; done; echo error redo is stuck {REPORT}; sleep 600"
+        self.touch("works")
+        self.campaign(A, "--hooks", self.database(on_leader=f"sh hook lead; {work}"), "--hook-timeout", "2s")
+        self.sees(f"{A} lead")
+        time.sleep(4)  # twice the limit
+        self.assertEqual(self.events(f"{A} demote"), [])
+        self.remove("works")
+        self.sees(f"{A} demote")
+        self.logs("--on-leader was cut short after 2s without progress; --hook-timeout sets that limit: redo is stuck")
+
+    def test_a_demotion_is_told_its_reason(self) -> None:
+        folder = self.database(on_demote='echo "$CONCLAVE_VALUE because $CONCLAVE_REASON" >> events', check="sh hook check")
+        first, _ = self.two(folder)
+        self.do("elect", "db", "--step-down")
+        self.serves("db-replica", A)
+        self.touch(f"{B}.check.fails")
+        self.serves("db", A)
+        first.kill()
+        self.sees(f"{A} because cut-off")
+        self.assertEqual([line for line in self.events() if "because" in line],
+                         [f"{A} because hand-over", f"{B} because unhealthy", f"{A} because cut-off"])
+
+    def test_two_folders(self) -> None:
+        address = self.hooks("address", on_leader="sh hook add", on_follower="sh hook drop", on_demote="sh hook release",
+                             check="sh hook link")
+        self.two(self.monitored(), "--hooks", address)
+
+        def steps(value: str) -> list[str]:
+            words = [line.split()[1] for line in self.events(value) if line.endswith("begins")]
+            return [word for word in words if word not in ("link", "position")]
+        self.assertEqual((steps(A), steps(B)), (["lead", "add"], ["drop", "follow"]))
+        self.touch(f"{A}.release.hangs")
+        self.touch(f"{A}.link.fails")
+        self.logs("not healthy: address: the check has ended with 1")
+        self.sees(f"{A} demote {A}")
+        self.assertEqual(steps(A)[2:4], ["release", "demote"])
+        self.touch(f"{A}.release.fails")
+        self.remove(f"{A}.release.hangs")
+        self.logs("--on-demote has ended with 1")
+        self.remove(f"{A}.release.fails")
+        self.serves("db", B)
+
+    def test_a_later_folder_still_replaces_one_of_its_kind(self) -> None:
+        shipped = self.hooks("shipped", on_leader="sh hook shipped", priority_from="echo 1")
+        self.campaign(A, "--hooks", "missing", "--hooks", shipped, "--hooks", self.database(priority_from="echo 2"))
+        self.serves("db", A)
+        self.assertEqual(self.events(f"{A} shipped"), [])
+        self.assertIn("--hooks hooks replaces shipped", self.logged())
+        self.assertIn("going on without that folder", self.logged())
+
+    def test_hooks_that_cannot_start_or_are_misspelt_get_a_warning(self) -> None:
+        folder = self.hooks(on_leader="sh hook lead")
+        self.write(f"{folder}/on_demote", "")
+        self.write(f"{folder}/on-leader.orig", "")
+        self.write(f"{folder}/on-follower", "#!/usr/bin/env no-such-shell\n")
+        self.campaign(A, "--hooks", folder)
+        self.serves("db", A)
+        self.assertIn("on_demote is no hook, and does not run; did you mean on-demote?", self.logged())
+        self.assertIn("on-follower needs the interpreter no-such-shell, which is missing", self.logged())
+        self.assertNotIn(".orig", self.logged())
+
+    def problems(self) -> str:
+        return self.ask("status").stdout
+
+    def test_status_shows_a_warning_for_as_long_as_a_hook_repeats_it(self) -> None:
+        self.two(self.monitored(on_follower=f"[ ! -e full ] || {{ echo error no room for a clone {REPORT}; exit 1; }}"))
+        self.assertIn("Nothing needs attention", self.problems())
+        for lines, shown in (("warning a slot keeps WAL", f"has a warning from {B}: a slot keeps WAL"),
+                             ("leader-unreachable", f"{B} cannot connect to {A}")):
+            self.write(f"{B}.answer", f"{lines}\nok 5\n")
+            self.until(shown, lambda: shown in self.problems())
+            self.serves("db-replica", B)
+            self.write(f"{B}.answer", "ok 5\n")
+            self.until("no problem", lambda: "Nothing needs attention" in self.problems())
+        self.touch("full")
+        self.do("elect", "db", "--step-down")
+        self.until("the cause", lambda: "on-follower: no room for a clone" in self.problems())
+
+    def test_status_names_why_nobody_leads(self) -> None:
+        self.campaign(A, "--check", f"echo error the port is closed {REPORT}; exit 1", "--check-interval", "100ms")
+        self.campaign(B, "--on-leader", f"echo error WAL is missing {REPORT}; exit 1")
+        self.until("both causes", lambda: all(cause in self.problems() for cause in (
+            f"{A}: the check fails: the port is closed", f"{B}: on-leader: WAL is missing")))
+
+    def test_the_leader_serves_while_it_prepares_a_hand_over(self) -> None:
+        self.two(self.monitored(before_hand_over='echo "$CONCLAVE_VALUE to $CONCLAVE_SUCCESSOR" >> events; sh hook prepare'))
+        self.touch(f"{A}.prepare.hangs")
+        operator = self.conclave("elect", "db", "--step-down")
+        self.sees(f"{A} to {B}")
+        self.rounds_pass(A)
+        self.serves("db", A)
+        self.assertEqual((self.events(f"{A} demote"), self.events(f"{A} asked")[-1]), ([], f"{A} asked leader {A}"))
+        self.remove(f"{A}.prepare.hangs")
+        self.assertEqual(operator.wait(), 0, self.recent())
+        self.serves("db-replica", A)
+        self.touch(f"{B}.prepare.hangs")
+        self.conclave("elect", "db", "--step-down")
+        self.sees(f"{B} prepare begins")
+        self.write(f"{B}.answer", "fail 5\n")
+        self.serves("db", A)
+
+    def test_a_hook_refuses_a_hand_over(self) -> None:
+        folder = self.database(check="true", before_hand_over=f"sh hook prepare; echo error the archive lags {REPORT}; exit 1")
+        self.two(folder)
+        for _ in range(2):
+            refused = self.ask("elect", "db", "--hand-over", B)
+            self.assertEqual(refused.returncode, 1)
+            self.assertIn(f"before-hand-over has failed on {A}: the archive lags", refused.stderr)
+        self.campaign(C, "--hooks", folder, "--priority", 9, "--preempt")
+        self.sees(f"{A} prepare {A}", 3)
+        self.until("an answer", lambda: "refusal=" in self.ask("get", "+elect/db/s/request").stdout)
+        self.assertEqual(self.events(f"{A} demote"), [])
+        self.do("elect", "db", "--hand-over", B, "--force")
+        self.assertEqual(len(self.events(f"{A} prepare begins")), 3)
+
+    def test_a_candidate_that_could_not_demote_follows_but_does_not_lead(self) -> None:
+        folder = self.database()
+        good, broken = "#!/bin/sh\nsh hook demote\n", "#!/bin/sh\r\nsh hook demote\r\n"
+        self.write(f"{folder}/on-demote", broken)
+        self.campaign(A, "--hooks", folder)
+        self.until("the cause", lambda: "on-demote has Windows line ends" in self.problems())
+        self.campaign(B)
+        self.serves("db", B)
+        self.serves("db-replica", A)
+        self.assertIn("its on-demote cannot start", self.ask("elect", "db", "--hand-over", A).stderr)
+        self.assertEqual(self.events(f"{A} lead"), [])
+        self.write(f"{folder}/on-demote", good)
+        self.until("a hand-over", lambda: self.ask("elect", "db", "--hand-over", A).returncode == 0)
+        self.write(f"{folder}/on-demote", broken)
+        self.until("a warning", lambda: "on-demote cannot start" in self.problems())
+        self.serves("db", A)
+        self.write(f"{folder}/on-demote", good)
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
