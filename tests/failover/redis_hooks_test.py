@@ -102,6 +102,23 @@ class Follow(RedisRig):
         self.assertEqual(self.hook("check", replica, "follower", master), 1)
         self.assertEqual((self.info(replica)["master_port"], self.ask(replica, "get", "k")), ("0", "precious"))
 
+    def test_a_replica_saves_its_data_if_a_leader_that_has_lost_some_is_promoted_again(self) -> None:
+        for has_dump in False, True:
+            master, replica = self.site(2)
+            self.fill(master, 1, "old")
+            if has_dump:
+                self.ask(master, "save")
+            self.fill(master, 5)
+            self.catch_up(replica, master)
+            self.crash(master)
+            self.boot(master)
+            for _ in range(2):
+                self.succeed("check", replica, "follower", master)
+            self.succeed("on-leader", master)
+            self.assertEqual(self.hook("check", replica, "follower", master), 1)
+            [copy] = self.follow(replica, master)
+            self.assertEqual(self.ask(self.redis(dump=copy), "dbsize"), "6")
+
     def test_a_detached_replica_keeps_its_position_and_gets_no_more(self) -> None:
         master, replica, other = self.site(3)
         self.fill(master, 5)
@@ -286,10 +303,10 @@ class Demotions(RedisRig):
         self.fill(master, 1)
         self.succeed("on-demote", master, CONCLAVE_REASON="hand-over")
 
-    def test_a_frozen_master_is_not_demoted(self) -> None:
+    def test_a_frozen_server_is_neither_demoted_nor_promoted(self) -> None:
         port = self.redis()
         self.freeze(port)
-        self.assertEqual(self.hook("on-demote", port), 1)
+        self.assertEqual([self.hook(name, port) for name in ("on-demote", "on-leader")], [1, 1])
 
 
 class Health(RedisRig):
@@ -341,7 +358,9 @@ class Health(RedisRig):
         monitor = self.monitor(replica)
         self.fill(master, 3)
         self.catch_up(replica, master)
-        self.assertEqual(self.round(monitor, "follower", master), f"ok {self.position(master)}")
+        for _ in range(2):
+            self.assertEqual(self.round(monitor, "follower", master), f"ok {self.position(master)}")
+            self.ask(replica, "client", "kill", "type", "normal")
         self.crash(replica)
         self.assertEqual(self.round(monitor, "follower", master), "check -")
         self.boot(replica)

@@ -52,7 +52,7 @@ give_up() {
 
 # Sends a command to this machine's Redis, and sets `answer`. If that fails, it sets `problem`. A hook that cannot wait
 # for a frozen Redis sets `patience_s`.
-ask() {
+ask_once() {
   local piece end='Invalid argument(s)'
   answer='' problem="no answer on port $REDIS_PORT"
   if [[ -z ${SESSION_PID:-} ]]; then coproc SESSION { exec "${local_cli[@]}" --csv 2>&1; }; fi
@@ -75,6 +75,10 @@ ask() {
   case $answer in *AUTH* | *WRONGPASS*) problem="check REDISCLI_AUTH and REDIS_CLI_ARGS; $problem" ;; esac
   return 1
 }
+
+# A change of role closes all connections, also that of a check which runs meanwhile. Every command here may be repeated.
+was_hung_up() { [[ $answer == *'reset by peer'* || $answer == *'closed the connection'* || $answer == *'Broken pipe'* ]]; }
+ask() { ask_once "$@" || { was_hung_up && disconnect && ask_once "$@"; }; }
 must() { "$@" || fail "$problem"; }
 
 is_stopped() { [[ $answer == *'Connection refused' || $answer == *"${REDIS_HOST:-/}: No such file or directory" ]]; }
@@ -82,7 +86,7 @@ is_stopped() { [[ $answer == *'Connection refused' || $answer == *"${REDIS_HOST:
 # A Redis at maxclients says so and hangs up, and a client that is already sending can miss the words.
 is_full() {
   local said=$answer
-  if [[ $said == *'reset by peer'* || $said == *'closed the connection'* || $said == *'Broken pipe'* ]]; then
+  if was_hung_up; then
     read -r -t 1 said 2> /dev/null < "/dev/tcp/${REDIS_HOST:-127.0.0.1}/$REDIS_PORT" || true
   fi
   [[ $said == *'max number of clients'* ]]
@@ -120,6 +124,15 @@ read_theirs() {
   parse_info theirs "$answer"
   answer=${answer//[$'\r\n']/ }
   [[ $answer == *'# '* ]]
+}
+
+# Whether the server in `theirs` has the history $1 up to the offset $2. It may have left that history at a later point.
+leader_has() {
+  case $1 in
+    "${theirs[master_replid]:-}") [ "$2" -le "${theirs[master_repl_offset]:-0}" ] ;;
+    "${theirs[master_replid2]:-}") [ "$2" -lt "${theirs[second_repl_offset]:-0}" ] ;;
+    *) false ;;
+  esac
 }
 
 # Sets `value` to the setting $1. It is empty if this version of Redis lacks the setting.

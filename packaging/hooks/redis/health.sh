@@ -74,20 +74,23 @@ examine_leader() {
 examine_follower() {
   is_leader_unreachable=
   problem="is not a replica of $CONCLAVE_LEADER"
-  parse_address "$CONCLAVE_LEADER" && follows "$host" "$port" || return 1
+  parse_address "$CONCLAVE_LEADER" && { follows "$host" "$port" || follows 127.0.0.1 0; } || return 1
   [[ ${ours[master_link_status]} != up || ${1:-} == thoroughly ]] || return 0
-  # If the master is down, its replicas are still fit to succeed it.
-  if ! read_theirs 1 replication && is_out_of_reach; then
-    is_leader_unreachable=yes
-    report leader-unreachable
+  if ! read_theirs 1 replication; then
+    if is_out_of_reach; then
+      is_leader_unreachable=yes
+      report leader-unreachable
+    fi
+    # If the master is down, its replicas are still fit to succeed it.
+    return 0
   fi
-  [[ ${ours[master_link_status]} != up && ${theirs[role]:-} == master ]] || return 0
-  # A master that has restarted without the election would replace this replica's data, and nobody would save it.
-  if [[ ${ours[master_replid]} != "${theirs[master_replid]:-}" && ${ours[master_replid]} != "${theirs[master_replid2]:-}" ]] && has_keys; then
-    ask replicaof 127.0.0.1 0 || true
+  [[ ${ours[master_link_status]} != up ]] || return 0
+  if follows "$host" "$port"; then
+    problem="does not replicate from $CONCLAVE_LEADER; check masterauth, and Redis's log"
+    # The leader has restarted with less data. As a master it would replace ours before on-follower could save them.
+    if has_keys && ! leader_has "${ours[master_replid]}" "${ours[master_repl_offset]}"; then ask replicaof 127.0.0.1 0 || true; fi
   fi
-  problem="does not replicate from $CONCLAVE_LEADER; check masterauth, and Redis's log"
-  return 1
+  [[ ${theirs[role]:-} != master ]]
 }
 
 # It needs what read_state reads.
