@@ -2,6 +2,7 @@
 conclave_python_test(failover_postgresql processes postgresql_test.Short hooks_test.Refusals)
 conclave_python_test(failover_virtual_ip processes virtual_ip_test.VirtualIp)
 conclave_python_test(failover_other_arping long virtual_ip_test.OtherArping)
+conclave_python_test(failover_redis_election long redis_election_test.Election virtual_ip_test.WithRedis)
 conclave_python_test(failover_redis_hooks processes redis_hooks_test.Follow redis_hooks_test.Restarts)
 foreach(group IN ITEMS Demotions Health Settings Oldest Newest Valkey)
   string(TOLOWER ${group} name)

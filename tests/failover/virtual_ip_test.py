@@ -166,3 +166,27 @@ class OtherArping(Machines):
         variables = {"PATH": f"{root}/usr/sbin:{os.environ['PATH']}", "LD_LIBRARY_PATH": str(next(root.glob("usr/lib/*-linux-*")))}
         self.assertEqual(self.hook(host, "on-leader", ADDRESS, **variables), (0, f"virtual-ip: has {ADDRESS} on eth0\n"))
         self.until("the announcement", lambda: self.hub_sends_to(host, ADDRESS))
+
+
+class WithRedis(Machines):
+    def ask(self, *words: str) -> str:
+        return subprocess.run([*self.network.hub.enter, "timeout", "5", PEERS / "redis-cli", "-h", ADDRESS, *words],
+                              capture_output=True, text=True).stdout.strip()
+
+    def test_the_address_leads_to_the_master(self) -> None:
+        hub, endpoint = self.network.hub, f"{self.network.hub.address}:2379"
+        self.enterContext(mock.patch.dict(os.environ, VIRTUAL_IP=ADDRESS, REDIS_NOTES=str(self.folder), CONCLAVE_ENDPOINTS=endpoint,
+                                          PATH=f"{PEERS}:{os.environ['PATH']}"))
+        self.start(*hub.enter, BIN / "conclaved", "--data-dir", "store", "--listen-client-urls", f"http://{endpoint}")
+        for host in self.network.hosts:
+            self.start(*host.enter, PEERS / "redis-server", "--replicaof", "127.0.0.1", 0, "--protected-mode", "no", "--save", "",
+                       "--dbfilename", f"{host.address}.rdb", "--repl-diskless-sync-delay", 0)
+            candidate = self.start(*host.enter, BIN / "conclave", "elect", "cache", f"{host.address}:6379", "--stay",
+                                   "--hooks", HOOKS / "redis", "--hooks", HOOKS / "virtual-ip")
+            self.addCleanup(candidate.wait)
+            self.addCleanup(candidate.terminate)
+        self.until("a write", lambda: self.ask("set", "k", "1") == "OK")
+        before = self.holders(ADDRESS)
+        self.until("a hand-over", lambda: self.start(*hub.enter, BIN / "conclave", "elect", "cache", "--step-down").wait() == 0)
+        self.until("another write", lambda: self.ask("set", "other", "1") == "OK")
+        self.assertEqual((self.holders(ADDRESS), self.ask("get", "k")), (list(set(self.network.hosts) - set(before)), "1"))
