@@ -55,39 +55,41 @@ void AcquireMachine::send(Clocks clocks, Request sent, Txn txn) {
       machine::SendTxn{++request_id_, std::move(txn), clocks.now + machine::kRequestTimeout});
 }
 
-void AcquireMachine::read(Clocks clocks) {
+void AcquireMachine::read(Clocks clocks, Request request) {
   stale_ = false;
   Txn txn = Snapshot::request(keys_, request_.id);
   services_.request(txn);
   if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
   txn.success.emplace_back(gate_.request(rank_));
-  send(clocks, Request::read, std::move(txn));
+  send(clocks, request, std::move(txn));
 }
 
 void AcquireMachine::on_txn(Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer) {
-  if (ended_ || request != request_id_) return;
+  if (phase_ == Phase::ended || request != request_id_) return;
   const Request sent = std::exchange(pending_, Request::none);
-  if (sent == Request::note) return read(clocks);
+  if (sent == Request::note) return read(clocks, Request::read_after_note);
   if (!answer) {
     const Errc code = answer.error().code;
     if (sent == Request::admission && code != Errc::unavailable && machine::is_transient(code)) {
-      in_doubt_ = true;
+      attempt_.is_in_doubt = true;
     }
     if (code != Errc::not_found || lease_ == 0) return on_error(clocks, answer.error());
     had_outage_ = true;
     drop_lease(clocks);
     return read(clocks);
   }
-  if (sent == Request::read) return on_read(clocks, *answer);
+  if (sent == Request::read || sent == Request::read_after_note) {
+    return on_read(clocks, sent, *answer);
+  }
   end_outage();
   if (sent == Request::admission) {
-    if (answer->succeeded) return end(clocks, RolloutAdmission{admitted_.permit(false)});
-    raced_ = true;
+    if (answer->succeeded) return end(clocks, RolloutAdmission{attempt_.permit.permit(false)});
+    phase_ = std::max(phase_, Phase::queued);
   }
   read(clocks);
 }
 
-void AcquireMachine::on_read(Clocks clocks, const TxnResult& answer) {
+void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answer) {
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
@@ -99,6 +101,7 @@ void AcquireMachine::on_read(Clocks clocks, const TxnResult& answer) {
   Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
   if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
   reading.capacity = services_.take(reading.snapshot, answer, request_.drain_host);
+  reading.follows_note = sent == Request::read_after_note;
   decide(clocks, reading);
 }
 
@@ -127,12 +130,12 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   if (const Holder* own = snapshot.own()) {
     return end(clocks, RolloutAdmission{SavedPermit{*own, plan}.permit(own->token != token_)});
   }
-  in_doubt_ = in_doubt_ && snapshot.tally_revision == admission_tally_revision_;
-  if (in_doubt_) {
+  if (snapshot.tally_revision != attempt_.tally_revision) attempt_ = {};
+  if (attempt_.is_in_doubt) {
     change.fence();
     return send(clocks, Request::update, change.txn());
   }
-  if (give_up_at_ != Instant::max() || (!waits_ && outage_ && machine::is_store_full(*outage_))) {
+  if (giving_up_ || (!waits_ && outage_ && machine::is_store_full(*outage_))) {
     return end(clocks, answer_without_permit());
   }
   if (!learn_place(clocks, reading)) return read(clocks);
@@ -150,7 +153,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     reading.obstacles.push_back(*std::move(lack));
   }
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
-  if (lease_ == 0 && alone && reading.obstacles.empty() && !(raced_ && waits_) &&
+  if (lease_ == 0 && alone && reading.obstacles.empty() && (phase_ == Phase::direct || !waits_) &&
       clocks.now >= grace_until_) {
     return admit(clocks, reading);
   }
@@ -205,7 +208,7 @@ bool AcquireMachine::learn_place(Clocks clocks, const Reading& reading) {
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
   std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
-                                !services.empty() && lets_others_pass_);
+                                !services.empty() && phase_ == Phase::yielding);
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
   zone_.queue = keys_.zone_queue(zone);
@@ -223,8 +226,7 @@ bool AcquireMachine::leave_note(Clocks clocks, const Reading& reading) {
   const bool is_unknown =
       snapshot.plan.value().has_list && !snapshot.noted && snapshot.record_revision == 0;
   const bool is_news = is_unknown || (closed != nullptr && until_ms != snapshot.noted_until_ms);
-  noted_ = is_news && !noted_;
-  if (!noted_) return false;
+  if (!is_news || reading.follows_note) return false;
   Change change(keys_, snapshot, clocks.wall_ms);
   change.put(Keys::of(keys_.notes, request_.id),
              session::encode_record(Waiter{request_.id, request_.zone, since_ms_, until_ms}));
@@ -252,7 +254,7 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
   // No permit will end and make room, but the service may do without a host further back.
   if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
-      !std::exchange(lets_others_pass_, true)) {
+      std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
   }
   if (!reading.obstacles.empty() || clocks.now < grace_until_) {
@@ -347,7 +349,8 @@ void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_
 
 void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
-  if (ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
+  if (phase_ == Phase::ended || notice.kind == Kind::created || notice.kind == Kind::progress)
+    return;
   std::string& watched = watched_.at(static_cast<std::size_t>(id));
   if (static_cast<std::size_t>(id) >= kFirstServiceSlot) services_.on_instance_changed();
   if (notice.kind != Kind::events) {
@@ -370,8 +373,7 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading) {
   Change change(keys_, snapshot, clocks.wall_ms);
   // An earlier admission may have taken effect unheard, and been taken away since.
   token_ = session::hex16(random_.next());
-  admitted_ = {change.admit(request_, token_), snapshot.plan.value()};
-  admission_tally_revision_ = snapshot.tally_revision;
+  attempt_ = {{change.admit(request_, token_), snapshot.plan.value()}, snapshot.tally_revision};
   for (const std::string& key : {gate_.key, zone_.key}) {
     if (!key.empty()) change.erase(key);
   }
@@ -381,7 +383,7 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading) {
 }
 
 void AcquireMachine::on_grant(Clocks clocks, const Result<Grant>& answer) {
-  if (ended_) return;
+  if (phase_ == Phase::ended) return;
   pending_ = Request::none;
   if (!answer) return on_error(clocks, answer.error());
   lease_ = answer->id;
@@ -391,7 +393,7 @@ void AcquireMachine::on_grant(Clocks clocks, const Result<Grant>& answer) {
 
 void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   const bool current = std::exchange(renewing_, 0) == lease_;
-  if (ended_ || lease_ == 0) return;
+  if (phase_ == Phase::ended || lease_ == 0) return;
   renew_at_ = clocks.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
   if (answer || !current) return;
   had_outage_ = true;
@@ -431,12 +433,14 @@ void AcquireMachine::end_outage() {
 }
 
 Instant AcquireMachine::timer() const {
-  return ended_ ? Instant::max() : std::min({read_at_, renew_at_, alarm_.timer(), give_up_at_});
+  if (phase_ == Phase::ended) return Instant::max();
+  return std::min(
+      {read_at_, renew_at_, alarm_.timer(), giving_up_ ? giving_up_->by : Instant::max()});
 }
 
 void AcquireMachine::on_timer(Clocks clocks) {
-  if (ended_) return;
-  if (clocks.now >= give_up_at_) return end(clocks, answer_without_permit());
+  if (phase_ == Phase::ended) return;
+  if (giving_up_ && clocks.now >= giving_up_->by) return end(clocks, answer_without_permit());
   if (clocks.now >= renew_at_) {
     renew_at_ = Instant::max();
     if (renewing_ == 0) {
@@ -450,29 +454,30 @@ void AcquireMachine::on_timer(Clocks clocks) {
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
-  if (ended_ || give_up_at_ != Instant::max()) return;
-  cancelled_ = cancelled;
-  if (pending_ != Request::admission && !in_doubt_) return end(clocks, answer_without_permit());
-  give_up_at_ = clocks.now + machine::kRequestTimeout;
+  if (phase_ == Phase::ended || giving_up_) return;
+  giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
+  if (pending_ != Request::admission && !attempt_.is_in_doubt) end(clocks, answer_without_permit());
 }
 
 Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
-  if (pending_ == Request::admission || in_doubt_) {
+  if (pending_ == Request::admission || attempt_.is_in_doubt) {
     return Error{Errc::unknown_outcome, "the store has not answered, so " + request_.id +
                                             " may hold a permit of " + keys_.name + ": ask again"};
   }
-  if (cancelled_) return Error{Errc::cancelled, "the wait was interrupted"};
+  if (giving_up_ && giving_up_->is_cancelled)
+    return Error{Errc::cancelled, "the wait was interrupted"};
   if (outage_ && machine::is_store_full(*outage_)) return *outage_;
   if (outage_) return Error{Errc::unavailable, outage_->message, outage_->reason};
   if (done_) return RolloutAdmission{.refusal = *done_};
   if (refusal_) return RolloutAdmission{.refusal = *refusal_};
-  if (raced_) return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
+  if (phase_ != Phase::direct)
+    return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
   return Error{Errc::unavailable, "no answer from the store in time"};
 }
 
 // A host without a permit waits for the end of its lease, so that it leaves no key in a queue.
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
-  ended_ = true;
+  phase_ = Phase::ended;
   if (answer) answer->done_as_other_machine = done_as_other_machine_;
   const bool has_left = answer && answer->permit && !answer->permit->resumed;
   drop_lease(clocks);

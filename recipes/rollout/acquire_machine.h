@@ -59,7 +59,25 @@ class AcquireMachine {
   Instant timer() const;
 
  private:
-  enum class Request : std::uint8_t { none, read, lease, update, note, admission };
+  // The machine only moves down this list.
+  enum class Phase : std::uint8_t {
+    direct,    // if nobody waits and nothing forbids it, the host is admitted without a queue
+    queued,    // another host was faster, so this one queues in any case
+    yielding,  // keep_up has kept it out although no host was at work, so it queues at the back
+    ended,     // it has its answer, and waits at most for the end of its lease
+  };
+  enum class Request : std::uint8_t { none, read, lease, update, note, read_after_note, admission };
+  // The admission that was sent last.
+  struct Attempt {
+    SavedPermit permit{};
+    std::int64_t tally_revision = 0;  // it can take effect only while the tally has this revision
+    bool is_in_doubt = false;         // it was not answered
+  };
+  // The caller wants an end, but an admission has to be settled first.
+  struct GivingUp {
+    Instant by;
+    bool is_cancelled = false;
+  };
   // All that one read returns, and the obstacles that follow from it.
   struct Reading {
     Snapshot snapshot;
@@ -68,13 +86,14 @@ class AcquireMachine {
     std::vector<RolloutRefusal> obstacles{};
     std::optional<Capacity> capacity{};  // if the read had the plan's services
     std::int64_t window_changes_ms = 0;  // when the window opens or closes; 0: not soon
+    bool follows_note = false;           // a note was sent just before, whatever came of it
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
 
-  void read(machine::Clocks clocks);
+  void read(machine::Clocks clocks, Request request = Request::read);
   void send(machine::Clocks clocks, Request sent, Txn txn);
-  void on_read(machine::Clocks clocks, const TxnResult& answer);
+  void on_read(machine::Clocks clocks, Request sent, const TxnResult& answer);
   void decide(machine::Clocks clocks, Reading& reading);
   void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
   bool learn_place(machine::Clocks clocks, const Reading& reading);
@@ -95,21 +114,18 @@ class AcquireMachine {
 
   Keys keys_;
   RolloutRequest request_;
-  bool waits_;
+  const bool waits_;
   Random random_;
   std::string token_;
   std::string own_zone_;  // the list of hosts may replace it in `request_`
   std::int64_t since_ms_ = 0;
 
+  Phase phase_ = Phase::direct;
   Request pending_ = Request::none;
   std::uint64_t request_id_ = 0;
-  bool stale_ = false;      // something has changed since the latest read was sent
-  bool raced_ = false;      // another host was faster, so this one queues
-  bool noted_ = false;      // the note for this wait was sent, whatever came of it
-  SavedPermit admitted_{};  // what the admission under way would give
-  std::int64_t admission_tally_revision_ = 0;
+  bool stale_ = false;  // something has changed since the latest read was sent
+  Attempt attempt_{};
   bool done_as_other_machine_ = false;  // see RolloutAdmission
-  bool in_doubt_ = false;               // an unanswered admission may still take effect
   std::optional<RolloutRefusal> refusal_{};
   // The answer, if the host gives up waiting for its recheck.
   std::optional<RolloutRefusal> done_{};
@@ -122,7 +138,6 @@ class AcquireMachine {
   RestoreDetector restores_{};
   machine::TimerWatch timers_{};
   CapacityReader services_{};
-  bool lets_others_pass_ = false;  // keep_up has kept it out although no host was at work
 
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;
@@ -136,9 +151,7 @@ class AcquireMachine {
   Instant read_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
   WallClockAlarm alarm_{};
-  Instant give_up_at_ = Instant::max();
-  bool cancelled_ = false;
-  bool ended_ = false;
+  std::optional<GivingUp> giving_up_{};
   std::optional<machine::Ended<Value>> deferred_end_{};  // is reported once the lease is revoked
   std::vector<Action> actions_{};
 };
