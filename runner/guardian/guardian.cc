@@ -123,9 +123,10 @@ class Guardian {
     return in_vain_ && (schedule_->cause() != EndCause::leftovers || told_to_end_);
   }
 
-  void name_leftovers() const {
+  void name_leftovers() {
     const std::string names = names_of(descendants());
     if (names.empty()) return;
+    names.copy(end_.leftovers.data(), end_.leftovers.size() - 1);
     tell_in_passing("conclave: " + command_.front() +
                     " left processes behind, which are ended with it: " + names);
   }
@@ -204,11 +205,12 @@ class Guardian {
 
   void pass_on(int signal) {
     if (command_ended_) {
-      told_to_end_ = true;
+      told_to_end_ = told_to_end_ || asks_for_end(signal);
       return;
     }
     if (asks_for_end(signal)) end_.signal = signal;
-    const pid_t addressee = shared_group_ != 0 ? pid_ : -pid_;
+    // SIGUSR1 and SIGUSR2 mean something only to the command, and would kill its children.
+    const pid_t addressee = shared_group_ != 0 || !asks_for_end(signal) ? pid_ : -pid_;
     if (::kill(addressee, signal) != 0 && errno == EPERM) {
       tell_in_passing("conclave: " + command_.front() +
                       " runs as another user and does not get signal " + std::to_string(signal));
