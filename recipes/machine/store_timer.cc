@@ -12,6 +12,10 @@ namespace conclave::machine {
 namespace {
 
 constexpr std::string_view kTimerLengthField = "length_ms=";
+// No other timer has this timer's lease, so whoever ends the timer may revoke the lease.
+constexpr std::string_view kOwnLeaseField = "own_lease=1\n";
+// A lease that is not revoked in this time is left to expire.
+constexpr Duration kTimerRevokeTimeout = std::chrono::seconds(1);
 // The longest TTL that etcd grants.
 constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
 // Stands in a timer's put until its lease is granted. No store and no recipe chooses a negative id.
@@ -31,12 +35,81 @@ Instant end_of_timer(std::string_view value, Instant first_seen) {
   return first_seen > Instant::max() - length ? Instant::max() : first_seen + length;
 }
 
+// The leases of the timers that a transaction has deleted or started again.
+std::vector<LeaseId> leases_of_ended_timers(const TxnResult& answer) {
+  std::vector<LeaseId> leases;
+  const auto take = [&leases](const KeyValue& kv) {
+    const bool is_timer = kv.lease != 0 && kv.value.starts_with(kTimerLengthField);
+    if (is_timer && kv.value.ends_with(kOwnLeaseField)) leases.push_back(kv.lease);
+  };
+  for (const OpResult& result : answer.results) {
+    if (const auto* put = std::get_if<PutResult>(&result); put != nullptr && put->prev_kv) {
+      take(*put->prev_kv);
+    } else if (const auto* erased = std::get_if<DeleteResult>(&result)) {
+      std::ranges::for_each(erased->prev_kvs, take);
+    }
+  }
+  return leases;
+}
+
+// The answer waits for the revocations, because the process may end as soon as it has the answer.
+void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadline,
+                       Result<TxnResult> answer, const Store::Done<TxnResult>& done) {
+  if (leases.empty()) return done(std::move(answer));
+  const LeaseId lease = leases.back();
+  leases.pop_back();
+  store.revoke(
+      lease, deadline,
+      [&store, leases = std::move(leases), deadline, answer = std::move(answer),
+       done](const Result<void>&) { revoke_and_answer(store, leases, deadline, answer, done); });
+}
+
+// `granted` has the leases that have been granted for the transaction so far.
+void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<LeaseId> granted,
+                      Store::Done<TxnResult> done) {
+  std::optional<std::chrono::seconds> ttl;
+  for (const Op& op : txn.success) {
+    if (!ttl) ttl = missing_lease_ttl(op);
+  }
+  if (!ttl) {
+    return store.txn(
+        std::move(txn), deadline,
+        [&store, granted = std::move(granted), done = std::move(done)](Result<TxnResult> answer) {
+          // A short lease may expire before the transaction arrives. Callers would take that
+          // not_found for the end of their own lease, but they only need to try again.
+          if (!answer && answer.error().code == Errc::not_found && !granted.empty()) {
+            return done(Error{Errc::unavailable, "a timer ran out too soon"});
+          }
+          std::vector<LeaseId> unused;
+          if (answer) unused = answer->succeeded ? leases_of_ended_timers(*answer) : granted;
+          if (unused.empty()) return done(std::move(answer));
+          revoke_and_answer(store, std::move(unused), store.executor().now() + kTimerRevokeTimeout,
+                            std::move(answer), done);
+        });
+  }
+  store.grant(*ttl, 0, deadline,
+              [&store, txn = std::move(txn), deadline, granted = std::move(granted), ttl,
+               done = std::move(done)](const Result<Grant>& grant) mutable {
+                if (!grant) return done(grant.error());
+                // Timers of the same TTL share the lease.
+                std::vector<Put*> timers;
+                for (Op& op : txn.success) {
+                  if (missing_lease_ttl(op) == ttl) timers.push_back(&std::get<Put>(op));
+                }
+                for (Put* timer : timers) timer->lease = grant->id;
+                if (timers.size() == 1) timers.front()->value += kOwnLeaseField;
+                granted.push_back(grant->id);
+                send_with_leases(store, std::move(txn), deadline, std::move(granted), done);
+              });
+}
+
 }  // namespace
 
 Put start_timer(std::string key, std::chrono::milliseconds length) {
   return {.key = std::move(key),
           .value = std::string(kTimerLengthField) + std::to_string(length.count()) + "\n",
-          .lease = kLeaseNotGranted};
+          .lease = kLeaseNotGranted,
+          .prev_kv = true};
 }
 
 std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op) {
@@ -47,27 +120,7 @@ std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op) {
 }
 
 void send_txn(Store& store, Txn txn, Instant deadline, Store::Done<TxnResult> done) {
-  std::optional<std::chrono::seconds> ttl;
-  for (const Op& op : txn.success) {
-    if (!ttl) ttl = missing_lease_ttl(op);
-  }
-  if (!ttl) return store.txn(std::move(txn), deadline, std::move(done));
-  // A short lease may expire before the transaction arrives. Callers would take that not_found for
-  // the end of their own lease, but they only need to try again.
-  const auto finish = [done = std::move(done)](Result<TxnResult> answer) {
-    if (answer || answer.error().code != Errc::not_found) return done(std::move(answer));
-    done(Error{Errc::unavailable, "a timer ran out too soon"});
-  };
-  store.grant(
-      *ttl, 0, deadline,
-      [&store, txn = std::move(txn), deadline, ttl, finish](const Result<Grant>& grant) mutable {
-        if (!grant) return finish(grant.error());
-        // Timers of the same TTL share the lease.
-        for (Op& op : txn.success) {
-          if (missing_lease_ttl(op) == ttl) std::get<Put>(op).lease = grant->id;
-        }
-        send_txn(store, std::move(txn), deadline, finish);
-      });
+  send_with_leases(store, std::move(txn), deadline, {}, std::move(done));
 }
 
 void TimerWatch::observe(const std::vector<KeyValue>& timers, Instant now) {

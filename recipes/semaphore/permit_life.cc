@@ -261,7 +261,7 @@ RemoveKey PermitMachine::removal_of_holder(RunEnd run_end) const {
     }
     if (!in_time.success.empty()) removal.with.emplace_back(std::move(in_time));
   }
-  if (!terms.own.timer.empty()) removal.with.emplace_back(Delete{.key = timer});
+  if (!terms.own.timer.empty()) removal.with.emplace_back(Delete{.key = timer, .prev_kv = true});
   return removal;
 }
 

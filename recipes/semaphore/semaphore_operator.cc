@@ -165,7 +165,8 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
     Txn txn;
     txn.compares.push_back(created_at(kv.key, kv.create_revision));
     txn.success.emplace_back(Delete{.key = kv.key});
-    if (!holder->timer.empty()) txn.success.emplace_back(Delete{.key = keys.timer(id)});
+    if (!holder->timer.empty())
+      txn.success.emplace_back(Delete{.key = keys.timer(id), .prev_kv = true});
     // The run is not a failure, but somebody else may have to finish it.
     Run run{.id = id, .state = Run::State::failed, .reason = "released by an operator"};
     run.counted = true;

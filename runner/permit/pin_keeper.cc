@@ -233,7 +233,7 @@ void PinKeeper::record(Instant now, const RunResult& result) {
   if (result.frees) {
     txn.success.emplace_back(Delete{.key = own.key});
     txn.success.emplace_back(Delete{.key = keys_.receipt(own.id, own.pin)});
-    txn.success.emplace_back(Delete{.key = keys_.timer(own.id)});
+    txn.success.emplace_back(Delete{.key = keys_.timer(own.id), .prev_kv = true});
   }
   send(now, Request::result, std::move(txn));
 }
