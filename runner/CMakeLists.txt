@@ -6,7 +6,7 @@ conclave_room(runner
           hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc
           hooks/hook_file.cc hooks/hook_folders.cc hooks/note_keeper.cc
           hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc
-          permit/drain_machine.cc permit/pin_keeper.cc
+          permit/drain_machine.cc permit/drain_survey.cc permit/own_address.cc permit/pin_keeper.cc
           permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_policy.cc
           permit/rollout_run.cc permit/semaphore_host.cc permit/semaphore_policy.cc permit/settling.cc
           permit/state_directory.cc

@@ -42,6 +42,14 @@ struct PlantedBugs {
   bool skips_drain = false;
   // It puts its instances back before they report themselves up.
   bool puts_back_before_up = false;
+  // It begins its command although the rollout was stopped during the drain.
+  bool begins_after_stop = false;
+  // It does not drain an instance that registers during the upgrade.
+  bool misses_late_instance = false;
+  // Its success leaves the drain of another rollout, in which the host has failed.
+  bool leaves_earlier_drains = false;
+  // Its success ends the drain of another upgrade that is still running.
+  bool ends_running_drain = false;
   // A demotion that has failed counts as done.
   bool failed_demotion_counts = false;
   // A candidate whose demotion still fails exits as if it had succeeded.

@@ -40,7 +40,8 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
                   .reboots = arguments.is_set("reboot"),
                   .resume_only = arguments.is_set("resume"),
                   .timeout_status = options.supervisor.timeout_status,
-                  .drain_time = arguments.duration("drain-time")};
+                  .drain_time = arguments.duration("drain-time"),
+                  .is_id_host_name = !arguments.has("id")};
   options.boot_id_file = arguments.text("boot-id-file");
   return options;
 }
@@ -131,7 +132,8 @@ constexpr std::string_view kRolloutRunDetails =
     "the permit at once.\n"
     "\n"
     "Give --drain-host the host part of the addresses that this machine's instances have "
-    "registered, such as 10.0.0.7. Those instances are drained before COMMAND starts. They "
+    "registered, such as 10.0.0.7. Those instances are drained before COMMAND starts, and "
+    "later ones when they register. They "
     "return to service when --until has succeeded and they are all up, and only then is the "
     "permit released. If they are not up by the plan's deadline, the host has failed. A "
     "failed host stays drained until a later run succeeds, or until you run conclave override "

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <span>
@@ -152,6 +153,10 @@ int run_rollout_wait(const Arguments& arguments) {
       return fail({Errc::refused, state.name + " has given up " + *version + " for another plan"});
     }
     version = state.plan.version;
+    // This process may be the only one that has watched a deadline to its end.
+    if (std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state) > 0) {
+      static_cast<void>(rollout.count_overdue());
+    }
     if (state.outcome == RolloutState::Outcome::under_way) {
       // If nobody is at work or asking, the wait depends on these hosts alone.
       const std::string due = state.running + state.waiting == 0 ? due_hosts_text(state) : "";

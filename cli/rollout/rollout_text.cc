@@ -193,6 +193,9 @@ std::string rollout_text(const RolloutState& state) {
     if (host.state == RolloutHost::State::done && !host.held) continue;
     add(rollout_host_line(host, plan, *clock));
   }
+  for (const RolloutState::Warning& warning : state.warnings) {
+    add("warning  " + warning.host + ": " + warning.text);
+  }
   return text;
 }
 
@@ -231,7 +234,10 @@ Json rollout_json(const RolloutState& state) {
       .add("plan", rollout_plan_json(state.plan))
       .add("obstacles", Json::array(state.obstacles, rollout_obstacle_json))
       .add("admissible", Json::array(state.admissible))
-      .add("hosts", Json::array(state.hosts, rollout_host_json));
+      .add("hosts", Json::array(state.hosts, rollout_host_json))
+      .add("warnings", Json::array(state.warnings, [](const RolloutState::Warning& warning) {
+             return Json::object().add("host", warning.host).add("text", warning.text);
+           }));
 }
 
 std::string rollout_event_line(const std::string& name, const RolloutEvent& event) {

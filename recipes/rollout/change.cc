@@ -192,7 +192,11 @@ void Change::free_permit(const Holder& holder, HostState state, const std::strin
   const std::string key = Keys::of(keys_.holders, holder.id);
   txn_.compares.push_back(modified_at(key, holder.mod_revision));
   erase(key);
-  if (!holder.timer.empty()) erase(Keys::of(keys_.deadline_timers, holder.id));
+  if (!holder.timer.empty()) {
+    // From the timer that it has deleted, send_txn() learns which lease to revoke.
+    txn_.success.emplace_back(
+        Delete{.key = Keys::of(keys_.deadline_timers, holder.id), .prev_kv = true});
+  }
   if (!is_current(holder) && !CONCLAVE_PLANTED(old_result_counts)) return;
   if (state != HostState::done && holder.first_wave && tally_.first > 0) --tally_.first;
   record(holder, state, reason);
@@ -213,6 +217,12 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
   }
   if (!holder.machine.empty()) erase(keys_.receipt(holder.id, holder.token));
   if (result.kind == ResultKind::failure) return free_permit(holder, HostState::failed, reason);
+  if (result.kind == ResultKind::success) {
+    const std::string key = Keys::of(keys_.warnings, holder.id);
+    result.warning.empty()
+        ? erase(key)
+        : put(key, session::encode_record(Warning{round_, result.warning, now_ms_}));
+  }
   free_permit(holder, result.kind == ResultKind::success ? HostState::done : HostState::due,
               result.reason);
 }

@@ -296,6 +296,12 @@ void Waiter::describe(FieldCodec& codec) {
   codec.if_set("drain_host", drain_host);
 }
 
+void Warning::describe(FieldCodec& codec) {
+  codec.always("round", round);
+  codec.always("text", text);
+  codec.always("since_ms", since_ms);
+}
+
 std::string encode_news(RolloutEvent event) {
   Fields fields;
   FieldCodec codec(fields, FieldCodec::Direction::write);

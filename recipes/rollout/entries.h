@@ -47,6 +47,7 @@ struct Keys {
   std::string rechecks = root + "k/";  // <id>: a host that is done, and still owes its recheck
   std::string serials = root + "m/";   // <id>: of the latest pinned admission; outlasts the round
   std::string notes = root + "n/";     // <id>: the host has asked, and for which window it waits
+  std::string warnings = root + "w/";  // <id>: see RolloutResult::warning
   std::string zones = root + "z/";     // <zone>/<ticket>: the zones' queues, as in a semaphore
   std::string gate = root + "g/";      // <ticket>: the queue that follows them; both have leases
   std::string holds = root + "x/";     // <id>: a hold
@@ -192,6 +193,14 @@ struct Waiter {
   std::int64_t since_ms = 0;
   std::int64_t until_ms = 0;  // of a note: when the window opens
   std::string drain_host{};
+
+  void describe(session::FieldCodec& codec);
+};
+
+struct Warning {
+  std::int64_t round = 0;
+  std::string text{};
+  std::int64_t since_ms = 0;
 
   void describe(session::FieldCodec& codec);
 };

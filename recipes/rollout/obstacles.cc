@@ -160,8 +160,7 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
   return std::nullopt;
 }
 
-std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
-                                      const std::string& zone, std::int64_t now_ms) {
+std::vector<RolloutRefusal> stops(const Snapshot& snapshot) {
   const StoredPlan& plan = snapshot.plan.value();
   std::vector<RolloutRefusal> found;
   if (!snapshot.failures.stop.empty()) {
@@ -173,6 +172,13 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   }
   if (snapshot.hold)
     found.push_back({Reason::held, with_reason(snapshot.id + " is held", *snapshot.hold)});
+  return found;
+}
+
+std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
+                                      const std::string& zone, std::int64_t now_ms) {
+  const StoredPlan& plan = snapshot.plan.value();
+  std::vector<RolloutRefusal> found = stops(snapshot);
   const Windows::Span span = windows.at(now_ms);
   if (!span.open && !CONCLAVE_PLANTED(window_ignored)) {
     found.push_back({Reason::window_closed,

@@ -18,6 +18,9 @@ namespace conclave::rollout {
 std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& snapshot,
                                             const RolloutRequest& request);
 
+// The failure stop, the pause and the hold that keep the snapshot's host from starting. The
+// snapshot must have a plan.
+std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 // Every reason that may pass for which the snapshot's host is not admitted now, in the order of
 // RolloutReason, apart from those of capacity.h. The snapshot must have a plan.
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,

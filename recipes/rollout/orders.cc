@@ -147,6 +147,7 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
       break;
     case OrderKind::forgive:
       change.failures() = {};
+      change.erase(keys.warnings, prefix_end(keys.warnings));
       break;
     case OrderKind::hold:
       change.put(Keys::of(keys.holds, snapshot.id), order.reason);
@@ -238,6 +239,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
     plan.aborted = false;
     change.erase(keys.records, prefix_end(keys.records));
     change.erase(keys.notes, prefix_end(keys.notes));
+    change.erase(keys.warnings, prefix_end(keys.warnings));
     change.erase(keys.failures);
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
-#include <set>
+#include <mutex>
 #include <variant>
 
 #include "conclave/base/bytes.h"
@@ -29,6 +29,7 @@ constexpr int kMostConflicts = 100;
 using rollout::AcquireMachine;
 using rollout::Holder;
 using rollout::Keys;
+using rollout::SeenTimers;
 using rollout::Snapshot;
 using KeeperGoal = rollout::RolloutKeeper::Goal;
 
@@ -88,21 +89,28 @@ Edit settling(const Keys& keys, const Snapshot& snapshot, const Holder& holder,
   return {change.txn(), false};
 }
 
+Result<Snapshot> snapshot_in(Store& store, const Keys& keys, const std::string& id,
+                             const TxnResult& answer, SeenTimers& timers) {
+  const std::lock_guard lock(timers.mutex);
+  return Snapshot::read(keys, id, answer, timers.watch, store.executor().now(), store.cluster_id());
+}
+
 // Reads what `order` needs.
-Result<Snapshot> read_snapshot(Store& store, const Keys& keys, const RolloutOrder& order) {
+Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timers,
+                               const RolloutOrder& order) {
   if (Result<void> good = check_name(keys.name); !good) return good.error();
   const Result<TxnResult> read = session::commit(store, rollout::order_request(keys, order));
   if (!read) return read.error();
-  return Snapshot::read(keys, order.host, *read, store.cluster_id());
+  return snapshot_in(store, keys, order.host, *read, timers);
 }
 
 // Commits what `make(snapshot, now_ms)` makes of that snapshot, until nothing has come between.
 // `counted` gets the revision of each edit but the last.
-Result<void> edit(Store& store, const Keys& keys, const RolloutOrder& order,
+Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
   for (int conflicts = 0; conflicts < kMostConflicts;) {
-    const Result<Snapshot> snapshot = read_snapshot(store, keys, order);
+    const Result<Snapshot> snapshot = read_snapshot(store, keys, timers, order);
     if (!snapshot) return snapshot.error();
     Result<Edit> made = make(*snapshot, store.executor().wall_clock_ms());
     if (!made) return made.error();
@@ -128,8 +136,8 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
 
 // Overdue hosts are counted first, so that the order applies to what a status has shown. In a full
 // store, a deletion does without its one put.
-Result<void> carry_out(Store& store, const Keys& keys, const RolloutOrder& order,
-                       bool is_store_full) {
+Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
+                       const RolloutOrder& order, bool is_store_full) {
   std::int64_t counted = 0;
   const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {
     const std::int64_t revision = snapshot.order_revision();
@@ -146,7 +154,7 @@ Result<void> carry_out(Store& store, const Keys& keys, const RolloutOrder& order
     if (is_store_full) txn->success.pop_back();
     return Edit{*std::move(txn)};
   };
-  Result<void> done = edit(store, keys, order, make, &counted);
+  Result<void> done = edit(store, keys, timers, order, make, &counted);
   const bool is_forced =
       order.kind == RolloutOrder::Kind::erase && order.force && order.if_revision == 0;
   if (done || done.error().code != Errc::corrupt || !is_forced) return done;
@@ -203,10 +211,14 @@ class EventReader {
     return events;
   }
 
-  bool has_unsettled_holder(std::int64_t now_ms) const {
+  bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) const {
+    std::vector<KeyValue> timers;
+    for (const auto& [key, kv] : timers_) timers.push_back(kv);
+    const std::lock_guard lock(seen.mutex);
+    seen.watch.observe(timers, now);
     return std::ranges::any_of(holders_, [&](const auto& entry) {
       Holder holder = entry.second;
-      holder.timer_running = timers_.contains(holder.timer);
+      holder.timer_running = seen.watch.is_running(holder.timer);
       return holder.is_late(now_ms) && (plan_.terms.release_overdue || !holder.is_counted());
     });
   }
@@ -218,7 +230,7 @@ class EventReader {
   void remember(const KeyValue& kv) {
     if (kv.key == keys_.plan) plan_ = rollout::StoredPlan::decode(kv.value).value_or(plan_);
     if (kv.key == keys_.failures) failures_ = kv.value;
-    if (kv.key.starts_with(keys_.timers)) timers_.insert(kv.key);
+    if (kv.key.starts_with(keys_.timers)) timers_[kv.key] = kv;
     if (!kv.key.starts_with(keys_.holders)) return;
     holders_[kv.key] =
         Holder::decode(Keys::id_in(keys_.holders, kv.key), kv.value, kv.mod_revision);
@@ -228,10 +240,13 @@ class EventReader {
   rollout::StoredPlan plan_{};
   std::string failures_{};
   std::map<std::string, Holder> holders_{};
-  std::set<std::string> timers_{};
+  std::map<std::string, KeyValue> timers_{};
 };
 
 }  // namespace
+
+Rollout::Rollout(Store& store, std::string name)
+    : store_(&store), name_(std::move(name)), timers_(std::make_shared<SeenTimers>()) {}
 
 Result<RolloutAdmission> Rollout::try_acquire(const RolloutRequest& request) const {
   return request_permit(*store_, name_, request, false,
@@ -270,33 +285,39 @@ Result<bool> Rollout::release(const std::string& id) const {
     change.finish(*own, {});
     return Edit{change.txn()};
   };
-  const auto done = edit(*store_, keys, {.kind = RolloutOrder::Kind::release, .host = id}, make);
+  const auto done =
+      edit(*store_, keys, *timers_, {.kind = RolloutOrder::Kind::release, .host = id}, make);
   if (!done) return done.error();
   return freed;
 }
 
 Result<RolloutState> Rollout::status() const {
-  if (auto good = check_name(name_); !good) return good.error();
-  const Keys keys(name_);
+  return rollout::read_state(*store_, name_, *timers_);
+}
+
+Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
+                                         SeenTimers& timers) {
+  if (auto good = check_name(name); !good) return good.error();
+  const Keys keys(name);
   const Result<TxnResult> read =
-      session::commit(*store_, {.success = {Get{keys.root, prefix_end(keys.root)}}});
+      session::commit(store, {.success = {Get{keys.root, prefix_end(keys.root)}}});
   if (!read) return read.error();
-  Result<Snapshot> snapshot = Snapshot::read(keys, "", *read, store_->cluster_id());
+  Result<Snapshot> snapshot = snapshot_in(store, keys, "", *read, timers);
   if (!snapshot) return snapshot.error();
   if (!snapshot->plan) return rollout::no_such_rollout(keys);
   Txn reads;
   rollout::Capacity::request(snapshot->plan->terms.keep_up, reads);
   Result<TxnResult> services = TxnResult{};
-  if (!reads.success.empty()) services = session::commit(*store_, std::move(reads));
+  if (!reads.success.empty()) services = session::commit(store, std::move(reads));
   if (!services && services.error().code != Errc::permission_denied) return services.error();
   return rollout::state_in(keys, *std::move(snapshot),
                            std::get<GetResult>(read->results.front()).kvs, services,
-                           store_->executor().wall_clock_ms());
+                           store.executor().wall_clock_ms());
 }
 
 Result<RolloutTerms> Rollout::terms() const {
   const Keys keys(name_);
-  const auto snapshot = read_snapshot(*store_, keys, {.kind = RolloutOrder::Kind::start});
+  const auto snapshot = read_snapshot(*store_, keys, *timers_, {.kind = RolloutOrder::Kind::start});
   if (!snapshot) return snapshot.error();
   if (!snapshot->plan) return rollout::no_such_rollout(keys);
   const std::int64_t now_ms = store_->executor().wall_clock_ms();
@@ -311,18 +332,18 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;
   }
-  Result<void> done = carry_out(*store_, Keys(name_), order, /*is_store_full=*/false);
+  Result<void> done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/false);
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;
   }
   // etcd may have carried out the request that it has refused.
-  done = carry_out(*store_, Keys(name_), order, /*is_store_full=*/true);
+  done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/true);
   return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }
 
 Result<void> Rollout::count_overdue() const {
   const Keys keys(name_);
-  return edit(*store_, keys, {}, [&keys](const Snapshot& snapshot, std::int64_t now_ms) {
+  return edit(*store_, keys, *timers_, {}, [&keys](const Snapshot& snapshot, std::int64_t now_ms) {
     const Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
     return overdue == nullptr ? Edit{} : settling(keys, snapshot, *overdue, now_ms);
   });
@@ -345,7 +366,9 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   const Instant end = wait.deadline.value_or(Instant::max());
   for (Instant count_at{}; !wait.stop.stop_requested() && executor.now() < end;) {
     if (executor.now() >= count_at) {
-      if (reader.has_unsettled_holder(executor.wall_clock_ms())) static_cast<void>(count_overdue());
+      if (reader.has_unsettled_holder(*timers_, executor.now(), executor.wall_clock_ms())) {
+        static_cast<void>(count_overdue());
+      }
       count_at = executor.now() + std::chrono::seconds(1);
     }
     const auto update = follower.next(wait.stop, std::min(end, count_at));

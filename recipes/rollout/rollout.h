@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -16,6 +17,10 @@
 #include "conclave/store/store.h"
 
 namespace conclave {
+
+namespace rollout {
+struct SeenTimers;
+}
 
 // When a blocking call of a Rollout gives up, and whom it tells meanwhile.
 struct RolloutWait {
@@ -97,6 +102,9 @@ struct RolloutResult {
   };
   Kind kind = Kind::success;
   std::string reason{};
+  // For a success: what an operator should know all the same. Rollout::status() shows it until the
+  // host's next success, the next version, or `forgive`.
+  std::string warning{};
 
   friend bool operator==(const RolloutResult&, const RolloutResult&) = default;
 };
@@ -121,7 +129,7 @@ struct RolloutOrder {
     set,      // replaces the plan; its version and its canaries must stay
     pause,    // admits nobody until `resume`
     resume,   // ends the pause, also that after a restore, and nothing else
-    forgive,  // clears the failures and their stop, and nothing else
+    forgive,  // clears the failures, their stop and the hosts' warnings, and nothing else
     hold,     // does not admit the host, in any version, until `unhold`
     unhold,
     skip,     // the host does without this version, or without its recheck; frees its permit
@@ -166,8 +174,11 @@ struct RolloutOrder {
 // an operator needs to read and write the keys that begin with "+rollout/<name>/". A host needs to
 // read them, and the services of `keep_up`, but writes only some; docs/security.md has its role.
 //
-// Threads: any, and several at once, but not the client's own. The object has no state, and needs
-// no session. Lifetime: the store, which may be a Client, must outlive it.
+// Threads: any, and several at once, but not the client's own. The object needs no session. It
+// only remembers since when it has seen each deadline run, so use one object to follow a rollout:
+// on etcd, a change of the Raft leader starts the store's own timers again.
+//
+// Lifetime: the store, which may be a Client, must outlive it.
 //
 //   const Rollout upgrades(client, "upgrades");
 //   Result<RolloutAdmission> asked = upgrades.acquire({.id = "web-3", .machine = machine_id});
@@ -178,7 +189,7 @@ struct RolloutOrder {
 //                                                : RolloutResult::Kind::failure});
 class Rollout {
  public:
-  Rollout(Store& store, std::string name) : store_(&store), name_(std::move(name)) {}
+  Rollout(Store& store, std::string name);
 
   const std::string& name() const { return name_; }
 
@@ -233,6 +244,7 @@ class Rollout {
  private:
   Store* store_;
   std::string name_;
+  std::shared_ptr<rollout::SeenTimers> timers_;
 };
 
 }  // namespace conclave

@@ -3,12 +3,24 @@
 #include <algorithm>
 
 #include "conclave/rollout/change.h"
+#include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 
 Txn RolloutKeeper::read_request() const {
-  return Snapshot::request(keys_, permit_.holder.id, permit_.holder.token);
+  Txn txn = Snapshot::request(keys_, permit_.holder.id, permit_.holder.token);
+  if (goal() == Goal::confirm) {
+    txn.success.emplace_back(Get{.key = keys_.restored});
+    txn.success.emplace_back(Get{.key = Keys::of(keys_.holds, permit_.holder.id)});
+  }
+  return txn;
+}
+
+std::string RolloutKeeper::stop() const {
+  if (!snapshot_.plan) return "";
+  const std::vector<RolloutRefusal> found = stops(snapshot_);
+  return found.empty() ? "" : found.front().text;
 }
 
 Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(machine::Clocks clocks,

@@ -24,11 +24,15 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
       : PermitKeeper(goal),
         keys_(rollout),
         permit_(std::move(permit)),
-        result_{result.kind, result.reason.substr(0, kLongestReason)},
+        result_{result.kind, result.reason.substr(0, kLongestReason),
+                result.warning.substr(0, kLongestReason)},
         has_gone_back_(was_recorded) {}
 
-  // The plan as of the latest read. Call it only after the keeper has ended.
+  // As of the latest read. Call them only after the keeper has ended.
   const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
+  // For Goal::confirm: the stop, pause or hold under which the host would not be admitted now.
+  // Empty: there is none.
+  std::string stop() const;
 
  private:
   static constexpr std::size_t kLongestReason = 1024;

@@ -111,6 +111,18 @@ void take_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
   }
 }
 
+std::vector<RolloutState::Warning> warnings_in(const Keys& keys, const std::vector<KeyValue>& kvs,
+                                               std::int64_t round) {
+  std::vector<RolloutState::Warning> warnings;
+  for (const KeyValue& kv : kvs) {
+    if (!kv.key.starts_with(keys.warnings)) continue;
+    const auto stored = session::decode_record<Warning>(session::Fields::of(kv.value));
+    if (stored.round != round) continue;
+    warnings.push_back({Keys::id_in(keys.warnings, kv.key), stored.text, stored.since_ms});
+  }
+  return warnings;
+}
+
 // A full zone is an obstacle of the rollout only if it keeps out every host that waits.
 void explain_full_zones(RolloutState& state, const Snapshot& snapshot) {
   if (!state.plan.zone_limit) return;
@@ -282,6 +294,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   if (const std::vector<std::int64_t> sizes = plan.terms.wave_sizes(); !sizes.empty()) {
     state.wave = static_cast<int>(present_wave(sizes, snapshot.tally)) + 1;
   }
+  state.warnings = warnings_in(keys, kvs, plan.round);
   HostTable table;
   // A standing plan keeps no record of who has asked.
   if (!plan.terms.is_standing()) {

@@ -115,6 +115,13 @@ struct RolloutState {
   // If there are obstacles: the hosts that may start all the same. These are canaries, hosts that
   // try again in their wave, and waiting hosts that `keep_up` can spare.
   std::vector<std::string> admissible{};
+  struct Warning {
+    std::string host{};
+    std::string text{};
+    std::int64_t since_ms = 0;
+  };
+  // From RolloutResult::warning, by host.
+  std::vector<Warning> warnings{};
 };
 std::string_view name_of(RolloutState::Outcome outcome);
 

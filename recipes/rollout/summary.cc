@@ -2,13 +2,17 @@
 
 #include <utility>
 
+#include "conclave/rollout/status.h"
 #include "conclave/rollout/windows.h"
 
 namespace conclave {
 namespace {
 
+constexpr std::int64_t kClockToleranceMs = 60'000;
+
 // Adds what holds up a rollout that has not succeeded yet.
-void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout) {
+void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
+                          std::int64_t now_ms) {
   using State = RolloutHost::State;
   using summary::first_and_more;
   const RolloutState& state = rollout.state;
@@ -28,6 +32,16 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout) {
   if (late != state.hosts.end()) {
     out.problem("overdue", first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue"),
                 late->deadline_ms);
+  }
+  // etcd starts a timer again whenever its Raft leader changes, and one read does not show that.
+  const auto slow = std::ranges::find_if(state.hosts, [now_ms](const RolloutHost& host) {
+    return host.state == State::running && host.deadline_ms != 0 &&
+           now_ms >= host.deadline_ms + kClockToleranceMs;
+  });
+  if (slow != state.hosts.end()) {
+    out.problem("late",
+                slow->id + " is past its deadline by the clocks, but the store's timer still runs",
+                slow->deadline_ms);
   }
   const auto failed = std::ranges::find(state.hosts, State::failed, &RolloutHost::state);
   if (failed != state.hosts.end()) {
@@ -88,7 +102,14 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                  state.failed, state.done},
       // The estimate of the end moves with the time, and keep_up with the keys of other recipes.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
-  if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout);
+  if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout, now_ms);
+  if (!state.warnings.empty()) {
+    const RolloutState::Warning& first = state.warnings.front();
+    out.problem("warning",
+                summary::first_and_more(first.host, std::ssize(state.warnings), "warns", "warn") +
+                    " that " + first.text,
+                first.since_ms);
+  }
   out.changes_at(rollout.find_windows(now_ms), now_ms);
   for (const RolloutHost& host : state.hosts) out.changes_at(host.deadline_ms, now_ms);
   for (const RolloutRefusal& obstacle : state.obstacles) out.changes_at(obstacle.until_ms, now_ms);
@@ -97,11 +118,13 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
 }
 
 Result<summary::Summary> read_rollout_summary(Store& store, const std::string& name,
-                                              const summary::Summary* /*earlier*/,
+                                              const summary::Summary* earlier,
                                               std::int64_t now_ms) {
-  Result<RolloutState> state = Rollout(store, name).status();
+  const auto timers = earlier != nullptr ? earlier->as<RolloutRecord>().timers
+                                         : std::make_shared<rollout::SeenTimers>();
+  Result<RolloutState> state = rollout::read_state(store, name, *timers);
   if (!state) return state.error();
-  return summarize(RolloutRecord{*std::move(state)}, now_ms);
+  return summarize(RolloutRecord{.state = *std::move(state), .timers = timers}, now_ms);
 }
 
 }  // namespace conclave

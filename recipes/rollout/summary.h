@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct RolloutRecord {
   std::string window_closes{};  // if one is open
   std::string next_window{};
   std::int64_t next_window_ms = 0;
+  std::shared_ptr<rollout::SeenTimers> timers{};  // for the next read
 
   std::int64_t overdue() const {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);

@@ -1,11 +1,12 @@
 #include "conclave/runner/permit/drain_machine.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/runner/planted_bugs.h"
-#include "conclave/session/key_part.h"
 
 namespace conclave::runner {
 namespace {
@@ -14,67 +15,173 @@ constexpr std::int64_t kDrainPageKeys = 2000;
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(250);
 constexpr Duration kDrainWatchInterval = std::chrono::seconds(1);
 
-std::string instance_text(const registry::EntryName& name) {
-  return name.service + "/" + name.id;
+// A key that is absent has no value, and its revisions are 0.
+KeyValue key_in(const TxnResult& answer, const std::string& key) {
+  for (const OpResult& result : answer.results) {
+    for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
+      if (kv.key == key) return kv;
+    }
+  }
+  return {.key = key};
 }
 
-bool is_taken_out_by_operator(const KeyValue& override_kv) {
+KeyValue instance_in(const TxnResult& answer, const registry::EntryName& name) {
+  return key_in(answer, registry::instance_key(name.service, name.id));
+}
+
+// A follower that has become the leader during the upgrade is up under another name.
+bool reports_itself_up(const TxnResult& answer, const registry::EntryName& name) {
+  const Result<Instance> own = registry::decode_instance(name, instance_in(answer, name));
+  if (own) return own->status == InstanceStatus::up;
+  const Result<Instance> leader =
+      registry::decode_instance(name, key_in(answer, leader_key_for(name)));
+  return leader && leader->address == name.id;
+}
+
+bool takes_out_of_service(const KeyValue& override_kv) {
   const Result<InstanceOverride> decided = registry::decode_override(override_kv);
-  return decided && decided->status.value_or(InstanceStatus::up) != InstanceStatus::up &&
-         registry::host_mark_of(override_kv).owner.empty();
+  return decided && decided->status.value_or(InstanceStatus::up) != InstanceStatus::up;
+}
+
+std::string right_text(const char* right, const std::string& prefix) {
+  return "the user needs: conclave role grant-permission ROLE " + std::string(right) + " " +
+         shell_word(prefix) + " --prefix";
+}
+
+DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
+  if (goal == DrainMachine::Goal::put_back) return DrainSurvey::Wanted::all_drains;
+  return goal == DrainMachine::Goal::undo ? DrainSurvey::Wanted::own_drains
+                                          : DrainSurvey::Wanted::in_service;
 }
 
 }  // namespace
 
-DrainMachine::DrainMachine(const std::string& rollout, const rollout::Holder& holder,
-                           std::string host, Goal goal, Duration drain_time)
-    : holder_key_(rollout::Keys::of(rollout::Keys(rollout).holders, holder.id)),
-      receipt_key_(rollout::Keys(rollout).receipt(holder.id, holder.token)),
-      token_(holder.token),
-      host_(std::move(host)),
-      owner_("rollout " + session::encode_part(rollout) + "/" + session::encode_part(holder.id)),
-      drained_{.status = InstanceStatus::draining, .reason = "rollout " + rollout},
-      goal_(goal),
-      drain_time_(drain_time) {
-  // The rollout's name may be too long for a reason.
-  if (!drained_.check()) drained_.reason = "rollout";
-}
+DrainMachine::DrainMachine(Config config)
+    : config_(std::move(config)),
+      drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id},
+      receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
+      survey_(drain_, wanted_for(config_.goal)),
+      sources_{{registry::registry_prefix(), registry::registry_prefix()}} {}
 
 DrainMachine DrainMachine::keeper() const {
   DrainMachine next = *this;
-  next.goal_ = Goal::keep;
-  next.stage_ = Stage::watch;
+  next.config_.goal = Goal::keep;
+  for (Source& source : next.sources_) source.is_watched = false;
+  next.pending_ = Request::none;
+  next.has_ended_ = false;
   next.actions_.clear();
   return next;
 }
 
-void DrainMachine::send(Instant now, Txn txn) {
+void DrainMachine::send(Instant now, Request request, Txn txn) {
+  pending_ = request;
   actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
 }
 
-// Sends the first request of the present stage, again if need be.
+// Sends the request of the first step that is due, again if need be.
 void DrainMachine::proceed(Instant now) {
-  is_writing_ = false;
-  if (stage_ == Stage::fence) {
-    return send(now, {.compares = {exists(receipt_key_)}, .success = {Put{.key = receipt_key_}}});
+  proceed_at_ = Instant::max();
+  if (!fenced_at_) {
+    return send(now, Request::fence,
+                {.compares = {exists(receipt_key_)}, .success = {Put{.key = receipt_key_}}});
   }
-  if (stage_ == Stage::scan) {
-    return send(now, {.success = {Get{.key = scan_from_,
-                                      .range_end = prefix_end(registry::registry_prefix()),
-                                      .limit = kDrainPageKeys}}});
+  for (paged_source_ = 0; paged_source_ < sources_.size(); ++paged_source_) {
+    const Source& source = sources_[paged_source_];
+    if (source.unread_from.empty()) continue;
+    return send(now, Request::page,
+                {.success = {Get{.key = source.unread_from,
+                                 .range_end = prefix_end(source.prefix),
+                                 .limit = kDrainPageKeys}}});
   }
-  if (stage_ == Stage::linger || instances_.empty()) return end({});
-  const registry::EntryName& name = instances_.at(present_);
-  const std::string prefix = registry::instance_prefix(name.service, name.id);
-  send(now, {.success = {Get{.key = prefix, .range_end = prefix_end(prefix)},
-                         Get{.key = receipt_key_}, Get{.key = holder_key_}}});
+  if (!std::exchange(is_surveyed_, true) && drains()) {
+    survey_.end_first_pass();
+    if (!survey_.has_own_drain()) actions_.emplace_back(Fact(FoundInService{}));
+  }
+  if (drains()) watch_sources();
+  const std::vector<DrainTarget>& targets = survey_.targets();
+  const bool awaits = config_.goal == Goal::put_back && !CONCLAVE_PLANTED(puts_back_before_up);
+  if (awaits && awaited_ < targets.size()) {
+    return read_target(now, Request::await, targets[awaited_]);
+  }
+  if (edited_ < targets.size()) return read_target(now, Request::target, targets[edited_]);
+  if (config_.goal == Goal::drain) return finish_drain(now);
+  if (config_.goal != Goal::keep) return end({});
+  send(now, Request::permit,
+       {.success = {Get{.key = receipt_key_}, Get{.key = drain_.permit_key()}}});
+}
+
+void DrainMachine::finish_drain(Instant now) {
+  if (survey_.targets().empty()) return end({});
+  const Instant drained_at = drained_at_.value_or(now + config_.drain_time);
+  drained_at_ = drained_at;
+  if (now < drained_at) {
+    proceed_at_ = drained_at;
+    return;
+  }
+  Txn txn;
+  for (const std::string& service : survey_.led_services()) {
+    txn.success.emplace_back(Get{.key = registry::instance_key(service, "leader")});
+  }
+  txn.success.empty() ? end({}) : send(now, Request::leaders, std::move(txn));
+}
+
+void DrainMachine::read_target(Instant now, Request request, const DrainTarget& target) {
+  const registry::EntryName& name = target.instance;
+  std::vector<std::string> keys{target.key, registry::instance_key(name.service, name.id),
+                                receipt_key_, drain_.permit_key()};
+  if (request == Request::await) {
+    keys.push_back(leader_key_for(name));
+  } else {
+    for (const rollout::Drain& drain : target.earlier_drains) keys.push_back(drain.permit_key());
+  }
+  Txn txn;
+  for (std::string& key : keys) {
+    if (!key.empty()) txn.success.emplace_back(Get{.key = std::move(key)});
+  }
+  send(now, request, std::move(txn));
+}
+
+void DrainMachine::watch_sources() {
+  if (CONCLAVE_PLANTED(misses_late_instance)) return;
+  for (std::size_t i = 0; i < sources_.size(); ++i) {
+    Source& source = sources_[i];
+    if (std::exchange(source.is_watched, true)) continue;
+    actions_.emplace_back(machine::StartWatch{static_cast<machine::WatchId>(i),
+                                              {.key = source.prefix,
+                                               .range_end = prefix_end(source.prefix),
+                                               .start_revision = source.revision + 1,
+                                               .no_delete = true,
+                                               .seen_revision = source.revision}});
+  }
+}
+
+void DrainMachine::on_watch(machine::Clocks clocks, machine::WatchId id,
+                            const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
+  if (has_ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
+  Source& source = sources_.at(static_cast<std::size_t>(id));
+  // A source that is being read again gets a new watch afterwards.
+  if (!source.is_watched) return;
+  if (notice.kind != Kind::events) {
+    source = {source.prefix, source.prefix};
+    if (pending_ == Request::none) proceed_at_ = clocks.now + kDrainWatchInterval;
+    return;
+  }
+  const std::size_t known = survey_.targets().size();
+  for (const Event& event : notice.events) {
+    survey_.take(event.kv);
+    source.revision = event.kv.mod_revision;
+  }
+  if (survey_.targets().size() > known && pending_ == Request::none) proceed(clocks.now);
 }
 
 void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
                           const Result<TxnResult>& answer) {
-  if (stage_ == Stage::ended) return;
+  if (has_ended_) return;
+  const Request request = std::exchange(pending_, Request::none);
   if (!answer) {
     const Error& error = answer.error();
+    if (error.code == Errc::permission_denied && bears_refusal(request)) return proceed(clocks.now);
     if (!machine::is_transient(error.code) && error.code != Errc::resource_exhausted) {
       return end(error);
     }
@@ -83,138 +190,197 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     return;
   }
   // A full store answers the read before each write.
-  if (stage_ != Stage::edit || is_writing_) {
+  if (request != Request::target) {
     backoff_.reset();
     if (std::exchange(in_outage_, false)) actions_.emplace_back(Fact(machine::OutageOver{}));
   }
-  if (stage_ == Stage::fence) {
-    stage_ = goal_ == Goal::keep ? Stage::edit : Stage::scan;
-    return proceed(clocks.now);
-  }
-  if (stage_ == Stage::scan) return on_page(clocks.now, std::get<GetResult>(answer->results.at(0)));
-  if (!is_writing_) return on_reading(clocks.now, *answer);
-  answer->succeeded ? next_instance(clocks.now) : proceed(clocks.now);
-}
-
-bool DrainMachine::has_own_layer(const KeyValue& override_kv) const {
-  return registry::without_host_decision(override_kv, host_, owner_) != override_kv.value;
-}
-
-void DrainMachine::on_page(Instant now, const GetResult& page) {
-  for (const KeyValue& kv : page.kvs) {
-    const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
-    if (!name) continue;
-    const bool is_drained = name->kind == registry::EntryName::Kind::override_ && has_own_layer(kv);
-    has_found_drain_ = has_found_drain_ || is_drained;
-    if (registry::is_leader_on(*name, kv, host_)) led_services_.push_back(name->service);
-    if (goal_ == Goal::drain ? registry::is_instance_on(*name, kv, host_) : is_drained) {
-      instances_.push_back(*name);
-    }
-  }
-  if (page.more && !page.kvs.empty()) {
-    scan_from_ = page.kvs.back().key + '\0';
+  if (request == Request::fence) {
+    on_fenced(*answer);
+  } else if (request == Request::page) {
+    on_page(std::get<GetResult>(answer->results.at(0)));
+  } else if (request == Request::write) {
+    if (answer->succeeded) note_edit();
+  } else if (request == Request::leaders) {
+    return on_leaders(*answer);
   } else {
-    if (goal_ == Goal::drain && !has_found_drain_) actions_.emplace_back(Fact(FoundInService{}));
-    const bool awaits = goal_ == Goal::put_back && !CONCLAVE_PLANTED(puts_back_before_up);
-    stage_ = awaits ? Stage::await : Stage::edit;
+    return on_reading(clocks.now, request, *answer);
   }
-  proceed(now);
-}
-
-void DrainMachine::on_reading(Instant now, const TxnResult& answer) {
-  const registry::EntryName& name = instances_.at(present_);
-  Reading reading{.override_ = {.key = registry::override_key(name.service, name.id)}};
-  for (const OpResult& result : answer.results) {
-    for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
-      if (kv.key == registry::instance_key(name.service, name.id)) reading.instance = kv;
-      if (kv.key == reading.override_.key) reading.override_ = kv;
-      if (kv.key == receipt_key_) reading.receipt = kv;
-      if (kv.key == holder_key_) reading.holder = rollout::Holder::decode("", kv.value, 0);
-    }
-  }
-  // The permit's keeper either writes the permit back, or ends this operation.
-  if (goal_ != Goal::undo && (!reading.holder || reading.holder->token != token_)) {
-    proceed_at_ = now + kDrainPollInterval;
-    return;
-  }
-  if (stage_ == Stage::watch) {
-    // A wiped store can hand out the same revision again, but its receipt has never been rewritten.
-    if (reading.receipt.mod_revision == edited_at_ && reading.receipt.version != 1) {
-      proceed_at_ = now + kDrainWatchInterval;
-      return;
-    }
-    stage_ = Stage::fence;
-    return proceed(now);
-  }
-  stage_ == Stage::await ? await(now, reading) : edit(now, reading);
-}
-
-void DrainMachine::await(Instant now, const Reading& reading) {
-  const registry::EntryName& name = instances_.at(present_);
-  const Result<Instance> instance = registry::decode_instance(name, reading.instance);
-  // If an instance is gone for good, an operator ends the wait by lifting its drain.
-  if ((instance && instance->status == InstanceStatus::up) || !has_own_layer(reading.override_)) {
-    return next_instance(now);
-  }
-  const std::string text = instance_text(name);
-  if (reading.holder.value().overdue) {
-    return end(Error{Errc::timed_out, "its instance " + text + " was not up at the deadline"});
-  }
-  if (std::exchange(awaited_, text) != text) actions_.emplace_back(Fact(Waiting{text}));
-  present_ = 0;
-  proceed_at_ = now + kDrainPollInterval;
-}
-
-void DrainMachine::edit(Instant now, const Reading& reading) {
-  const KeyValue& stored = reading.override_;
-  std::string value = stored.value;
-  if (present_ == 0) edited_at_ = reading.receipt.mod_revision;
-  if (goal_ == Goal::put_back || goal_ == Goal::undo) {
-    value = registry::without_host_decision(stored, host_, owner_);
-  } else if (!is_taken_out_by_operator(stored)) {
-    value = registry::with_host_decision(stored, host_, drained_, owner_);
-  }
-  if (value == stored.value) return next_instance(now);
-  Txn txn = registry::replace_override(stored, value);
-  txn.compares.push_back(modified_at(receipt_key_, reading.receipt.mod_revision));
-  is_writing_ = true;
-  send(now, std::move(txn));
-}
-
-void DrainMachine::next_instance(Instant now) {
-  if (++present_ == instances_.size()) {
-    present_ = 0;
-    const Stage after_edit = goal_ == Goal::keep ? Stage::watch : Stage::linger;
-    stage_ = stage_ == Stage::await ? Stage::edit : after_edit;
-  }
-  if (stage_ != Stage::linger) return proceed(now);
-  proceed_at_ = now + drain_time_;
-}
-
-void DrainMachine::on_timer(machine::Clocks clocks) {
-  if (clocks.now < proceed_at_) return;
-  proceed_at_ = Instant::max();
   proceed(clocks.now);
 }
 
+// Leaves out the part that the user has no right to, if the upgrade can go on without it.
+bool DrainMachine::bears_refusal(Request request) {
+  if (request != Request::target && request != Request::write) return false;
+  DrainTarget& target = survey_.targets().at(edited_);
+  if (request == Request::target) {
+    const auto is_of_other_rollout = [this](const rollout::Drain& drain) {
+      return drain.rollout != config_.rollout;
+    };
+    const auto unknown = std::ranges::find_if(target.earlier_drains, is_of_other_rollout);
+    if (unknown == target.earlier_drains.end()) return false;
+    note("cannot tell whether the rollout " + unknown->rollout + " still works on this machine; " +
+             right_text("read", rollout::Keys(unknown->rollout).root),
+         true);
+    target.earlier_drains.erase(unknown);
+    return true;
+  }
+  if (!target.is_optional && target.earlier_drains.empty()) return false;
+  const registry::EntryName& name = target.instance;
+  note(target.text() + (drains() ? " is not drained; " : " stays drained; ") +
+           right_text("write", registry::instance_prefix(name.service, name.id)),
+       true);
+  ++edited_;
+  return true;
+}
+
+void DrainMachine::on_fenced(const TxnResult& answer) {
+  fenced_at_ = answer.succeeded ? answer.revision : 0;
+  edited_ = 0;
+  for (Source& source : sources_) source = {source.prefix, source.prefix};
+}
+
+void DrainMachine::on_page(const GetResult& page) {
+  Source& source = sources_.at(paged_source_);
+  if (source.revision == 0) source.revision = page.revision;
+  for (const KeyValue& kv : page.kvs) survey_.take(kv);
+  source.unread_from = page.more && !page.kvs.empty() ? page.kvs.back().key + '\0' : "";
+}
+
+void DrainMachine::on_leaders(const TxnResult& answer) {
+  for (const std::string& service : survey_.led_services()) {
+    const registry::EntryName name{.service = service, .id = "leader"};
+    if (!registry::is_leader_on(name, instance_in(answer, name), config_.host)) continue;
+    note(service + " is not drained, because this machine leads its election; COMMAND can move " +
+             "the leadership with conclave elect NAME --hand-over",
+         true);
+  }
+  end({});
+}
+
+void DrainMachine::on_reading(Instant now, Request request, const TxnResult& answer) {
+  const auto holder = rollout::Holder::decode("", key_in(answer, drain_.permit_key()).value, 0);
+  // The permit's keeper either writes the permit back, or ends this operation.
+  if (config_.goal != Goal::undo && holder.token != config_.holder.token) {
+    proceed_at_ = now + kDrainPollInterval;
+    return;
+  }
+  if (request == Request::await) return await(now, answer, holder.overdue);
+  if (request == Request::target) return edit(now, answer);
+  // A wiped store can hand out the same revision again, but its receipt has never been rewritten.
+  const KeyValue receipt = key_in(answer, receipt_key_);
+  if (receipt.mod_revision != fenced_at_ || receipt.version == 1) fenced_at_.reset();
+  if (!fenced_at_ || edited_ < survey_.targets().size()) return proceed(now);
+  proceed_at_ = now + kDrainWatchInterval;
+}
+
+std::optional<rollout::Drain> DrainMachine::own_drain_in(const KeyValue& stored) const {
+  for (const rollout::Drain& drain : rollout::drains_in(stored)) {
+    if (drain.is_same_run(drain_)) return drain;
+  }
+  return std::nullopt;
+}
+
+void DrainMachine::await(Instant now, const TxnResult& answer, bool is_overdue) {
+  const DrainTarget& target = survey_.targets().at(awaited_);
+  const std::optional<rollout::Drain> own = own_drain_in(key_in(answer, target.key));
+  const bool is_gone = instance_in(answer, target.instance).value.empty();
+  // If an instance is gone for good, an operator ends the wait by lifting its drain.
+  const bool is_needed =
+      own ? !own->is_late || !is_gone : !is_gone && !target.earlier_drains.empty();
+  if (!is_needed || reports_itself_up(answer, target.instance)) {
+    ++awaited_;
+    return proceed(now);
+  }
+  if (is_overdue) {
+    return end(
+        Error{Errc::timed_out, "its instance " + target.text() + " was not up at the deadline"});
+  }
+  note("waiting until the instance " + target.text() + " reports itself up");
+  awaited_ = 0;
+  proceed_at_ = now + kDrainPollInterval;
+}
+
+void DrainMachine::edit(Instant now, const TxnResult& answer) {
+  const DrainTarget& target = survey_.targets().at(edited_);
+  const KeyValue stored = key_in(answer, target.key);
+  std::vector<Compare> compares{
+      modified_at(receipt_key_, key_in(answer, receipt_key_).mod_revision)};
+  new_value_ = drains() ? drained_value(target, stored) : restored_value(target, answer, compares);
+  has_instance_ = !instance_in(answer, target.instance).value.empty();
+  if (new_value_ == stored.value) {
+    note_edit();
+    return proceed(now);
+  }
+  Txn txn = registry::replace_override(stored, new_value_);
+  txn.compares.insert(txn.compares.end(), compares.begin(), compares.end());
+  send(now, Request::write, std::move(txn));
+}
+
+std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValue& stored) const {
+  const bool is_by_operator = registry::host_mark_of(stored).owner.empty();
+  if (is_by_operator && takes_out_of_service(stored)) return stored.value;
+  rollout::Drain drain = drain_;
+  drain.is_late = target.is_late;
+  return rollout::with_drain(stored, own_drain_in(stored).value_or(drain));
+}
+
+// Adds the compares which hold as long as no other upgrade begins under a drain that is ended.
+std::string DrainMachine::restored_value(const DrainTarget& target, const TxnResult& answer,
+                                         std::vector<Compare>& compares) const {
+  KeyValue stored = key_in(answer, target.key);
+  stored.value = rollout::without_drain(stored, drain_);
+  if (!config_.is_proven || CONCLAVE_PLANTED(leaves_earlier_drains)) return stored.value;
+  for (const rollout::Drain& drain : target.earlier_drains) {
+    const KeyValue permit = key_in(answer, drain.permit_key());
+    if (drain.is_attended(permit) && !CONCLAVE_PLANTED(ends_running_drain)) continue;
+    compares.push_back(modified_at(permit.key, permit.mod_revision));
+    stored.value = rollout::without_drain(stored, drain);
+  }
+  return stored.value;
+}
+
+// The present target has its new value.
+void DrainMachine::note_edit() {
+  const DrainTarget& target = survey_.targets().at(edited_++);
+  if (!has_instance_) return;
+  const KeyValue stored{.value = new_value_};
+  if (drains() || !takes_out_of_service(stored)) {
+    if (std::ranges::count(changed_, target.text()) > 0) return;
+    changed_.push_back(target.text());
+    if (config_.goal == Goal::keep) note("drained " + target.text());
+  } else if (config_.goal == Goal::put_back) {
+    const std::vector<rollout::Drain> others = rollout::drains_in(stored);
+    note(target.text() + " stays out of service, because " +
+             (others.empty()
+                  ? "an operator has decided that"
+                  : others.front().id + " has drained it in the rollout " + others.front().rollout),
+         true);
+  }
+}
+
+void DrainMachine::note(std::string text, bool is_warning) {
+  if (std::exchange(last_note_, text) == text) return;
+  actions_.emplace_back(Fact(Note{std::move(text), is_warning}));
+}
+
+void DrainMachine::on_timer(machine::Clocks clocks) {
+  if (clocks.now >= proceed_at_) proceed(clocks.now);
+}
+
 void DrainMachine::give_up(machine::Clocks /*clocks*/, bool cancelled) {
-  if (stage_ == Stage::ended) return;
+  if (has_ended_) return;
   end(cancelled ? Error{Errc::cancelled, "the wait was interrupted"}
                 : Error{Errc::unavailable, "no answer from the store in time"});
 }
 
 void DrainMachine::end(Result<void> result) {
-  stage_ = Stage::ended;
+  has_ended_ = true;
   proceed_at_ = Instant::max();
   actions_.emplace_back(Fact(machine::Ended<void>{std::move(result)}));
 }
 
 std::string DrainMachine::instances() const {
-  std::string text;
-  for (const registry::EntryName& name : instances_) {
-    text += (text.empty() ? "" : ", ") + instance_text(name);
-  }
-  return text;
+  return joined(changed_, ", ");
 }
 
 }  // namespace conclave::runner

@@ -10,17 +10,14 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
-#include "conclave/registry/entries.h"
+#include "conclave/rollout/draining/drains.h"
 #include "conclave/rollout/entries.h"
+#include "conclave/runner/permit/drain_survey.h"
 
 namespace conclave::runner {
 
-// Takes the instances of a rollout's host out of service, or puts them back. This is an operation;
-// see machine/operation.h.
-//
-// The drain is a layer on each instance's override (registry/entries.h), which names the rollout
-// and the host's id. So the store remembers what has to be put back, also after a reboot or a
-// failure, and an operator's own override comes out unchanged.
+// Takes a rollout's host out of service, or puts it back; see rollout/draining/drains.h. This is an
+// operation; see machine/operation.h.
 //
 // Each operation first rewrites the permit's receipt, and all its writes compare that key. A
 // delayed request of an earlier operation therefore has no effect.
@@ -33,83 +30,103 @@ class DrainMachine {
     drain,     // ends when the instances have been out of service for the drain time
     put_back,  // first waits until all of them report themselves up
     undo,      // puts them back at once, and needs no permit
-    keep,      // drains them again whenever the store has lost the drain; see keeper()
+    keep,      // drains what appears, and what the store has lost; see keeper()
   };
-  // An instance that is not up yet. It is reported whenever that changes.
-  struct Waiting {
-    std::string instance;
+  struct Config {
+    std::string rollout{};
+    rollout::Holder holder{};
+    std::string host{};  // the machine's name in the instances' addresses, in its canonical form
+    Goal goal = Goal::drain;
+    Duration drain_time{};
+    // The machine has passed a check, so `put_back` also ends the drains of earlier runs.
+    bool is_proven = false;
+  };
+
+  // A line for people. The same line is not reported twice in a row.
+  struct Note {
+    std::string text;
+    bool is_warning = false;
   };
   // No earlier run has left an instance drained. It is reported before the drain begins.
   struct FoundInService {};
   using Value = void;
-  using Fact = std::variant<Waiting, FoundInService, machine::Outage, machine::OutageOver,
+  using Fact = std::variant<Note, FoundInService, machine::Outage, machine::OutageOver,
                             machine::Ended<void>>;
-  using Action = std::variant<machine::SendTxn, Fact>;
+  using Action = std::variant<machine::SendTxn, machine::StartWatch, Fact>;
 
-  // `host` is the machine's name in the instances' addresses, in its canonical form.
-  DrainMachine(const std::string& rollout, const rollout::Holder& holder, std::string host,
-               Goal goal, Duration drain_time);
+  explicit DrainMachine(Config config);
 
-  // For a machine that has reached the goal `drain`: the operation that keeps the same instances
-  // drained during the work. It does not search for them again, because after a wipe they may not
-  // have registered yet.
+  // For a machine that has reached the goal `drain`, or has kept that drain: the operation that
+  // goes on from there during the work. It knows the instances that were found so far, because
+  // after a wipe they may not have registered yet.
   DrainMachine keeper() const;
 
   void start(machine::Clocks clocks) { proceed(clocks.now); }
   void give_up(machine::Clocks clocks, bool cancelled);
   void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const { return proceed_at_; }
 
-  // The instances that it has found, as "web/web-3, api/api-3".
+  // The instances that it has drained, or that are in service again: "web/web-3, api/api-3".
   std::string instances() const;
-  // The services whose election this machine leads. A drain would also hide the next leader, so it
-  // leaves their shared entries alone.
-  const std::vector<std::string>& led_services() const { return led_services_; }
+  // Whether the machine has anything to drain, or to move to another machine.
+  bool has_found_anything() const { return !survey_.targets().empty(); }
 
  private:
-  // In their order. `await` and `edit` each go through all instances. Only the goal `keep` has
-  // the stage `watch`, from which it starts again without a `scan`.
-  enum class Stage : std::uint8_t { fence, scan, await, watch, edit, linger, ended };
-  // What one read says about the present instance and the permit.
-  struct Reading {
-    KeyValue instance{};
-    KeyValue override_{};
-    KeyValue receipt{};
-    std::optional<rollout::Holder> holder{};
+  enum class Request : std::uint8_t { none, fence, page, await, target, write, leaders, permit };
+  // A prefix in which targets are found.
+  struct Source {
+    std::string prefix{};
+    std::string unread_from{};  // empty: all of it has been read
+    std::int64_t revision = 0;  // the survey has all changes up to it
+    bool is_watched = false;
   };
 
   void proceed(Instant now);
-  void send(Instant now, Txn txn);
-  void on_page(Instant now, const GetResult& page);
-  void on_reading(Instant now, const TxnResult& answer);
-  void await(Instant now, const Reading& reading);
-  void edit(Instant now, const Reading& reading);
-  void next_instance(Instant now);
-  bool has_own_layer(const KeyValue& override_kv) const;
+  void finish_drain(Instant now);
+  void send(Instant now, Request request, Txn txn);
+  void read_target(Instant now, Request request, const DrainTarget& target);
+  void watch_sources();
+  bool bears_refusal(Request request);
+  void on_fenced(const TxnResult& answer);
+  void on_page(const GetResult& page);
+  void on_leaders(const TxnResult& answer);
+  void on_reading(Instant now, Request request, const TxnResult& answer);
+  void await(Instant now, const TxnResult& answer, bool is_overdue);
+  void edit(Instant now, const TxnResult& answer);
+  std::string drained_value(const DrainTarget& target, const KeyValue& stored) const;
+  std::string restored_value(const DrainTarget& target, const TxnResult& answer,
+                             std::vector<Compare>& compares) const;
+  std::optional<rollout::Drain> own_drain_in(const KeyValue& stored) const;
+  void note_edit();
+  void note(std::string text, bool is_warning = false);
   void end(Result<void> result);
+  bool drains() const { return config_.goal == Goal::drain || config_.goal == Goal::keep; }
 
-  std::string holder_key_;
+  Config config_;
+  rollout::Drain drain_;
   std::string receipt_key_;
-  std::string token_;
-  std::string host_;
-  std::string owner_;
-  InstanceOverride drained_;
-  Goal goal_;
-  Duration drain_time_;
+  DrainSurvey survey_;
+  std::vector<Source> sources_;
 
-  Stage stage_ = Stage::fence;
-  std::string scan_from_ = registry::registry_prefix();
-  std::vector<registry::EntryName> instances_{};
-  std::vector<std::string> led_services_{};
-  std::size_t present_ = 0;  // the index of the instance that is awaited or edited
-  // The receipt's revision when the edits began.
-  std::int64_t edited_at_ = 0;
-  bool is_writing_ = false;
-  bool has_found_drain_ = false;
-  std::string awaited_{};
+  // The steps in their order. Each is taken again if something makes it due again.
+  std::optional<std::int64_t> fenced_at_{};  // the receipt's revision, once it has been rewritten
+  bool is_surveyed_ = false;                 // all sources have been read once
+  std::size_t awaited_ = 0;                  // the number of targets that are up
+  std::size_t edited_ = 0;                   // and of those that have their final value
+  std::optional<Instant> drained_at_{};      // the end of the drain time
+
+  Request pending_ = Request::none;
+  std::size_t paged_source_ = 0;  // the index of the source that is being read
+  // Of the target that is being edited.
+  std::string new_value_{};
+  bool has_instance_ = false;
+  std::vector<std::string> changed_{};
+  std::string last_note_{};
+  bool has_ended_ = false;
   bool in_outage_ = false;
   Backoff backoff_ = machine::kRetryBackoff;
   Instant proceed_at_ = Instant::max();

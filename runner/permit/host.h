@@ -39,6 +39,18 @@ class PermitLock {
   virtual void unlock() = 0;
 };
 
+// Whether two values of StateDirectory::machine_id() differ at most in the host name, which DHCP or
+// cloud-init may change at a boot.
+inline bool is_same_but_for_host_name(std::string_view one, std::string_view other) {
+  const auto without_name = [](std::string_view id) {
+    const std::size_t last = id.rfind('-');
+    if (last == std::string_view::npos || last == 0) return id;
+    const std::size_t before = id.rfind('-', last - 1);
+    return before == std::string_view::npos ? id : id.substr(before);
+  };
+  return without_name(one) == without_name(other);
+}
+
 struct Host {
   Disk& disk;
   Executor& executor;  // of the store's client; its now() is the time since the boot

@@ -37,7 +37,7 @@ Result<std::optional<PinnedRun>> PinnedRun::find_on(Disk& disk) const {
     if (!loaded) return loaded;
     const std::optional<PinnedRun>& run = *loaded;
     if (!run || run->name != name || run->holder.id != holder.id) continue;
-    if (run->holder.pin.machine != holder.pin.machine) continue;
+    if (!is_same_but_for_host_name(run->holder.pin.machine, holder.pin.machine)) continue;
     if (share_an_endpoint(run->endpoints, endpoints)) return run;
     if (run->holder.pin.token == holder.pin.token) by_token = run;
   }

@@ -17,7 +17,45 @@ using RunPhase = RolloutRun::Phase;
 
 constexpr const char* kRevokedReason = "the permit was taken away";
 
+bool is_unfinished_here(const RolloutRun& run, const std::string& machine) {
+  return run.phase != RunPhase::ended && is_same_but_for_host_name(run.machine_id, machine);
+}
+
+std::string without_domain(const std::string& host_name) {
+  return registry::canonical_host(host_name.substr(0, host_name.find('.')));
+}
+
 }  // namespace
+
+// Machines that were cloned with their /etc/machine-id may share a state directory. So without
+// --id, only a name that has gained or lost its domain surely is the same host's.
+std::string RolloutHostMachine::keep_former_name(Disk& disk, RolloutHostOptions& options) {
+  RolloutRequest& request = options.request;
+  const auto own = RolloutRun::files(disk, options.rollout, request.id).load<RolloutRun>();
+  if (own && *own && is_unfinished_here(**own, request.machine)) {
+    request.machine = (*own)->machine_id;
+    return "";
+  }
+  if (!options.is_id_host_name) return "";
+  const Result<std::vector<std::string>> files = disk.list();
+  if (!files) return files.error().message;
+  for (const std::string& file : *files) {
+    if (!file.starts_with(RolloutRun::kFilePrefix) || !file.ends_with(".run")) continue;
+    const auto run = PermitFiles(disk, file.substr(0, file.rfind('.'))).load<RolloutRun>();
+    if (!run || !*run || !is_unfinished_here(**run, request.machine)) continue;
+    const std::string id = rollout::SavedPermit::decode((*run)->permit).value().holder.id;
+    const bool was_host_name = (*run)->machine_id.starts_with(id + "-");
+    if (!was_host_name || RolloutRun::files(disk, options.rollout, id).run_name() != file) continue;
+    if (without_domain(id) != without_domain(request.id)) {
+      return id + " has not finished its run; if that is this host's former name, run this line " +
+             "once with --id " + id;
+    }
+    request.id = id;
+    request.machine = (*run)->machine_id;
+    break;
+  }
+  return "";
+}
 
 Result<std::optional<RolloutRun>> RolloutHostMachine::load(Disk& disk,
                                                            const RolloutHostOptions& options) {
@@ -49,9 +87,13 @@ HostStep RolloutHostMachine::start(const std::optional<RolloutRun>& saved) {
 }
 
 HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) {
-  if (signal != 0) return exit(Outcome{.signal = signal});
+  if (signal != 0) {
+    outcome_.emplace(Outcome{.signal = signal});
+    return has_drained_ && run_.starts == 0 ? postpone("interrupted before it began") : Step::exit;
+  }
   if (held) {
     if (keeper_) plan_ = keeper_->plan().value_or(plan_);
+    stop_ = keeper_ ? keeper_->stop() : "";
     was_reinstated_ = keeper_ && keeper_->has_reinstated();
     return work();
   }
@@ -110,6 +152,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
                         keeps_checkpoint && checkpoint && *checkpoint);
   plan_ = permit().plan;
   was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
+  stop_.clear();
   options_.request.rechecked.reset();
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
   if (run_.phase == RunPhase::ending) return record();
@@ -129,6 +172,7 @@ std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   }
   if (run_.starts > 0) return "";
   if (was_reinstated_) return "the store had lost the permit before the command began";
+  if (!stop_.empty()) return stop_;
   const auto windows = rollout::Windows::parse(plan_.terms.windows, plan_.terms.blackouts);
   const bool is_open = windows && windows->at(host_.executor.wall_clock_ms()).open;
   return is_open ? "" : "the window closed before it began";
@@ -156,6 +200,9 @@ HostStep RolloutHostMachine::work() {
     run_.may_undo_drain = was_in_service_;
     return is_new ? postpone(saved.error().message) : Step::exit;
   }
+  if (drains && runs_command && options_.is_drain_host_foreign) {
+    host_.warn("--drain-host " + drain_host() + " is not an address of this machine");
+  }
   if (drains) return Step::drain;
   if (runs_command) return Step::run_command;
   outcome_.emplace(Outcome{});
@@ -164,8 +211,8 @@ HostStep RolloutHostMachine::work() {
 }
 
 void RolloutHostMachine::on_drain_fact(const DrainMachine::Fact& fact) {
-  if (const auto* waiting = std::get_if<DrainMachine::Waiting>(&fact)) {
-    host_.tell("waiting until the instance " + waiting->instance + " reports itself up");
+  if (const auto* note = std::get_if<DrainMachine::Note>(&fact)) {
+    (note->is_warning ? host_.warn : host_.tell)(printable(note->text));
   } else if (std::holds_alternative<DrainMachine::FoundInService>(fact) &&
              run_.phase == RunPhase::working && run_.starts == 0) {
     run_.may_undo_drain = true;
@@ -177,8 +224,10 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
   const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
   has_drained_ = true;
   if (drained && signal == 0 && !lost) {
-    if (run_.phase == RunPhase::working) tell_of_drain();
-    return work();
+    if (run_.phase != RunPhase::working) return work();
+    tell_of_drain();
+    // The drain has taken time, in which the version may have been withdrawn or stopped.
+    return CONCLAVE_PLANTED(begins_after_stop) ? work() : Step::confirm;
   }
   if (signal != 0 || lost) {
     outcome_.emplace(Outcome{.signal = signal});
@@ -191,16 +240,15 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
   return is_new ? postpone(error.message) : end_work(false);
 }
 
-void RolloutHostMachine::tell_of_drain() const {
+void RolloutHostMachine::tell_of_drain() {
   const std::string instances = drainer_->instances();
-  if (!instances.empty()) {
-    host_.tell("drained " + instances);
-  } else if (drainer_->led_services().empty()) {
-    host_.warn("nothing is drained: no instance has an address at " + drain_host());
-  }
-  for (const std::string& service : drainer_->led_services()) {
-    host_.warn(printable(service) + " is not drained, because this machine leads its election; " +
-               "COMMAND can move the leadership with conclave elect NAME --hand-over");
+  if (!instances.empty()) host_.tell("drained " + instances);
+  if (drainer_->has_found_anything()) return;
+  host_.warn("nothing is drained: no instance has an address at " + drain_host());
+  // Behind NAT a host lacks its own address, too, but then it has instances there.
+  if (options_.is_drain_host_foreign) {
+    run_.warn("it was upgraded without a drain and without --keep-up, because --drain-host " +
+              drain_host() + " is not its address");
   }
 }
 
@@ -209,6 +257,10 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   outcome_.emplace(outcome);
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());
+  if (const std::string leftovers = end.leftovers.data(); !leftovers.empty()) {
+    run_.warn("processes which its command had left behind were terminated: " +
+              printable(leftovers) + "; a daemon needs --leave-running");
+  }
   // A command that says "not now" has changed nothing.
   run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;
   save_or_warn();
@@ -331,7 +383,9 @@ HostStep RolloutHostMachine::exit(Result<Outcome> outcome) {
 
 std::shared_ptr<rollout::RolloutKeeper> RolloutHostMachine::keeper(
     rollout::RolloutKeeper::Goal goal) {
-  keeper_ = std::make_shared<rollout::RolloutKeeper>(options_.rollout, permit(), goal, run_.result,
+  RolloutResult result = run_.result;
+  result.warning = joined(run_.warnings, "; and that ");
+  keeper_ = std::make_shared<rollout::RolloutKeeper>(options_.rollout, permit(), goal, result,
                                                      run_.phase == RunPhase::ended);
   return keeper_;
 }
@@ -339,13 +393,20 @@ std::shared_ptr<rollout::RolloutKeeper> RolloutHostMachine::keeper(
 // After a reboot no request is under way that the instances would have to finish.
 std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goal) {
   const bool waits = goal == DrainMachine::Goal::drain && run_.phase == RunPhase::working;
-  drainer_ = std::make_shared<DrainMachine>(options_.rollout, permit().holder, drain_host(), goal,
-                                            waits ? Duration(options_.drain_time) : Duration());
+  drainer_ = std::make_shared<DrainMachine>(
+      DrainMachine::Config{.rollout = options_.rollout,
+                           .holder = permit().holder,
+                           .host = drain_host(),
+                           .goal = goal,
+                           .drain_time = waits ? Duration(options_.drain_time) : Duration(),
+                           .is_proven = options_.has_check});
   return drainer_;
 }
 
-std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() const {
-  return has_drained_ ? std::make_shared<DrainMachine>(drainer_->keeper()) : nullptr;
+std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() {
+  if (!has_drained_) return nullptr;
+  drainer_ = std::make_shared<DrainMachine>(drainer_->keeper());
+  return drainer_;
 }
 
 // The permit remembers the host, so a line without --drain-host still puts the instances back.

@@ -22,18 +22,22 @@ struct RolloutHostOptions {
   bool resume_only = false;  // --resume
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   std::chrono::milliseconds drain_time{0};
+  bool has_check = false;              // --until
+  bool is_id_host_name = false;        // there is no --id
+  bool is_drain_host_foreign = false;  // this machine has no such address
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each
 // input returns the next step, and the caller reports the end of that step by the input beside it.
 // A `signal` is the one that has interrupted the step, or 0.
 //
-//   no saved run ──► acquire ─┬─► drain ──► run_command ──► settle ──► put_back ──► record ──► exit
-//   unfinished run ► confirm ─┘                  └─► exit, if the host reboots or is interrupted
+//   no saved run ──► acquire ─┬─► drain ─► confirm ─► run_command ─► settle ─► put_back ─► record
+//   unfinished run ► confirm ─┘                         └─► exit, if it reboots or is interrupted
 //   finished run ──► record ──► acquire ──► recheck ──► acquire
 //
-// `drain` and `put_back` are only for a host with --drain-host. Under a plan with --recheck, a
-// process that has recorded a success goes on as for a finished run, but takes no other permit.
+// `drain`, the `confirm` after it, and `put_back` are only for a host with --drain-host. Under a
+// plan with --recheck, a process that has recorded a success goes on as for a finished run, but
+// takes no other permit.
 class RolloutHostMachine {
  public:
   enum class Step : std::uint8_t {
@@ -49,6 +53,9 @@ class RolloutHostMachine {
     exit,         // outcome() says how
   };
 
+  // If the host's name has changed during a run that is not over, gives `options` the names under
+  // which that run began. Returns a line for people if only the user can decide that.
+  static std::string keep_former_name(Disk& disk, RolloutHostOptions& options);
   // The run that this host has saved; nullopt also if it came with a copy of another host's disk.
   // Errors: io, corrupt.
   static Result<std::optional<RolloutRun>> load(Disk& disk, const RolloutHostOptions& options);
@@ -75,10 +82,10 @@ class RolloutHostMachine {
   std::shared_ptr<rollout::RolloutKeeper> keeper(rollout::RolloutKeeper::Goal goal);
   std::shared_ptr<DrainMachine> drainer(DrainMachine::Goal goal);
   // Runs beside the steps `run_command` and `settle`. Null if this process has drained nothing.
-  std::shared_ptr<DrainMachine> drain_keeper() const;
+  std::shared_ptr<DrainMachine> drain_keeper();
   const RolloutRequest& request() const { return options_.request; }
-  // Whether --timeout ends the step. It does not end the wait to record the work of this process.
-  bool is_timed() const { return !has_worked_; }
+  // Whether --timeout ends the step. It ends no wait after this process has changed something.
+  bool is_timed() const { return !has_worked_ && !has_drained_; }
   const RolloutRun& run() const { return run_; }
   const PermitFiles& files() const { return files_; }
   const std::string& what() const { return what_; }
@@ -92,7 +99,7 @@ class RolloutHostMachine {
   bool may_owe_recheck() const;
   Result<bool> has_checkpoint() const;
   void save_or_warn();
-  void tell_of_drain() const;
+  void tell_of_drain();
 
   Step begin(const RolloutPermit& given, int signal);
   Step work();
@@ -110,6 +117,7 @@ class RolloutHostMachine {
   PermitFiles files_;
   RolloutRun run_{};
   rollout::StoredPlan plan_{};  // as the store had it when it gave or confirmed the permit
+  std::string stop_{};          // RolloutKeeper::stop() at the same time
   std::shared_ptr<rollout::RolloutKeeper> keeper_{};
   std::shared_ptr<DrainMachine> drainer_{};
   std::int64_t recheck_ticket_ = 0;

@@ -10,9 +10,11 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
 #include "conclave/runner/permit/checkpoint.h"
+#include "conclave/runner/permit/own_address.h"
 #include "conclave/runner/permit/state_directory.h"
 #include "conclave/runner/supervisor/retry.h"
 
@@ -161,8 +163,12 @@ class RolloutPolicy {
     const std::shared_ptr<DrainMachine> keeper = machine_.drain_keeper();
     if (!keeper) return {};
     return std::jthread([this, keeper](const std::stop_token& stop) {
-      const Result<void> ended = machine::run_operation(store_, keeper, stop, std::nullopt,
-                                                        [](const DrainMachine::Fact&) {});
+      const auto tell_note = [this](const DrainMachine::Fact& fact) {
+        const auto* note = std::get_if<DrainMachine::Note>(&fact);
+        if (note != nullptr) note->is_warning ? remark(printable(note->text)) : tell(note->text);
+      };
+      const Result<void> ended =
+          machine::run_operation(store_, keeper, stop, std::nullopt, tell_note);
       if (!ended && !stop.stop_requested()) tell("cannot keep the drain: " + ended.error().message);
     });
   }
@@ -223,6 +229,11 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
                                directory.error().message};
   }
   host.request.machine = directory->machine_id();
+  if (const std::string advice = RolloutHostMachine::keep_former_name(*directory, host);
+      !advice.empty()) {
+    remark(printable(advice));
+  }
+  host.has_check = !options.until.empty();
   Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();
   // The reboot itself may be left to a process in the background.
@@ -245,6 +256,8 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   const Result<std::string> boot_id =
       read_boot_id(options.boot_id_file, host.reboots || (saved && saved->needs_reboot));
   if (!boot_id) return boot_id.error();
+  const Result<std::string> drain_host = registry::checked_host(host.request.drain_host);
+  host.is_drain_host_foreign = drain_host && is_foreign_host(*drain_host);
   return supervisor.run([&](Supervisor& running) {
     return RolloutPolicy(running, options, *directory, *settling, *boot_id).run(saved);
   });

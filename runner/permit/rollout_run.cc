@@ -84,6 +84,10 @@ void RolloutRun::break_off(std::string why) {
   result = {RunKind::broken, std::move(why)};
 }
 
+void RolloutRun::warn(const std::string& text) {
+  if (std::ranges::count(warnings, text) == 0) warnings.push_back(text);
+}
+
 void RolloutRun::recorded() {
   if (result.kind != RunKind::broken) {
     phase = Phase::ended;
@@ -130,6 +134,7 @@ std::string RolloutRun::encode() const {
   fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
   fields.set("reason", result.reason);
   if (may_undo_drain) fields.set("may_undo_drain", 1);
+  fields.set_lines("warnings", warnings);
   return with_checksum(fields);
 }
 
@@ -149,7 +154,8 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
       .boot = {fields->text("boot_id"), fields->number("uptime_ms").value_or(0)},
       .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")},
-      .may_undo_drain = fields->has("may_undo_drain")};
+      .may_undo_drain = fields->has("may_undo_drain"),
+      .warnings = fields->lines("warnings")};
 }
 
 }  // namespace conclave::runner

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/rollout/rollout.h"
 #include "conclave/runner/permit/permit_files.h"
@@ -48,6 +49,7 @@ struct RolloutRun {
   RolloutResult result{};
   // This run has drained a host that was in service, and no command has changed the host since.
   bool may_undo_drain = false;
+  std::vector<std::string> warnings{};  // for the operator, together with a success
 
   // A new process has found the run.
   void resume(const Boot& now, bool has_checkpoint);
@@ -59,6 +61,8 @@ struct RolloutRun {
   void postpone(std::string why);
   // Ends it with a failure after which the host keeps its permit.
   void break_off(std::string why);
+  // Adds a warning, which follows the words "HOST warns that".
+  void warn(const std::string& text);
   // The store has the result.
   void recorded();
 

@@ -1,10 +1,12 @@
 """What a host of a rollout does about old state files, its instances and its recheck."""
+import json
 import re
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
-from rig import PEERS
+from rig import PEERS, Process
 from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
 
 SNAPSHOT = f"{NOTE}; cp -r a snapshot"
@@ -123,6 +125,103 @@ class OnConclaved(Fleet):
         self.order("abort")
         self.ends(self.host("a", NOTE, *DRAIN), 1)
         self.assertEqual((self.overrides(), self.lines()), ({}, []))
+
+    def problems(self) -> str:
+        done = subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status", "-w", "json"], capture_output=True)
+        return json.dumps([each for each in json.loads(done.stdout)["attention"] if each["problem"]])
+
+    def test_a_host_does_not_begin_after_a_stop_during_its_drain_time(self) -> None:
+        self.announce("web/a")
+        for number, (stop, status) in enumerate(((("abort",), 1), (("pause",), 120), (("hold", "a"), 120))):
+            self.order("start", "--version", f"v{number}")
+            host = self.host("a", NOTE, *DRAIN, "--drain-time", "4s", "--timeout", "1s")
+            self.until("the drain", self.drained)
+            host.send_signal(signal.SIGSTOP)
+            self.order(*stop)
+            host.send_signal(signal.SIGCONT)
+            self.ends(host, status)
+            self.assertEqual((self.overrides(), self.lines()), ({}, []))
+            self.order("delete")
+
+    def test_an_instance_that_registers_during_the_upgrade_is_drained(self) -> None:
+        self.order("start", "--version", "v1")
+        host = self.host("a", BLOCK, *DRAIN)
+        self.until("its start", self.lines)
+        self.announce("web/b", host="10.0.0.8")
+        self.announce("web/a", "starting")
+        self.announce("smoke/a")
+        self.until("the drain", lambda: self.drained() == ["smoke/a", "web/a"])
+        self.do("del", "+svc/smoke/a/instance")
+        (self.folder / "go").touch()
+        self.until("its wait", lambda: "web/a reports itself up" in self.recent())
+        self.announce("web/a")
+        self.ends(host)
+        self.assertEqual(self.overrides(), {})
+
+    def test_a_checked_success_ends_the_drains_of_earlier_runs_only(self) -> None:
+        def other(name: str, line: str) -> Process:
+            self.do("rollout", "start", name, "--version", "v1")
+            return self.conclave("rollout", "run", name, "--id", "former", "--state-dir", name, *DRAIN, "--", "sh", "-c",
+                                 line)
+
+        self.announce("web/a")
+        self.ends(other("deleted", "false"), 1)
+        self.do("rollout", "delete", "deleted")
+        self.order("start")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertIn("web/a stays out of service, because former has drained it", self.recent())
+        running = other("running", "touch began; until [ -e go ]; do sleep 0.1; done")
+        self.until("its start", (self.folder / "began").exists)
+        self.ends(self.host("a", NOTE, *DRAIN, "--until", "true"))
+        self.assertEqual(self.drained(), ["web/a"])
+        self.assertNotIn("back in service", self.recent())
+        (self.folder / "go").touch()
+        self.ends(running)
+        self.assertEqual(self.overrides(), {})
+
+    def test_a_terminated_daemon_and_a_foreign_address_are_problems_after_a_success(self) -> None:
+        self.order("start", "--version", "v1", "--fleet", 1)
+        self.ends(self.host("a", "sleep 1000 &", "--drain-host", "192.0.2.99"))
+        self.assertIn("--drain-host 192.0.2.99 is not an address of this machine", self.recent())
+        for text in (self.problems(), self.order("wait")):
+            self.assertRegex(text, "192.0.2.99 is not its address.*--leave-running")
+        self.order("forgive")
+        self.assertEqual(self.problems(), "[]")
+
+    def test_a_run_goes_on_although_the_host_name_changes_at_boot(self) -> None:
+        def run_as(name: str, *flags: str) -> Process:
+            return self.start(shutil.which("unshare"), "-ru", "sh", "-c", 'hostname "$0" && exec "$@"', name, CONCLAVE, "--endpoints",
+                              self.endpoints, "rollout", "run", "up", "--state-dir", "a", "--boot-id-file", "a.boot",
+                              "--reboot", "--timeout", 0, *flags, "--", "sh", "-c", NOTE)
+
+        if subprocess.run(["unshare", "-ru", "true"]).returncode != 0:
+            self.skipTest("no namespaces may be made here")
+        self.boot("a")
+        for version, later_name, flags in (("v1", "web1.example.com", ()), ("v2", "other", ("--id", "web1"))):
+            self.order("start", "--version", version)
+            self.ends(run_as("web1"))
+            self.boot("a")
+            if flags:
+                self.ends(run_as(later_name), 120)
+                self.assertIn("run this line once with --id web1", self.recent())
+            self.ends(run_as(later_name, *flags))
+            self.assertEqual(self.hosts(), {"web1": "done"})
+        self.assertEqual(self.lines(), ["web1 v1", "web1 v2"])
+
+    def test_timers_leave_no_lease_behind(self) -> None:
+        self.order("start", "--version", "v1", "--deadline", "1h", "--soak", "2h")
+        for name in "abc":
+            self.ends(self.host(name))
+        self.assertIn("found 1 lease", self.output("lease", "list"))
+
+    def test_sigusr1_reaches_the_command_and_not_its_children(self) -> None:
+        self.order("start", "--version", "v1")
+        host = self.host("a", f"trap 'echo signal >> ran' USR1; ({BLOCK}) & until wait $!; do "
+                              "[ -e go ] && exit 3; touch go; done")
+        self.until("its start", self.lines)
+        host.send_signal(signal.SIGUSR1)
+        self.ends(host)
+        self.assertEqual(self.lines(), ["a v1", "signal"])
 
     def test_the_entry_of_an_election_is_not_drained(self) -> None:
         self.conclave("elect", "db", "10.0.0.7:5432", "--register", "db", "--stay")

@@ -5,11 +5,11 @@ conclave_test(rollout_sim_test
   SOURCES rare_orders_test.cc rollout_checker.cc rollout_process.cc rollout_sim_test.cc
           rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
-          ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
+          ${rollout}/draining/drains.cc ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
-          ${runner}/permit/drain_machine.cc ${runner}/run_end.cc
+          ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
   LINKS recipe_process conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)

@@ -7,6 +7,7 @@
 
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/acquire_machine.h"
+#include "conclave/rollout/draining/drains.h"
 
 namespace conclave::sim {
 
@@ -38,6 +39,7 @@ void RolloutProcess::run_later() {
 
 void RolloutProcess::start() {
   computer_.disk.is_full = false;
+  stop_after_drain_.clear();
   first_revision_ = simulation_.server.store().revision();
   first_round_ = checker_.known().plan ? checker_.known().plan->round : 0;
   const auto ignore = [](const std::string&) {};
@@ -172,11 +174,65 @@ void RolloutProcess::check_start_of_command() {
     simulation_.fail(own.id + " has started its command under a permit that was freed");
   }
   if (own.round < first_round_) simulation_.fail(own.id + " has begun a withdrawn version");
+  if (const std::string stop = std::exchange(stop_after_drain_, "");
+      !stop.empty() && stop == present_stop()) {
+    simulation_.fail(own.id + " has begun although the rollout was stopped during its drain");
+  }
   const KeyValue* instance = own_entry(false);
   if (instance != nullptr && instance->create_revision <= first_revision_ &&
       own_entry(true) == nullptr && !own.machine.empty() && !checker_.was_freed(own.token)) {
     simulation_.fail(own.id + " has started its command while it was in service");
   }
+}
+
+// The result changes with each order and each failure, so an equal one shows an unbroken stop.
+std::string RolloutProcess::present_stop() {
+  const RolloutChecker::State& known = checker_.known();
+  const KeyValue* plan = simulation_.server.store().find(checker_.keys().plan);
+  const bool is_stopped = known.plan && (known.plan->aborted || known.plan->paused ||
+                                         known.stored_failures.find("stop=") != std::string::npos ||
+                                         known.held.contains(holder().id));
+  return is_stopped ? std::to_string(plan->mod_revision) + known.stored_failures : "";
+}
+
+// It may also go for good before the upgrade is over, which must not keep the host waiting.
+void RolloutProcess::register_late_instance() {
+  const RolloutRequest& request = computer_.options.request;
+  const std::string id = request.id + "-" + holder().token;
+  const std::string key = registry::instance_key("late", id);
+  simulation_.apply(Put{.key = key, .value = "address=" + request.drain_host + ":81\n"});
+  world_.after(200ms, [this, key, id, work = std::weak_ptr(drain_)] {
+    if (setting_.has_no_faults && !work.expired()) {
+      simulation_.count("a late instance");
+      if (simulation_.server.store().find(registry::override_key("late", id)) == nullptr) {
+        simulation_.fail(id + " has registered during the upgrade, and is in service");
+      }
+    }
+    if (setting_.has_no_faults && world_.chance(1, 2)) return;
+    simulation_.apply(Delete{.key = key});
+  });
+}
+
+// Another rollout has drained the machine, and may still be at work. Returns the check for the time
+// when this run has put the machine back.
+std::function<void()> RolloutProcess::add_other_drain() {
+  const rollout::Drain drain{.host = computer_.options.request.drain_host,
+                             .rollout = "other",
+                             .id = "former-" + std::to_string(world_.random().next())};
+  const std::string key = registry::override_key("other", drain.id);
+  const bool is_running = world_.chance(1, 2);
+  simulation_.apply(Put{.key = key, .value = rollout::with_drain({}, drain)});
+  if (is_running) simulation_.apply(Put{drain.permit_key(), rollout::Holder{}.encode()});
+  if (simulation_.server.store().find(key) == nullptr) return [] {};
+  return [this, drain, key, is_running] {
+    const bool is_drained = simulation_.server.store().find(key) != nullptr;
+    simulation_.apply(Delete{.key = drain.permit_key()});
+    if (checker_.restores() > 0) return;
+    simulation_.count(is_running ? "a running drain" : "an earlier drain");
+    if (is_drained == is_running) return;
+    simulation_.fail(is_running ? "the drain of a running upgrade was ended"
+                                : "the drain of an earlier run was left");
+  };
 }
 
 // The instance may need longer than the deadline to come up again.
@@ -193,13 +249,22 @@ void RolloutProcess::change_drain(DrainGoal goal) {
   using runner::DrainMachine;
   const auto go_on = [this, goal](const Result<void>& ended, bool lost) {
     if (goal == DrainGoal::undo) return take(host().on_drain_undone(ended, 0));
+    const bool is_new =
+        host().run().phase == RolloutRun::Phase::working && host().run().starts == 0;
+    stop_after_drain_ = goal == DrainGoal::drain && is_new ? present_stop() : "";
+    if (!stop_after_drain_.empty()) simulation_.count("stopped during the drain");
     take(goal == DrainGoal::drain ? host().on_drained(ended, 0, lost)
                                   : host().on_put_back(ended, 0, lost));
   };
   const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
+  std::function<void()> check_other_drain = [] {};
+  if (goal == DrainGoal::put_back && !computer_.shares_id && world_.chance(1, 4)) {
+    check_other_drain = add_other_drain();
+  }
   const auto driver = std::make_shared<machine::OperationDriver<DrainMachine>>(
       client_, drainer,
-      [this, goal, drainer, go_on](const Result<void>& ended) {
+      [this, goal, drainer, go_on, check_other_drain](const Result<void>& ended) {
+        if (ended) check_other_drain();
         if (!ended) simulation_.count("not up at the deadline");
         if (ended && goal == DrainGoal::undo) simulation_.count("drain undone");
         if (ended && goal == DrainGoal::put_back && !drainer->instances().empty()) {
@@ -246,6 +311,7 @@ void RolloutProcess::run_command() {
     if (host().run().phase != RolloutRun::Phase::rebooting) return;
     world_.after(world_.between(0ms, setting_.calm ? 1s : 12s), [this] { setting_.reboot(*this); });
   });
+  if (world_.chance(1, 3)) register_late_instance();
 }
 
 int RolloutProcess::draw_wait_status() {

@@ -23,6 +23,7 @@ struct RolloutSetting {
   std::function<void(RolloutProcess&)> reboot;
   bool calm = false;                          // work succeeds in time, and waits are not given up
   bool restores = false;                      // work is long, and keeps its permit
+  bool has_no_faults = false;                 // at no time of the day
   bool needs_new_version = false;             // a host has found a plan older than its result
   Instant outage_began = Instant::min();      // the latest before a restore
   std::map<std::string, std::string> kept{};  // the tokens of the hosts that keep a permit, by id
@@ -63,6 +64,9 @@ class RolloutProcess final : public RecipeProcess {
   void run_command();
   void check_start_of_command();
   void restart_instance();
+  void register_late_instance();
+  std::function<void()> add_other_drain();
+  std::string present_stop();
   void change_drain(DrainGoal goal);
   void recheck();
   const KeyValue* own_entry(bool is_override);
@@ -82,6 +86,8 @@ class RolloutProcess final : public RecipeProcess {
   std::int64_t first_round_ = 0;
   std::string freed_token_;  // of the saved permit, if it was freed before this process started
   int restores_when_told_ = 0;
+  // What has forbidden the command since before the drain ended. Empty: nothing, or not known.
+  std::string stop_after_drain_;
 };
 
 }  // namespace conclave::sim

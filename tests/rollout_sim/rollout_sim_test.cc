@@ -18,7 +18,7 @@ SeedRun rollout_on(RolloutDay day) {
 }
 
 TEST(RolloutSimulation, HoldsWithoutFaultsOrHelp) {
-  expect_no_violation(40, rollout_on(RolloutDay::calm), {"admitted"});
+  expect_no_violation(40, rollout_on(RolloutDay::calm), {"admitted", "a late instance"});
 }
 
 TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
@@ -36,6 +36,9 @@ TEST(RolloutSimulation, HoldsUnderFaults) {
                        "an old state file",
                        "back in service",
                        "drain undone",
+                       "stopped during the drain",
+                       "a running drain",
+                       "an earlier drain",
                        "not up at the deadline",
                        "recheck passed",
                        "recheck failed",
@@ -106,7 +109,12 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(runner, begins_withdrawn_version), "a withdrawn version"},
                      {PLANTED_BUG(runner, skips_drain), "in service"},
                      {PLANTED_BUG(runner, puts_back_before_up), "before its instance was up"},
+                     {PLANTED_BUG(runner, begins_after_stop), "stopped during its drain"},
+                     {PLANTED_BUG(runner, leaves_earlier_drains), "an earlier run"},
+                     {PLANTED_BUG(runner, ends_running_drain), "a running upgrade"},
                      {PLANTED_BUG(runner, done_before_reboot), "has not installed"}});
+  expect_bugs_found(1000, rollout_on(RolloutDay::calm),
+                    {{PLANTED_BUG(runner, misses_late_instance), "during the upgrade"}});
 }
 
 }  // namespace

@@ -28,8 +28,12 @@ class RolloutSimulation final : public Simulation {
   RolloutSimulation(std::uint64_t seed, RolloutDay day)
       : Simulation(seed),
         checker_(*this, draw_calendar(world.random())),
-        setting_{*this, checker_, [this](RolloutProcess& process) { reboot(process); },
-                 day != RolloutDay::faults, day == RolloutDay::restores},
+        setting_{*this,
+                 checker_,
+                 [this](RolloutProcess& process) { reboot(process); },
+                 day != RolloutDay::faults,
+                 day == RolloutDay::restores,
+                 day == RolloutDay::calm},
         weather_(setting_.calm ? Weather{} : draw_weather(world)),
         fleet_(3 + draw(5)),
         forgets_(setting_.restores || (!setting_.calm && world.chance(1, 3))) {
@@ -43,7 +47,9 @@ class RolloutSimulation final : public Simulation {
                                          .zone = zone,
                                          .machine = pinned ? "machine" : "",
                                          .drain_host = address(i)},
-                             .reboots = !setting_.calm && world.chance(1, 4)}});
+                             .reboots = !setting_.calm && world.chance(1, 4),
+                             .drain_time = i % 2 == 0 ? 0s : 2s,
+                             .has_check = true}});
     }
     if (!setting_.calm && !forgets_ && world.chance(1, 4)) {
       computers_.front().shares_id = true;

@@ -148,6 +148,38 @@ TEST_F(RolloutTest, AWaiterEndsASoakWhoseLeaseTheStoreKeepsRestarting) {
   EXPECT_TRUE(rollout.acquire({.id = "b"}).value().permit);
 }
 
+TEST_F(RolloutTest, AReaderEndsADeadlineWhoseLeaseTheStoreKeepsRestarting) {
+  start({.version = "1", .deadline = 50ms});
+  ASSERT_TRUE(ask("a").permit);
+  while (rollout.status().value().outcome != RolloutState::Outcome::stopped) {
+    std::this_thread::yield();
+  }
+  const auto outcome_for_others = [this] { return Rollout(store, "r").status().value().outcome; };
+  EXPECT_EQ(outcome_for_others(), RolloutState::Outcome::under_way);
+  rollout.count_overdue().value();
+  EXPECT_EQ(outcome_for_others(), RolloutState::Outcome::stopped);
+}
+
+TEST_F(RolloutTest, AWatchEndsADeadlineWhoseLeaseTheStoreKeepsRestarting) {
+  start({.version = "1", .deadline = 50ms});
+  ASSERT_TRUE(ask("a").permit);
+  std::stop_source stop;
+  std::string first_event;
+  const auto on_event = [&](const RolloutEvent& event) {
+    if (stop.request_stop()) first_event = event.kind;
+  };
+  rollout.watch(on_event, {.stop = stop.get_token()}).value();
+  EXPECT_EQ(first_event, "failure");
+}
+
+TEST_F(RolloutTest, AWarningLastsUntilTheNextSuccessAlsoInAStandingPlan) {
+  start({});
+  rollout.finish(ask("a").permit.value(), {.warning = "it has killed a daemon"}).value();
+  EXPECT_EQ(rollout.status().value().warnings.at(0).text, "it has killed a daemon");
+  upgrade("a");
+  EXPECT_TRUE(rollout.status().value().warnings.empty());
+}
+
 TEST_F(RolloutTest, AnotherClusterIsPausedUntilResume) {
   start({.version = "1"});
   store.set_cluster_id(0xfedc'ba98'7654'3210);
