@@ -2,6 +2,7 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
 #include <functional>
 #include <map>
 #include <optional>
@@ -281,10 +282,14 @@ int forget_candidate(Client& client, const ElectFlags& flags) {
 }
 
 int hand_over_election(Client& client, const ElectFlags& flags) {
+  // `rollout run` sets it for its COMMAND. No thread changes the environment.
+  const char* drained_host =
+      std::getenv("CONCLAVE_ROLLOUT_DRAIN_HOST");  // NOLINT(concurrency-mt-unsafe)
   const HandOverOptions options{
-      .force = flags.force, .deadline = flags.deadline, .on_warning = [](const std::string& text) {
-        say("warning: " + printable(text));
-      }};
+      .force = flags.force,
+      .deadline = flags.deadline,
+      .on_warning = [](const std::string& text) { say("warning: " + printable(text)); },
+      .drained_host = drained_host != nullptr ? drained_host : ""};
   const auto done = flags.action == "step-down"
                         ? Election::step_down(client, flags.name, options)
                         : Election::hand_over(options, client, flags.name, flags.candidate);

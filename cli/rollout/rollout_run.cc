@@ -139,6 +139,9 @@ constexpr std::string_view kRolloutRunDetails =
     "failed host stays drained until a later run succeeds, or until you run conclave override "
     "--host HOST --clear.\n"
     "\n"
+    "The drain also covers this machine's candidates in elections. A leader hands over before "
+    "COMMAND starts, unless it is paused, lacks --stay or has no successor.\n"
+    "\n"
     "If the plan has --recheck, conclave keeps running until the soak is over, and then runs "
     "the check of --until once more. With --timeout or --resume, conclave may exit earlier. "
     "The host's next rollout run then does the recheck, and the next wave waits for it.\n"
@@ -147,7 +150,7 @@ constexpr std::string_view kRolloutRunDetails =
     "~/.local/state/conclave-pinned for other users.\n"
     "\n"
     "COMMAND and --until get the environment variables CONCLAVE_ROLLOUT_VERSION, "
-    "CONCLAVE_ROLLOUT_NAME and CONCLAVE_ROLLOUT_HOST.";
+    "CONCLAVE_ROLLOUT_NAME, CONCLAVE_ROLLOUT_HOST and CONCLAVE_ROLLOUT_DRAIN_HOST.";
 
 constexpr Verb kRolloutRunVerbs[] = {
     {.name = "rollout run",

@@ -23,6 +23,7 @@ constexpr Duration kOwnRequestTimeout = std::chrono::seconds(5);
 Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
                                const HandOverOptions& options) {
   config.force = options.force;
+  config.drained_host = options.drained_host;
   config.deadline = options.deadline.value_or(Instant::max());
   const auto warn = [&](const HandOverMachine::Fact& fact) {
     if (options.on_warning) options.on_warning(std::get<HandOverWarning>(fact).text);

@@ -97,6 +97,9 @@ struct HandOverOptions {
   // Called on the waiting thread if the successor is out of sync or behind, and no maximum lag
   // protects the hand-over. May be empty.
   std::function<void(const std::string&)> on_warning{};
+  // For step_down() in the upgrade of a machine: its `rollout run --drain-host`. If a candidate of
+  // that machine is drained and another machine leads, nothing is left to do.
+  std::string drained_host{};
 };
 
 // How an operator pauses or resumes an election.
@@ -304,8 +307,8 @@ class Election {
   // election is paused, the error is would_block.
   static Result<HandOver> hand_over(const HandOverOptions& options, Store& store,
                                     const std::string& name, const std::string& successor);
-  // Hands over to the best other candidate. Errors: those of hand_over(); not_found: nobody leads,
-  // or no other candidate could.
+  // Hands over to the best other candidate whose machine no rollout has drained. Errors: those of
+  // hand_over(); not_found: nobody leads, or no other candidate could.
   static Result<HandOver> step_down(Store& store, const std::string& name,
                                     const HandOverOptions& options = {});
 

@@ -86,6 +86,16 @@ struct PlantedBugs {
   bool keeps_all_records = false;
   // A running follow hook breaks no tie.
   bool ignores_running_follow_hook = false;
+  // A leader whose machine is drained does not hand over.
+  bool leader_ignores_drain = false;
+  // It hands over to a candidate that is still following it, or whose position is unknown.
+  bool drain_picks_anybody = false;
+  // It repeats a hand-over that has failed, and so keeps stopping its service.
+  bool drain_retries_hand_over = false;
+  // It hands over although an operator has just chosen it.
+  bool drain_overrules_operator = false;
+  // A drained candidate is as good a successor as any other.
+  bool ranks_ignore_drain = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

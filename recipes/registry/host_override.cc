@@ -38,8 +38,7 @@ Result<std::vector<InstanceName>> find_instances(Store& store, KeyTest is_wanted
 // `edit` gets the override's key, whose value is empty if there is none, and returns its new value;
 // empty: none.
 using OverrideEdit = std::function<std::string(const KeyValue&)>;
-Result<void> edit_override(Store& store, const InstanceName& name, const OverrideEdit& edit) {
-  const std::string key = registry::override_key(name.service, name.id);
+Result<void> edit_override(Store& store, const std::string& key, const OverrideEdit& edit) {
   for (;;) {
     const Result<GetResult> before = session::read(store, {.key = key});
     if (!before) return before.error();
@@ -58,9 +57,34 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted
   Result<std::vector<InstanceName>> names = find_instances(store, is_wanted, host);
   if (!names) return names;
   for (const InstanceName& name : *names) {
-    if (Result<void> done = edit_override(store, name, edit); !done) return done.error();
+    const std::string key = registry::override_key(name.service, name.id);
+    if (Result<void> done = edit_override(store, key, edit); !done) return done.error();
   }
   return names;
+}
+
+// A rollout also drains the machine's candidates in elections, by keys that have the form of an
+// override. A user who may not read the elections has only the registry to put back.
+Result<void> undrain_candidates(Store& store, const std::string& host,
+                                std::vector<InstanceName>& names) {
+  const std::string prefix = "+elect/";
+  constexpr std::string_view kDrainFolder = "/s/drain/";
+  for (std::string from = prefix;;) {
+    const Result<GetResult> page =
+        session::read(store, {.key = from, .range_end = prefix_end(prefix), .limit = kKeysOfPage});
+    if (!page) return page.error().code == Errc::permission_denied ? Result<void>() : page.error();
+    for (const KeyValue& kv : page->kvs) {
+      const std::size_t folder = kv.key.find(kDrainFolder);
+      if (folder == std::string::npos || registry::host_mark_of(kv).host != host) continue;
+      const Result<void> done = edit_override(store, kv.key, [&host](const KeyValue& stored) {
+        return registry::without_host_decision(stored, host);
+      });
+      if (!done) return done;
+      names.push_back({kv.key.substr(0, folder), kv.key.substr(folder + kDrainFolder.size())});
+    }
+    if (!page->more || page->kvs.empty()) return {};
+    from = page->kvs.back().key + '\0';
+  }
 }
 
 }  // namespace
@@ -86,9 +110,12 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
   const auto is_marked = [](const EntryName& name, const KeyValue& kv, const std::string& at) {
     return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == at;
   };
-  return edit_overrides(store, is_marked, *wanted, [&](const KeyValue& kv) {
+  auto names = edit_overrides(store, is_marked, *wanted, [&](const KeyValue& kv) {
     return registry::without_host_decision(kv, *wanted);
   });
+  if (!names) return names;
+  if (Result<void> done = undrain_candidates(store, *wanted, *names); !done) return done.error();
+  return names;
 }
 
 Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host) {

@@ -37,6 +37,8 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
                                               const InstanceOverride& decided);
 // Undoes that, also for instances that are not there at present: each gets back the override that
 // it had before, or none. One whose own status was decided meanwhile keeps that. Returns them.
+// It also ends a rollout's drain of the machine's candidates in elections, and returns each with
+// "+elect/NAME" in the place of a service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 
 // The entries of `conclave elect --register` whose leader is on this machine at present.

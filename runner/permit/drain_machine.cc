@@ -5,8 +5,10 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/election/rules/drain.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/runner/planted_bugs.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::runner {
 namespace {
@@ -14,6 +16,7 @@ namespace {
 constexpr std::int64_t kDrainPageKeys = 2000;
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(250);
 constexpr Duration kDrainWatchInterval = std::chrono::seconds(1);
+constexpr Duration kLongestHandOver = std::chrono::minutes(5);
 
 // A key that is absent has no value, and its revisions are 0.
 KeyValue key_in(const TxnResult& answer, const std::string& key) {
@@ -60,8 +63,9 @@ DrainMachine::DrainMachine(Config config)
     : config_(std::move(config)),
       drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
-      survey_(drain_, wanted_for(config_.goal)),
-      sources_{{registry::registry_prefix(), registry::registry_prefix()}} {}
+      survey_(drain_, config_.host_name, wanted_for(config_.goal)),
+      sources_{{registry::registry_prefix(), registry::registry_prefix()},
+               {std::string(election::kElectionsRoot), std::string(election::kElectionsRoot)}} {}
 
 DrainMachine DrainMachine::keeper() const {
   DrainMachine next = *this;
@@ -111,7 +115,22 @@ void DrainMachine::proceed(Instant now) {
 }
 
 void DrainMachine::finish_drain(Instant now) {
-  if (survey_.targets().empty()) return end({});
+  const std::vector<DrainTarget>& targets = survey_.targets();
+  if (targets.empty()) return end({});
+  // A failover may make the machine a leader during the drain time.
+  if (drained_at_ && now >= *drained_at_ && settled_by_) {
+    settled_ = 0;
+    settled_by_.reset();
+  }
+  for (; config_.awaits_hand_over && settled_ < targets.size(); ++settled_) {
+    const std::string& name = targets[settled_].election;
+    if (name.empty() || targets[settled_].is_denied) continue;
+    if (!drained_at_ && !settled_by_) settled_by_ = now + kLongestHandOver;
+    const std::string root = election::Keys(name).root;
+    return send(now, Request::election,
+                {.success = {session::read_queue(name, SortOrder::ascending, 0),
+                             Get{.key = root, .range_end = prefix_end(root)}}});
+  }
   const Instant drained_at = drained_at_.value_or(now + config_.drain_time);
   drained_at_ = drained_at;
   if (now < drained_at) {
@@ -127,8 +146,8 @@ void DrainMachine::finish_drain(Instant now) {
 
 void DrainMachine::read_target(Instant now, Request request, const DrainTarget& target) {
   const registry::EntryName& name = target.instance;
-  std::vector<std::string> keys{target.key, registry::instance_key(name.service, name.id),
-                                receipt_key_, drain_.permit_key()};
+  std::vector<std::string> keys{target.key, receipt_key_, drain_.permit_key()};
+  if (target.election.empty()) keys.push_back(registry::instance_key(name.service, name.id));
   if (request == Request::await) {
     keys.push_back(leader_key_for(name));
   } else {
@@ -137,6 +156,11 @@ void DrainMachine::read_target(Instant now, Request request, const DrainTarget& 
   Txn txn;
   for (std::string& key : keys) {
     if (!key.empty()) txn.success.emplace_back(Get{.key = std::move(key)});
+  }
+  if (drains() && !target.election.empty()) {
+    // A host that may not watch a hand-over must not cause one, or its command would start amid it.
+    const std::string queue = election::Keys(target.election).queue;
+    txn.success.emplace_back(Get{.key = queue, .range_end = prefix_end(queue), .count_only = true});
   }
   send(now, request, std::move(txn));
 }
@@ -159,7 +183,8 @@ void DrainMachine::on_watch(machine::Clocks clocks, machine::WatchId id,
                             const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (has_ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
-  Source& source = sources_.at(static_cast<std::size_t>(id));
+  if (static_cast<std::size_t>(id) >= sources_.size()) return;
+  Source& source = sources_[static_cast<std::size_t>(id)];
   // A source that is being read again gets a new watch afterwards.
   if (!source.is_watched) return;
   if (notice.kind != Kind::events) {
@@ -200,6 +225,8 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     on_page(std::get<GetResult>(answer->results.at(0)));
   } else if (request == Request::write) {
     if (answer->succeeded) note_edit();
+  } else if (request == Request::election) {
+    return on_election(clocks, *answer);
   } else if (request == Request::leaders) {
     return on_leaders(*answer);
   } else {
@@ -210,9 +237,17 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
 
 // Leaves out the part that the user has no right to, if the upgrade can go on without it.
 bool DrainMachine::bears_refusal(Request request) {
+  if (request == Request::page && sources_.at(paged_source_).prefix == election::kElectionsRoot) {
+    if (drains()) {
+      note("elections do not learn of this drain; " + right_text("read", sources_.back().prefix),
+           true);
+    }
+    sources_.pop_back();
+    return true;
+  }
   if (request != Request::target && request != Request::write) return false;
   DrainTarget& target = survey_.targets().at(edited_);
-  if (request == Request::target) {
+  if (request == Request::target && !drains()) {
     const auto is_of_other_rollout = [this](const rollout::Drain& drain) {
       return drain.rollout != config_.rollout;
     };
@@ -226,9 +261,14 @@ bool DrainMachine::bears_refusal(Request request) {
   }
   if (!target.is_optional && target.earlier_drains.empty()) return false;
   const registry::EntryName& name = target.instance;
-  note(target.text() + (drains() ? " is not drained; " : " stays drained; ") +
-           right_text("write", registry::instance_prefix(name.service, name.id)),
-       true);
+  std::string right = right_text("write", registry::instance_prefix(name.service, name.id));
+  if (!target.election.empty()) {
+    const election::Keys keys(target.election);
+    right = request == Request::target ? right_text("read", keys.queue)
+                                       : right_text("write", keys.drains);
+  }
+  note(target.text() + (drains() ? " is not drained; " : " stays drained; ") + right, true);
+  target.is_denied = true;
   ++edited_;
   return true;
 }
@@ -246,13 +286,38 @@ void DrainMachine::on_page(const GetResult& page) {
   source.unread_from = page.more && !page.kvs.empty() ? page.kvs.back().key + '\0' : "";
 }
 
+void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& answer) {
+  using Kind = election::DrainVerdict::Kind;
+  const DrainTarget& target = survey_.targets().at(settled_);
+  const election::Keys keys(target.election);
+  const auto snapshot =
+      election::Snapshot::of(keys, answer.revision, std::get<GetResult>(answer.results.at(0)).kvs,
+                             std::get<GetResult>(answer.results.at(1)).kvs);
+  const election::DrainVerdict verdict =
+      election::judge_drain_of(target.key.substr(keys.drains.size()), snapshot,
+                               snapshot.observe(snapshot.memory, clocks.wall_ms));
+  const std::string leads = "this machine leads " + target.election;
+  if (verdict.kind == Kind::failed)
+    return end(Error{Errc::refused, leads + ", and " + verdict.why});
+  if (verdict.kind == Kind::stay) note(leads + " during its upgrade, because " + verdict.why, true);
+  if (verdict.kind == Kind::none || verdict.kind == Kind::stay) {
+    ++settled_;
+    return proceed(clocks.now);
+  }
+  if (settled_by_ && clocks.now >= *settled_by_) {
+    return end(Error{Errc::timed_out,
+                     "the election " + target.election + " has not come to rest: " + verdict.why});
+  }
+  note("waiting for the election " + target.election + ": " + verdict.why);
+  drained_at_.reset();
+  proceed_at_ = clocks.now + kDrainPollInterval;
+}
+
 void DrainMachine::on_leaders(const TxnResult& answer) {
   for (const std::string& service : survey_.led_services()) {
     const registry::EntryName name{.service = service, .id = "leader"};
     if (!registry::is_leader_on(name, instance_in(answer, name), config_.host)) continue;
-    note(service + " is not drained, because this machine leads its election; COMMAND can move " +
-             "the leadership with conclave elect NAME --hand-over",
-         true);
+    note(service + " is not drained, because this machine leads its election", true);
   }
   end({});
 }
@@ -287,7 +352,7 @@ void DrainMachine::await(Instant now, const TxnResult& answer, bool is_overdue) 
   // If an instance is gone for good, an operator ends the wait by lifting its drain.
   const bool is_needed =
       own ? !own->is_late || !is_gone : !is_gone && !target.earlier_drains.empty();
-  if (!is_needed || reports_itself_up(answer, target.instance)) {
+  if (!target.election.empty() || !is_needed || reports_itself_up(answer, target.instance)) {
     ++awaited_;
     return proceed(now);
   }
@@ -359,7 +424,7 @@ void DrainMachine::note_edit() {
 }
 
 void DrainMachine::note(std::string text, bool is_warning) {
-  if (std::exchange(last_note_, text) == text) return;
+  if (!notes_.insert(text).second) return;
   actions_.emplace_back(Fact(Note{std::move(text), is_warning}));
 }
 

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -19,11 +20,15 @@ namespace conclave::runner {
 // Takes a rollout's host out of service, or puts it back; see rollout/draining/drains.h. This is an
 // operation; see machine/operation.h.
 //
+// A leader that sees the drain hands over by itself (election/rules/drain.h). The drain time begins
+// when it has, or when it is clear that it will not.
+//
 // Each operation first rewrites the permit's receipt, and all its writes compare that key. A
 // delayed request of an earlier operation therefore has no effect.
 //
-// Errors: timed_out: the permit became overdue before all instances were up; cancelled after
-// give_up(); a refusal by the store. Outages only delay it.
+// Errors: timed_out: the permit became overdue before all instances were up, or an election has not
+// come to rest; refused: a hand-over has failed; cancelled after give_up(); a refusal by the store.
+// Outages only delay it.
 class DrainMachine {
  public:
   enum class Goal : std::uint8_t {
@@ -40,9 +45,11 @@ class DrainMachine {
     Duration drain_time{};
     // The machine has passed a check, so `put_back` also ends the drains of earlier runs.
     bool is_proven = false;
+    bool awaits_hand_over = false;  // for the goal `drain`
+    std::string host_name{};        // see DrainSurvey
   };
 
-  // A line for people. The same line is not reported twice in a row.
+  // A line for people. No line is reported twice.
   struct Note {
     std::string text;
     bool is_warning = false;
@@ -76,7 +83,17 @@ class DrainMachine {
   bool has_found_anything() const { return !survey_.targets().empty(); }
 
  private:
-  enum class Request : std::uint8_t { none, fence, page, await, target, write, leaders, permit };
+  enum class Request : std::uint8_t {
+    none,
+    fence,
+    page,
+    await,
+    target,
+    write,
+    election,
+    leaders,
+    permit
+  };
   // A prefix in which targets are found.
   struct Source {
     std::string prefix{};
@@ -93,6 +110,7 @@ class DrainMachine {
   bool bears_refusal(Request request);
   void on_fenced(const TxnResult& answer);
   void on_page(const GetResult& page);
+  void on_election(machine::Clocks clocks, const TxnResult& answer);
   void on_leaders(const TxnResult& answer);
   void on_reading(Instant now, Request request, const TxnResult& answer);
   void await(Instant now, const TxnResult& answer, bool is_overdue);
@@ -117,7 +135,9 @@ class DrainMachine {
   bool is_surveyed_ = false;                 // all sources have been read once
   std::size_t awaited_ = 0;                  // the number of targets that are up
   std::size_t edited_ = 0;                   // and of those that have their final value
-  std::optional<Instant> drained_at_{};      // the end of the drain time
+  std::size_t settled_ = 0;  // and of those that are known not to lead, or to stay leader
+  std::optional<Instant> settled_by_{};  // the end of the wait for that
+  std::optional<Instant> drained_at_{};  // the end of the drain time
 
   Request pending_ = Request::none;
   std::size_t paged_source_ = 0;  // the index of the source that is being read
@@ -125,7 +145,7 @@ class DrainMachine {
   std::string new_value_{};
   bool has_instance_ = false;
   std::vector<std::string> changed_{};
-  std::string last_note_{};
+  std::set<std::string> notes_{};
   bool has_ended_ = false;
   bool in_outage_ = false;
   Backoff backoff_ = machine::kRetryBackoff;

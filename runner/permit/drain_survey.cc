@@ -5,7 +5,9 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/election/standing/entries.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::runner {
 namespace {
@@ -19,10 +21,11 @@ DrainTarget target_of(const std::string& service, const std::string& id) {
 }  // namespace
 
 std::string DrainTarget::text() const {
-  return instance.service + "/" + instance.id;
+  return election.empty() ? instance.service + "/" + instance.id : "the candidate of " + election;
 }
 
 void DrainSurvey::take(const KeyValue& kv) {
+  if (kv.key.starts_with(election::kElectionsRoot)) return take_of_election(kv);
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   if (!name) return;
   if (name->kind == registry::EntryName::Kind::override_) {
@@ -41,6 +44,39 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
                                    registry::decode_instance(name, kv).value().address);
   follower.is_optional = true;
   add(std::move(follower));
+}
+
+// A candidate's record counts too, because its process may start at any time of the upgrade.
+void DrainSurvey::take_of_election(const KeyValue& kv) {
+  const std::string_view rest = std::string_view(kv.key).substr(election::kElectionsRoot.size());
+  const std::string name = session::decode_part(rest.substr(0, rest.find('/')));
+  const election::Keys keys(name);
+  if (kv.key.starts_with(keys.drains)) return take_drains({.key = kv.key, .election = name}, kv);
+  if (wanted_ != Wanted::in_service) return;
+  if (!kv.key.starts_with(keys.entries) && !kv.key.starts_with(keys.records)) return;
+  const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
+  if (!entry) return;
+  DrainTarget target{.key = keys.drain(*entry), .election = name, .is_optional = true};
+  const std::string& value = entry->process.label;
+  const Result<HostPort> address = parse_host_port(value);
+  if (registry::canonical_host(address ? address->host : value) == drain_.host) {
+    elections_by_address_.insert(name);
+    add(std::move(target));
+  } else if (!address && entry->process.host == host_name_) {
+    namesakes_.push_back(std::move(target));
+    if (is_late_) add_namesakes();
+  }
+}
+
+void DrainSurvey::add_namesakes() {
+  for (DrainTarget& target : std::exchange(namesakes_, {})) {
+    if (!elections_by_address_.contains(target.election)) add(std::move(target));
+  }
+}
+
+void DrainSurvey::end_first_pass() {
+  add_namesakes();
+  is_late_ = true;
 }
 
 void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {

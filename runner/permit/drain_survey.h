@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/registry/entries.h"
@@ -9,20 +11,22 @@
 
 namespace conclave::runner {
 
-// Something of a machine that a drain takes out of service.
+// An instance or a candidate that a drain takes out of service.
 struct DrainTarget {
-  std::string key{};  // of the override, which has the drain as a layer
+  std::string key{};  // which has the drain as a layer
   registry::EntryName instance{};
-  // No request can have reached it before the upgrade, so the upgrade goes on if the user may not
-  // drain it.
+  std::string election{};  // empty for an instance
+  // The upgrade goes on if the user may not drain it, because roles that were made for earlier
+  // releases lack that right.
   bool is_optional = false;
+  bool is_denied = false;                        // the user may not drain it
   bool is_late = false;                          // see rollout::Drain
   std::vector<rollout::Drain> earlier_drains{};  // of this machine, by other runs
 
-  std::string text() const;  // "web/web-3"
+  std::string text() const;  // "web/web-3", "the candidate of db"
 };
 
-// Picks the targets of one run's drain out of the keys of the registry. Pure.
+// Picks the targets of one run's drain out of the keys of the registry and of elections. Pure.
 class DrainSurvey {
  public:
   enum class Wanted : std::uint8_t {
@@ -31,12 +35,14 @@ class DrainSurvey {
     all_drains,  // and what other runs have drained on the same machine
   };
 
-  DrainSurvey(rollout::Drain drain, Wanted wanted) : drain_(std::move(drain)), wanted_(wanted) {}
+  // `host_name` finds the machine's candidates whose VALUE is no HOST:PORT.
+  DrainSurvey(rollout::Drain drain, std::string host_name, Wanted wanted)
+      : drain_(std::move(drain)), host_name_(std::move(host_name)), wanted_(wanted) {}
 
   // Takes a key that a read or a watch has returned. Targets are only ever added, at the end.
   void take(const KeyValue& kv);
   // Whatever is found from now on has appeared during the upgrade.
-  void end_first_pass() { is_late_ = true; }
+  void end_first_pass();
 
   std::vector<DrainTarget>& targets() { return targets_; }
   const std::vector<DrainTarget>& targets() const { return targets_; }
@@ -48,15 +54,22 @@ class DrainSurvey {
 
  private:
   void take_instance(const registry::EntryName& name, const KeyValue& kv);
+  void take_of_election(const KeyValue& kv);
+  void add_namesakes();
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
   rollout::Drain drain_;
+  std::string host_name_;
   Wanted wanted_;
   bool is_late_ = false;
   bool has_own_drain_ = false;
   std::vector<DrainTarget> targets_{};
   std::vector<std::string> led_services_{};
+  // Candidates with the machine's host name count only in elections where no VALUE names the
+  // machine.
+  std::vector<DrainTarget> namesakes_{};
+  std::set<std::string> elections_by_address_{};
 };
 
 // A candidate of `conclave elect --register SERVICE` is the instance "leader" of SERVICE while it

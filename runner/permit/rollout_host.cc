@@ -172,7 +172,8 @@ std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   }
   if (run_.starts > 0) return "";
   if (was_reinstated_) return "the store had lost the permit before the command began";
-  if (!stop_.empty()) return stop_;
+  // An operator may repair a broken host before lifting the stop that it has caused.
+  if (!stop_.empty() && !run_.is_retry) return stop_;
   const auto windows = rollout::Windows::parse(plan_.terms.windows, plan_.terms.blackouts);
   const bool is_open = windows && windows->at(host_.executor.wall_clock_ms()).open;
   return is_open ? "" : "the window closed before it began";
@@ -399,7 +400,9 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .host = drain_host(),
                            .goal = goal,
                            .drain_time = waits ? Duration(options_.drain_time) : Duration(),
-                           .is_proven = options_.has_check});
+                           .is_proven = options_.has_check,
+                           .awaits_hand_over = waits,
+                           .host_name = options_.host_name});
   return drainer_;
 }
 

@@ -25,6 +25,7 @@ struct RolloutHostOptions {
   bool has_check = false;              // --until
   bool is_id_host_name = false;        // there is no --id
   bool is_drain_host_foreign = false;  // this machine has no such address
+  std::string host_name{};
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each
@@ -86,6 +87,8 @@ class RolloutHostMachine {
   const RolloutRequest& request() const { return options_.request; }
   // Whether --timeout ends the step. It ends no wait after this process has changed something.
   bool is_timed() const { return !has_worked_ && !has_drained_; }
+  // Empty: the host drains nothing. The run must have a permit.
+  std::string drain_host() const;
   const RolloutRun& run() const { return run_; }
   const PermitFiles& files() const { return files_; }
   const std::string& what() const { return what_; }
@@ -94,7 +97,6 @@ class RolloutHostMachine {
  private:
   Boot boot() const;
   rollout::SavedPermit permit() const { return rollout::SavedPermit::decode(run_.permit).value(); }
-  std::string drain_host() const;
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
   Result<bool> has_checkpoint() const;

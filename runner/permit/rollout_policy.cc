@@ -86,11 +86,11 @@ class RolloutPolicy {
 
   Step acquire() {
     const RolloutRequest& request = machine_.request();
-    // Around a recheck the time may be over, and the host still has something to report.
-    const bool reports = request.rechecks_only || request.rechecked;
+    // After a recheck or a drain the time may be over, and the host still needs the store's answer.
+    const bool asks_again = std::exchange(has_asked_, true) || request.rechecks_only;
     const bool tries_once =
         options_.supervisor.timeout == std::chrono::milliseconds(0) ||
-        (reports && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
+        (asks_again && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
     RolloutWait wait{
         .deadline = deadline_,
         .on_refusal = [this](const RolloutRefusal& why) { tell("waiting: " + why.text); },
@@ -153,9 +153,9 @@ class RolloutPolicy {
   // Starts the keeper, unless it runs already.
   HeldTurn keep() {
     if (!keeper_) keeper_.emplace(store_, machine_.keeper(Goal::keep), tell_fact_);
-    return {.what = machine_.what(),
-            .lost = keeper_->lost(),
-            .environment = environment(machine_.run().version)};
+    Variables variables = environment(machine_.run().version);
+    variables.emplace_back("CONCLAVE_ROLLOUT_DRAIN_HOST", machine_.drain_host());
+    return {.what = machine_.what(), .lost = keeper_->lost(), .environment = std::move(variables)};
   }
 
   // The drain is kept until the returned thread is destroyed.
@@ -197,6 +197,7 @@ class RolloutPolicy {
     tell(rollout::note_of(fact));
   };
   std::optional<Instant> deadline_{};
+  bool has_asked_ = false;
   std::optional<BackgroundKeeper> keeper_{};
 };
 
@@ -233,6 +234,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
       !advice.empty()) {
     remark(printable(advice));
   }
+  host.host_name = HolderInfo::of_this_process("").host;
   host.has_check = !options.until.empty();
   Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();

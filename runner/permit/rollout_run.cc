@@ -97,6 +97,7 @@ void RolloutRun::recorded() {
   phase = Phase::working;
   result = {};
   boot = {};
+  is_retry = true;
   // A host that is still to go down begins anew, and so only in a window.
   if (needs_reboot) starts = 0;
 }
@@ -134,6 +135,7 @@ std::string RolloutRun::encode() const {
   fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
   fields.set("reason", result.reason);
   if (may_undo_drain) fields.set("may_undo_drain", 1);
+  if (is_retry) fields.set("is_retry", 1);
   fields.set_lines("warnings", warnings);
   return with_checksum(fields);
 }
@@ -155,6 +157,7 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .boot = {fields->text("boot_id"), fields->number("uptime_ms").value_or(0)},
       .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")},
       .may_undo_drain = fields->has("may_undo_drain"),
+      .is_retry = fields->has("is_retry"),
       .warnings = fields->lines("warnings")};
 }
 

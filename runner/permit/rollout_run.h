@@ -49,6 +49,8 @@ struct RolloutRun {
   RolloutResult result{};
   // This run has drained a host that was in service, and no command has changed the host since.
   bool may_undo_drain = false;
+  // The run has broken off before, so only an operator's `retry` has let it go on.
+  bool is_retry = false;
   std::vector<std::string> warnings{};  // for the operator, together with a success
 
   // A new process has found the run.

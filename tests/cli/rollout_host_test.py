@@ -209,7 +209,7 @@ class OnConclaved(Fleet):
         self.assertEqual(self.lines(), ["web1 v1", "web1 v2"])
 
     def test_timers_leave_no_lease_behind(self) -> None:
-        self.order("start", "--version", "v1", "--deadline", "1h", "--soak", "2h")
+        self.order("start", "--version", "v1", "--deadline", "1h", "--soak", "2h", "--waves", "3,4")
         for name in "abc":
             self.ends(self.host(name))
         self.assertIn("found 1 lease", self.output("lease", "list"))

@@ -17,6 +17,7 @@ foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespace
   set_property(TEST ${name}_newest APPEND PROPERTY ENVIRONMENT
                CONCLAVE_POSTGRESQL_BIN=${CONCLAVE_PEERS_DIR}/../../postgresql/bin)
 endforeach()
+conclave_python_test(failover_patching long patching_test.Patching)
 conclave_python_test(failover_hooks_debian long hooks_test.Debian)
 conclave_python_test(failover_hooks_failover_slots_newest long settings_test.FailoverSlots)
 set_property(TEST failover_hooks_failover_slots_newest APPEND PROPERTY ENVIRONMENT

@@ -10,7 +10,7 @@ conclave_test(rollout_sim_test
           ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
-  LINKS recipe_process conclave_registry conclave_semaphore absl::time
+  LINKS recipe_process conclave_election conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)

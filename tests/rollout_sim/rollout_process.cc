@@ -249,8 +249,8 @@ void RolloutProcess::change_drain(DrainGoal goal) {
   using runner::DrainMachine;
   const auto go_on = [this, goal](const Result<void>& ended, bool lost) {
     if (goal == DrainGoal::undo) return take(host().on_drain_undone(ended, 0));
-    const bool is_new =
-        host().run().phase == RolloutRun::Phase::working && host().run().starts == 0;
+    const bool is_new = host().run().phase == RolloutRun::Phase::working &&
+                        host().run().starts == 0 && !host().run().is_retry;
     stop_after_drain_ = goal == DrainGoal::drain && is_new ? present_stop() : "";
     if (!stop_after_drain_.empty()) simulation_.count("stopped during the drain");
     take(goal == DrainGoal::drain ? host().on_drained(ended, 0, lost)

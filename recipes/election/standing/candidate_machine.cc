@@ -89,6 +89,7 @@ void CandidateMachine::write_to_store(Instant now) {
   memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
+  place_.yield_to_drain(now);
   place_.preempt(now, role_.preemption());
   context_.reader.move_actions(context_.actions);
 }
@@ -108,6 +109,7 @@ void CandidateMachine::take_stock(Moment moment) {
   memory_.update(moment);
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     is_vacant_ = snapshot->acting_leader() == nullptr;
+    is_drained_ = role_.entry().is_drained;
   }
   position_.advance(moment.now, {.queue_key = place_.key_in_queue(),
                                  .catches_up = place_.state() == PlaceState::catching_up,
@@ -252,6 +254,8 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   // Following needs no session, and a store that is slow or full grants none.
   if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
   if (config.preempts || config.max_lag) return Interest::entries;
+  // A leader that has to hand over must see when a successor is ready.
+  if (is_drained_ && config.stays && place_.has_turn()) return Interest::entries;
   if (config.remembers && config.changing && is_vacant_) return Interest::entries;
   if (config.follows || config.remembers || memory_.view().pause) return Interest::queue;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;

@@ -82,7 +82,8 @@ class CandidateMachine {
   CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
   // Why the latest snapshot keeps a service out of the queue that could lead.
   std::optional<Verdict> objection_;
-  bool is_vacant_ = true;  // nobody acted as leader in the latest snapshot
+  bool is_vacant_ = true;    // nobody acted as leader in the latest snapshot
+  bool is_drained_ = false;  // this candidate's machine, in the same
   std::optional<Instant> finishing_since_;
   bool finished_ = false;  // Finished was the last action
 };

@@ -7,6 +7,7 @@
 #include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/election/planted_bugs.h"
+#include "conclave/election/rules/drain.h"
 #include "conclave/election/standing/succession.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -216,7 +217,12 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   is_recording_ = !resumes && context_.config.max_lag && !memory_.is_stored();
   if (is_recording_) return false;
   if (std::exchange(ends_unless_resumed_, false) || resumes) last_term_.reset();
-  if (!resumes) ready_ = {.key = key_, .by_operator = given.by_operator, .round = given.round};
+  if (!resumes) {
+    ready_ = {.key = key_,
+              .by_operator = given.by_operator,
+              .round = given.round,
+              .despite_drain = given.despite_drain};
+  }
   ready_.since_ms = moment.wall_clock_ms;
   state_ = State::holding;
   has_led_ = true;
@@ -385,6 +391,21 @@ void CandidatePlace::answer_request(Instant now) {
     if (is_cancelled) answer.refusal = refusal_;
     txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
   }
+  request_ = context_.send(now, std::move(txn));
+}
+
+void CandidatePlace::yield_to_drain(Instant now) {
+  const Snapshot* snapshot = snapshot_as_head();
+  if (snapshot == nullptr || state_ != State::holding ||
+      role_.state() != CandidateRole::State::leading)
+    return;
+  const DrainVerdict verdict = judge_drain(*snapshot, memory_.view());
+  if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
+  const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
+  Txn txn = request_txn(context_.keys, *snapshot, *verdict.successor, request);
+  // Neither a pause nor a drain of the successor may have come since the snapshot.
+  txn.compares.push_back(modified_at(context_.keys.memory, snapshot->memory_revision));
+  txn.compares.push_back(absent(context_.keys.drain(verdict.successor->entry.value())));
   request_ = context_.send(now, std::move(txn));
 }
 

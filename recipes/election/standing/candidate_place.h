@@ -44,6 +44,8 @@ class CandidatePlace {
   void answer_request(Instant now);
   // The service will not hand over for the pending request. Only while is_asked().
   void refuse_request(const std::string& why);
+  // Asks itself for a hand-over if it leads and its machine is drained.
+  void yield_to_drain(Instant now);
   // Asks the leader for the turn if `preemption` says so.
   void preempt(Instant now, Preemption& preemption);
 

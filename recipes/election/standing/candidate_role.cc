@@ -69,6 +69,9 @@ Entry CandidateRole::entry(Entry entry) const {
   entry.changing = is_changing_;
   entry.preempts = context_.config.preempts;
   entry.notes = notes_;
+  entry.yields_to_drain = context_.config.stays;
+  const Snapshot* snapshot = context_.reader.snapshot();
+  entry.is_drained = snapshot != nullptr && snapshot->drain_of(entry) != nullptr;
   entry.set_reason(reason());
   return entry;
 }

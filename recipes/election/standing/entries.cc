@@ -79,6 +79,10 @@ std::string Keys::entry(LeaseId lease, std::uint32_t id) const {
   return entries + hex(static_cast<std::uint64_t>(lease)) + "-" + hex(id);
 }
 
+std::string Keys::drain(const Entry& entry) const {
+  return drains + candidate_id(entry.process.label, entry.process.host);
+}
+
 std::string Keys::entry_of(std::string_view queue_key) const {
   if (!session::has_our_tag(queue, queue_key)) return {};
   const std::string_view rest = queue_key.substr(queue.size());
@@ -117,6 +121,7 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("check_error", notes.check_error);
   codec.if_set("hook_error", notes.hook_error);
   codec.if_set("leader_unreachable", notes.cannot_reach_leader);
+  codec.if_set("yields_to_drain", yields_to_drain);
   codec.if_set("candidate", candidate);
   codec.if_set("must_follow", must_follow);
   codec.if_set("may_pause", may_pause);
@@ -156,12 +161,14 @@ void Entry::set_reason(Reason why, std::string_view other) {
 }
 
 Signal Signal::given() const {
+  // A candidate that preempts may take the turn back once its machine is in service again.
   return {.key = to,
-          .by_operator = by_operator,
+          .by_operator = by_operator && for_drain == 0,
           .round = round,
           .entry = entry,
           .force = force,
-          .has_caught_up = has_caught_up};
+          .has_caught_up = has_caught_up,
+          .despite_drain = despite_drain};
 }
 
 void Signal::describe(session::FieldCodec& codec) {
@@ -176,6 +183,8 @@ void Signal::describe(session::FieldCodec& codec) {
   codec.if_set("force", force);
   codec.if_set("caught_up", has_caught_up);
   codec.if_set("refusal", refusal);
+  codec.if_set("for_drain", for_drain);
+  codec.if_set("despite_drain", despite_drain);
 }
 
 std::string Signal::encode() const {
@@ -193,12 +202,18 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
   std::map<std::string, Entry> entries;
   Snapshot snapshot;
   for (const KeyValue& kv : own_kvs) {
+    if (!kv.key.starts_with(keys.drains)) continue;
+    snapshot.drains[kv.key.substr(keys.drains.size())] = {
+        session::Fields::of(kv.value).text("host"), kv.create_revision};
+  }
+  for (const KeyValue& kv : own_kvs) {
     const bool is_record = kv.key.starts_with(keys.records);
     if (!is_record && !kv.key.starts_with(keys.entries)) continue;
     std::optional<Entry> entry = Entry::decode(kv.value);
     if (!entry) continue;
     entry->key = kv.key;
     entry->revision = kv.mod_revision;
+    entry->is_drained = snapshot.drain_of(*entry) != nullptr;
     Entry& slot = is_record ? snapshot.records[entry->candidate] : entries[kv.key];
     slot = std::move(*entry);
   }
@@ -227,6 +242,12 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     }
   }
   return snapshot;
+}
+
+const Drain* Snapshot::drain_of(const Entry& entry) const {
+  if (drains.empty()) return nullptr;
+  const auto found = drains.find(candidate_id(entry.process.label, entry.process.host));
+  return found == drains.end() ? nullptr : &found->second;
 }
 
 bool Snapshot::take_reading(const KeyValue& kv) {

@@ -25,6 +25,7 @@ namespace conclave::election {
 //   +elect/<name>/s/request        somebody asks the leader to hand over: a Signal
 //   +elect/<name>/s/given          the turn was passed or handed over: a Signal
 //   +elect/<name>/s/memory         the last terms and a pause, without a lease: a Memory
+//   +elect/<name>/s/drain/<candidate>   a rollout has drained its machine, without a lease: a Drain
 //   +elect/<name>/m/<candidate>    a candidate's *record*: its last Entry, without a lease
 //
 // A request and a given turn have no lease, because a put on another's lease needs the rights to
@@ -38,12 +39,16 @@ namespace conclave::election {
 // priorities and hand-overs, so it is never displaced.
 inline constexpr std::string_view kElectionsRoot = "+elect/";
 
+struct Entry;
+
 struct Keys {
   explicit Keys(std::string_view name);
 
   std::string entry(LeaseId lease, std::uint32_t id) const;
   // The entry that a queue key belongs to; empty if the key is not of the form of our candidates.
   std::string entry_of(std::string_view queue_key) const;
+  // It is the same for all processes of a candidate, also if the cluster does not remember them.
+  std::string drain(const Entry& entry) const;
 
   std::string queue;
   std::string root;
@@ -54,6 +59,7 @@ struct Keys {
   std::string given;
   std::string memory;
   std::string records;
+  std::string drains = signals + "drain/";
 };
 
 // The election that a key belongs to, if it is an entry, a memory or the queue key of a candidate
@@ -72,6 +78,7 @@ struct Entry {
   std::string reason_text{};     // the same in words
   bool knows_pauses = true;      // false for release 0.2.0
   ServiceNotes notes{};          // `refusal` and `cannot_demote` are not stored
+  bool yields_to_drain = false;  // see rules/drain.h
 
   // The rest is set only by a candidate that the cluster remembers.
   std::string candidate{};   // see candidate_id()
@@ -100,6 +107,7 @@ struct Entry {
   // Of the key from which it was read.
   std::string key{};
   std::int64_t revision = 0;
+  bool is_drained = false;  // not stored: the snapshot has a Drain for this candidate
 
   Rank current_rank() const { return is_outdated ? std::nullopt : rank; }
   void set_reason(Reason why, std::string_view other = {});
@@ -128,6 +136,9 @@ struct Signal {
   bool force = false;          // no maximum lag applies to that successor
   bool has_caught_up = false;  // that successor has reached the leader's final position
   std::string refusal{};       // why the leader's service has not prepared for the hand-over
+  // These are values of Drain::revision, or 0.
+  std::int64_t for_drain = 0;      // a leader makes this request itself, because of its drain
+  std::int64_t despite_drain = 0;  // an operator has named the successor in spite of its drain
 
   // Of a request: what its successor is told with the turn.
   Signal given() const;
@@ -142,6 +153,12 @@ inline constexpr std::string_view kRequestRefused = "refused";
 inline constexpr std::string_view kRequestCancelled = "cancelled";
 // The successor has not reached the leader's final position in time.
 inline constexpr std::string_view kRequestBehind = "behind";
+
+// The rollout that writes the key also decides its value; see rollout/draining/drains.h.
+struct Drain {
+  std::string host{};         // the machine, as `rollout run --drain-host` names it
+  std::int64_t revision = 0;  // at which the key was created
+};
 
 struct Place {
   KeyValue kv{};
@@ -173,6 +190,7 @@ struct Snapshot {
   Memory memory{};                         // as it is stored; see observe()
   std::int64_t memory_revision = 0;        // 0: there is none
   std::map<std::string, Entry> records{};  // by Entry::candidate
+  std::map<std::string, Drain> drains{};   // by the last part of the key
 
   // `queue_kvs`: the keys below "<name>/" by create revision. `own_kvs`: those below Keys::root.
   static Snapshot of(const Keys& keys, std::int64_t revision,
@@ -193,6 +211,7 @@ struct Snapshot {
   const Entry* entry_at(std::string_view entry_key) const;
   // Whether that entry's candidate is not in the queue, but could enter it if it were invited.
   bool may_enter(std::string_view entry_key) const;
+  const Drain* drain_of(const Entry& entry) const;
   const Signal* pending_request() const;
   // The head, if others may act on it: its promotion has succeeded, or it is foreign.
   const Place* acting_leader() const;

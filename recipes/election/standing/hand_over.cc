@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/rules/drain.h"
 #include "conclave/election/standing/succession.h"
 
 namespace conclave::election {
@@ -47,6 +47,15 @@ std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std
   return {};
 }
 
+// Whether that machine has a drained candidate, and another machine has the turn.
+bool has_moved_away_from(const Snapshot& snapshot, const std::string& host) {
+  const Drain* of_head = drain_of_head(snapshot);
+  const auto is_of_host = [&host](const auto& drain) { return drain.second.host == host; };
+  return !host.empty() && snapshot.head() != nullptr &&
+         (of_head == nullptr || of_head->host != host) &&
+         std::ranges::any_of(snapshot.drains, is_of_host);
+}
+
 }  // namespace
 
 HandOverMachine::HandOverMachine(HandOverConfig config)
@@ -70,6 +79,12 @@ void HandOverMachine::time_out() {
 void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   if (!config_.own_key.empty() && !snapshot.is_head(config_.own_key)) {
     return fail(Errc::not_held, config_.own_key + " does not lead any more");
+  }
+  if (config_.steps_down && has_moved_away_from(snapshot, config_.drained_host)) {
+    if (const Place* leader = snapshot.acting_leader()) {
+      end(HandOver{.former = leader->leader(), .leader = leader->leader()});
+    }
+    return;
   }
   if (memory_.pause) return fail(Errc::would_block, config_.name + " is paused");
   if (config_.steps_down && (former_ ? !snapshot.is_head(former_->key) : snapshot.queue.empty())) {
@@ -117,17 +132,31 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   }
   Signal request{.by_operator = true, .force = config_.force};
   if (config_.force && successor->entry) request.entry = successor->entry->key;
+  if (successor->entry) request.despite_drain = overrule_drain(snapshot, *successor->entry);
   send_request(now, snapshot, request_txn(keys_, snapshot, *successor, std::move(request)));
 }
 
 // Null: no successor is in the queue.
 const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   if (!config_.steps_down) return successor_in(snapshot, config_.successor);
-  const Place* best = better_than(snapshot, memory_, kAnyRanking);
-  if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
-  if (best == nullptr && snapshot.queue.size() > 1) best = &snapshot.queue[1];
+  // A leader that has seen its drain has chosen already.
+  const Signal* pending = snapshot.pending_request();
+  const Place* best = pending != nullptr && pending->for_drain != 0
+                          ? snapshot.find(pending->to)
+                          : successor_of_step_down(snapshot, memory_);
   if (best != nullptr) config_.successor = best->kv.value;
   return best;
+}
+
+// Returns the value for Signal::despite_drain.
+std::int64_t HandOverMachine::overrule_drain(const Snapshot& snapshot, const Entry& successor) {
+  const Drain* drain = snapshot.drain_of(successor);
+  if (drain == nullptr) return 0;
+  if (!std::exchange(has_warned_of_drain_, true)) {
+    actions_.emplace_back(HandOverWarning{"a rollout has drained the machine of " +
+                                          config_.successor + ", and may restart it"});
+  }
+  return drain->revision;
 }
 
 // Asks for a successor that keeps out of the queue by a rule which the operator may override.
@@ -136,6 +165,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   for (const Entry& entry : snapshot.ineligible) {
     if (!config_.steps_down && entry.process.label != config_.successor.substr(0, kLabelBytesMax))
       continue;
+    if (config_.steps_down && entry.is_drained) continue;
     if (!entry.waits_for_better() && !(config_.force && entry.is_held_by_max_lag())) continue;
     if (best == nullptr || Ranking::of(memory_, entry) > Ranking::of(memory_, *best)) best = &entry;
   }
@@ -143,6 +173,10 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     std::string why = "no other candidate could lead " + config_.name;
     for (const Entry& entry : snapshot.ineligible) {
       why += "; " + entry.process.label + why_absent(snapshot, memory_, entry.process.label);
+    }
+    for (const Place& place : snapshot.queue) {
+      if (!place.entry || !place.entry->is_drained || snapshot.is_head(place.kv.key)) continue;
+      why += "; " + place.label() + ": a rollout has drained its machine";
     }
     return fail(Errc::not_found, why);
   }
@@ -164,6 +198,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   invited_ = best->key;
   successor_key_.clear();
   Signal request{.by_operator = true, .entry = invited_, .force = config_.force};
+  request.despite_drain = overrule_drain(snapshot, *best);
   Txn txn;
   txn.compares = {exists(invited_), modified_at(keys_.request, snapshot.request_revision)};
   if (!snapshot.queue.empty()) {

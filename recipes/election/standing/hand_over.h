@@ -17,6 +17,7 @@ struct HandOverConfig {
   Instant deadline = Instant::max();
   // For a leader that asks itself: its key. The machine then ends once the request is stored.
   std::string own_key{};
+  std::string drained_host{};  // see HandOverOptions
 };
 
 struct HandOverWarning {
@@ -38,6 +39,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   void time_out() override;
   void ask(Instant now, const Snapshot& snapshot);
   const Place* choose(const Snapshot& snapshot);
+  std::int64_t overrule_drain(const Snapshot& snapshot, const Entry& successor);
   void invite(Instant now, const Snapshot& snapshot);
   bool check_lag(const Snapshot& snapshot, const std::optional<Entry>& successor);
   void send_request(Instant now, const Snapshot& snapshot, Txn txn);
@@ -54,6 +56,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   std::string successor_key_;
   std::string invited_;  // the entry of a successor that was not in the queue
   bool has_warned_ = false;
+  bool has_warned_of_drain_ = false;
   bool successor_had_turn_ = false;
 };
 

@@ -1,6 +1,7 @@
 #include "conclave/election/standing/succession.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
@@ -56,7 +57,11 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
 }
 
 Ranking Ranking::of(const Memory& memory, const Entry& entry) {
-  return {is_in_sync(memory, entry), entry.current_rank(),
+  const bool is_drained = entry.is_drained && !CONCLAVE_PLANTED(ranks_ignore_drain);
+  Rank rank = entry.current_rank();
+  // A fixed priority says nothing about the data, so a drain counts for more.
+  if (is_drained && rank && !entry.changing) rank = std::numeric_limits<std::int64_t>::min();
+  return {is_in_sync(memory, entry), rank, !is_drained,
           !entry.follow_runs || CONCLAVE_PLANTED(ignores_running_follow_hook)};
 }
 
@@ -71,6 +76,18 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
     ranking = Ranking::of(memory, *entry);
   }
   return best;
+}
+
+const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory) {
+  Snapshot in_service = snapshot;
+  std::erase_if(in_service.queue, [&snapshot](const Place& place) {
+    return place.entry && place.entry->is_drained && !snapshot.is_head(place.kv.key) &&
+           !CONCLAVE_PLANTED(ranks_ignore_drain);
+  });
+  const Place* best = better_than(in_service, memory, kAnyRanking);
+  if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
+  if (best == nullptr && in_service.queue.size() > 1) best = &in_service.queue[1];
+  return best != nullptr ? snapshot.find(best->kv.key) : nullptr;
 }
 
 Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
@@ -105,7 +122,7 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   const Place* own = snapshot.find(key);
   const Place* leader = snapshot.acting_leader();
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
-      !snapshot.ready || leader->entry->is_outdated ||
+      !snapshot.ready || leader->entry->is_outdated || own->entry->is_drained ||
       (own->entry->is_outdated && !CONCLAVE_PLANTED(preempts_out_of_sync))) {
     higher_since_.reset();
     return std::nullopt;

@@ -29,7 +29,8 @@ bool is_in_sync(const Memory& memory, const Entry& entry);
 struct Ranking {
   bool in_sync = true;
   Rank rank{};
-  bool is_idle = true;  // its follow hook is not running
+  bool is_in_service = true;  // no rollout has drained its machine
+  bool is_idle = true;        // its follow hook is not running
 
   static Ranking of(const Memory& memory, const Entry& entry);
   friend auto operator<=>(const Ranking&, const Ranking&) = default;
@@ -40,6 +41,8 @@ inline constexpr std::optional<Ranking> kAnyRanking;
 // The best waiter above `ranking` that can be given the turn; of equals the first. Null: none.
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
                          std::optional<Ranking> ranking);
+// The waiter to which a leader steps down: the best whose machine is in service. Null: none.
+const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory);
 
 // Asks the head to hand over, if it still leads, the successor is still queued, and no other
 // request has come since the snapshot.

@@ -10,7 +10,8 @@
 //
 // The drain is a layer (registry/entries.h) on the override of each instance of the machine. So the
 // store remembers what has to be put back, also after a reboot or a failure, and an operator's own
-// override comes out unchanged.
+// override comes out unchanged. Each candidate of an election on the machine has a key with the
+// same layers, election::Keys::drain().
 namespace conclave::rollout {
 
 struct Drain {

@@ -1,0 +1,103 @@
+#include "conclave/election/rules/drain.h"
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/standing/succession.h"
+
+namespace conclave::election {
+namespace {
+
+using DrainKind = DrainVerdict::Kind;
+
+// Nobody is there to read a warning, so this asks for more than an operator's hand-over does.
+bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
+  if (entry.is_drained || entry.reason != Reason::none) return false;
+  if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;
+  return entry.current_rank() && has_followed(memory, entry) && !entry.follow_runs &&
+         (!leader.max_lag || entry.changing);
+}
+
+const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
+                                 const Entry& leader) {
+  const Place* best = nullptr;
+  for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
+    const Entry& entry = snapshot.queue[i].entry.value();
+    if (!can_take_over(memory, leader, entry)) continue;
+    if (best == nullptr || Ranking::of(memory, entry) > Ranking::of(memory, best->entry.value())) {
+      best = &snapshot.queue[i];
+    }
+  }
+  return best;
+}
+
+// Whether the candidate will be able to take over without anybody's help.
+bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entry& entry) {
+  if (entry.is_drained || entry.never_leads || entry.follow_fails) return false;
+  if (entry.follow_runs || entry.is_new || entry.reason == Reason::behind) return true;
+  if (!entry.is_fit()) return false;
+  const bool is_entering = entry.reason == Reason::none && snapshot.place_of(entry.key) == nullptr;
+  return is_entering || entry.is_outdated || !has_followed(memory, entry);
+}
+
+std::string why_cancelled(const Signal& request) {
+  if (!request.refusal.empty()) return "before-hand-over has failed: " + request.refusal;
+  if (request.outcome == kRequestBehind) return "the successor has not caught up in time";
+  return request.outcome == kRequestRefused ? "the successor has left the queue"
+                                            : "the demotion has failed";
+}
+
+// A leader that a pause keeps may have another session by now, or no process.
+const Entry* entry_of_head(const Snapshot& snapshot) {
+  const Place* head = snapshot.head();
+  if (head == nullptr) return nullptr;
+  return head->entry ? &*head->entry : snapshot.holder_of(head->kv.key);
+}
+
+}  // namespace
+
+const Drain* drain_of_head(const Snapshot& snapshot) {
+  const Entry* leader = entry_of_head(snapshot);
+  return leader != nullptr ? snapshot.drain_of(*leader) : nullptr;
+}
+
+DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory) {
+  const Drain* drain = drain_of_head(snapshot);
+  if (drain == nullptr || CONCLAVE_PLANTED(leader_ignores_drain)) return {};
+  const Entry& leader = *entry_of_head(snapshot);
+  if (memory.pause) return {DrainKind::stay, "the election is paused"};
+  if (!leader.yields_to_drain) {
+    return {DrainKind::stay, "its candidate lacks --stay, or is of an earlier release"};
+  }
+  const std::optional<Signal>& request = snapshot.request;
+  if (request && request->for_drain == drain->revision && !request->outcome.empty() &&
+      !CONCLAVE_PLANTED(drain_retries_hand_over)) {
+    return {DrainKind::failed, "its hand-over is cancelled: " + why_cancelled(*request)};
+  }
+  if (snapshot.pending_request() != nullptr) return {DrainKind::wait, "a hand-over is under way"};
+  if (!snapshot.ready) return {DrainKind::wait, "its role is changing"};
+  if (snapshot.ready->despite_drain == drain->revision &&
+      !CONCLAVE_PLANTED(drain_overrules_operator)) {
+    return {DrainKind::stay, "an operator has chosen it during the drain"};
+  }
+  if (const Place* successor = successor_for_drain(snapshot, memory, leader)) {
+    return {DrainKind::hand_over, "a hand-over is under way", successor};
+  }
+  for (const Entry* entry : snapshot.running()) {
+    if (is_getting_ready(snapshot, memory, *entry)) {
+      return {DrainKind::wait, entry->process.label + " is not ready to take over yet"};
+    }
+  }
+  return {DrainKind::stay, "no other candidate could take over"};
+}
+
+DrainVerdict judge_drain_of(const std::string& candidate, const Snapshot& snapshot,
+                            const Memory& memory) {
+  const auto own = snapshot.drains.find(candidate);
+  if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
+  if (drain_of_head(snapshot) == &own->second) return judge_drain(snapshot, memory);
+  // Until another leader acts, the turn may still come to this candidate, or come back to it.
+  const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
+  if (is_open && !memory.pause) return {DrainKind::wait, "a hand-over is under way"};
+  return {};
+}
+
+}  // namespace conclave::election
