@@ -9,6 +9,7 @@ foreach(group IN ITEMS Demotions Health Settings Oldest Newest Valkey)
   conclave_python_test(failover_redis_${name} long redis_hooks_test.${group})
 endforeach()
 foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespaces settings_test.Restarts
+        settings_test.UnderConclave
         settings_test.Settings settings_test.SlowWork settings_test.Archive settings_test.Slots settings_test.Monitor)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
   string(TOLOWER ${name} name)

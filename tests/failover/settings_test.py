@@ -9,7 +9,14 @@ import threading
 from unittest import mock
 
 from hooks_test import Hooks, recycle_wal, rows
+from rig import BIN, Process
 from server import HOOKS, OWNER, PROGRAMS, Refused, Server
+
+
+def name_of(process: int) -> str:
+    with contextlib.suppress(OSError):
+        return pathlib.Path(f"/proc/{process}/comm").read_text().strip()
+    return ""
 
 
 class Restarts(Hooks):
@@ -86,6 +93,41 @@ class Restarts(Hooks):
         self.succeeds(leader, "on-demote")
         self.succeeds(same, "on-leader")
         self.assertEqual(rows(same), ["1"])
+
+
+class UnderConclave(Hooks):
+    def campaign(self, server: Server) -> Process:
+        self.addCleanup(server.power_off)
+        return self.start("/usr/bin/env", "-C", server.folder, *map("=".join, server.environment.items()), BIN / "conclave",
+                          "--endpoints", self.endpoints, "elect", "db", server.value, "--stay", "--ttl", 60, "--register", "db",
+                          "--hooks", HOOKS / "postgresql")
+
+    def test_the_primary_may_start_only_while_the_conclave_that_promoted_it_runs(self) -> None:
+        self.start_store(BIN / "conclaved")
+        server = Server(self, "a")
+        server.create()
+        permit = server.folder / "data.conclave/permit"
+        candidate = self.campaign(server)
+        self.until("the promotion", lambda: "is the primary" in self.recent())
+        self.until("the pause", lambda: self.conclave("elect", "db", "--pause").wait() == 0)
+        self.assertTrue(server.pg_ctl("restart") and server.is_primary(), self.recent())
+
+        candidate.terminate()
+        self.until("the end of the permit", lambda: not permit.exists())
+        candidate = self.campaign(server)
+        self.assertFalse(server.pg_ctl("restart"))
+        self.until("the end of the pause", lambda: self.conclave("elect", "db", "--resume").wait() == 0 or server.is_primary())
+        self.until("the second promotion", lambda: self.recent().count("is the primary") == 2)
+        self.assertTrue(server.is_primary() and permit.exists())
+
+        # Neither gets the time to react to the other's death.
+        ours = [each for each in server.processes() if name_of(each) in ("conclave", "hook-guardian")]
+        for number in signal.SIGSTOP, signal.SIGKILL:
+            for each in ours:
+                os.kill(each, number)
+        self.until("the end of the permit", lambda: not permit.exists())
+        self.assertTrue(server.is_primary())
+        self.assertFalse(server.pg_ctl("restart"))
 
 
 class Settings(Hooks):
@@ -436,8 +478,8 @@ class Monitor(Hooks):
         [leader] = self.group(1)
         leader.power_off()
         monitor = self.monitor(leader)
-        for role, may_start in ("none", False), ("leader", True):
-            self.ask(monitor, f"{role} {leader.value}")
+        for question, may_start in ("none ", False), (f"none {leader.value}", False), (f"leader {leader.value}", True):
+            self.ask(monitor, question)
             self.assertEqual(leader.pg_ctl("start"), may_start)
         self.assertTrue(leader.is_primary())
         self.succeeds(leader, "on-demote")
