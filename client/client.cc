@@ -80,6 +80,17 @@ Result<client::Credentials> credentials_of(const ClientOptions& options,
   return credentials;
 }
 
+std::unique_ptr<client::ClusterCheck> cluster_check_of(const ClientOptions& options,
+                                                       client::LoopExecutor& loop, Store& store,
+                                                       ChannelFactory& channels) {
+  if (!options.on_clusters_differ || options.endpoints.size() < 2) return nullptr;
+  return std::make_unique<client::ClusterCheck>(
+      store, channels, options.endpoints,
+      [&loop, tell = options.on_clusters_differ](const std::string& line) {
+        loop.call_user([tell, line] { tell(line); });
+      });
+}
+
 }  // namespace
 
 void Client::Destroy::operator()(Impl* impl) const {
@@ -88,6 +99,7 @@ void Client::Destroy::operator()(Impl* impl) const {
   impl->loop.close();
   auto end = [self = std::move(impl->self)] {
     self->loop.stop_after([raw = self.get()] {
+      raw->cluster_check.reset();
       if (raw->core) raw->core->close();
     });
     self->channels.reset();
@@ -133,6 +145,7 @@ Result<Client> Client::connect(ClientOptions options) {
         auto made = StoreCore::open(raw->loop, *raw->channels, std::move(core));
         if (!made) return done(made.error());
         raw->core = *std::move(made);
+        raw->cluster_check = cluster_check_of(raw->options, raw->loop, *raw->core, *raw->channels);
         done({});
       });
   if (!opened) return opened.error();

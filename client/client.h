@@ -46,6 +46,10 @@ struct ClientOptions {
   // Called when a request has failed, before its caller learns of that. It may run on any
   // thread, must be quick, and must not use the client. Watches and renewals do not call it.
   std::function<void(const Error&)> on_request_failed{};
+  // Called with a line for people if the endpoints are in different clusters. If it is set, a
+  // client that has lived for a second briefly connects to each endpoint to find that out. It runs
+  // on the loop thread, and must be quick.
+  std::function<void(const std::string&)> on_clusters_differ{};
 };
 
 struct CallOptions {

@@ -9,6 +9,7 @@
 #include "conclave/client/blocking.h"
 #include "conclave/client/call_kind.h"
 #include "conclave/client/client.h"
+#include "conclave/client/core/cluster_check.h"
 #include "conclave/client/core/core.h"
 #include "conclave/client/grpc/grpc_channel.h"
 #include "conclave/client/grpc/loop.h"
@@ -71,7 +72,9 @@ struct Client::Impl {
   ClientOptions options;
   client::LoopExecutor loop;
   std::unique_ptr<client::GrpcChannelFactory> channels;
-  std::unique_ptr<client::StoreCore> core;  // only the loop's tasks use it
+  // Only the loop's tasks use these two.
+  std::unique_ptr<client::StoreCore> core;
+  std::unique_ptr<client::ClusterCheck> cluster_check;  // may be null
 };
 
 }  // namespace conclave
