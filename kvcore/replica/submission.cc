@@ -350,6 +350,11 @@ void Submissions::submit(RequestId id, const api::AnyCall& call, std::size_t wai
   if (!parts_.quota.has_room_for(added_bytes(call))) return parts_.quota.refuse(id, now);
   const api::Credentials* credentials = Callers::shown_by(call);
   if (parts_.core.state.accounts().enabled() && parts_.callers.is_ahead(credentials)) {
+    // This member may never learn of that login, and the operator has to hear why.
+    const auto* status = std::get_if<api::StatusCall>(&call);
+    if (status != nullptr && (parts_.core.stall.any() || !parts_.core.has_leader())) {
+      return parts_.reads.read_public_status(id, *status, now);
+    }
     const auto* response =
         std::visit([](const auto& each) -> const Message* { return each.response; }, call);
     const auto go_on = [this, id, call](Instant later) {

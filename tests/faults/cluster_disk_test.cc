@@ -107,6 +107,31 @@ TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoAndItsWatchersMove) {
   EXPECT_FALSE(is_stalled());
 }
 
+// The member never applies the login, so it cannot know the token.
+TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoToAUserWithAPassword) {
+  HungDisks disks;
+  ConclaveCluster cluster(3, {100, 1000}, &disks);
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+  const std::size_t hung = cluster.wait_for_follower();
+  const std::string healthy = cluster.endpoint((hung + 1) % 3);
+  Command command;
+  ASSERT_EQ(command.run({"--endpoints", healthy, "user", "add", "root:secret"}).status, 0);
+  ASSERT_EQ(command.run({"--endpoints", healthy, "auth", "enable"}).status, 0);
+  ASSERT_TRUE(wait_until([&] {
+    return command.run({"--endpoints", cluster.endpoint(hung), "get", "k"}).status != 0;
+  }));
+
+  disks.hang_log(hung);
+  ASSERT_EQ(command.run({"--endpoints", healthy, "--user", "root:secret", "put", "k", "v"}).status,
+            0);
+  ASSERT_TRUE(wait_until([&] { return cluster.says(hung, "is stalled: its disk"); }));
+  const Ended status = command.run(
+      {"--endpoints", cluster.endpoint(hung) + "," + healthy, "--user", "root:secret", "status"});
+  EXPECT_EQ(status.status, 2);
+  EXPECT_THAT(status.output, HasSubstr("stalled: its disk has not finished a write to the log"));
+  disks.heal(hung);
+}
+
 // Hangs any disks, for less or more than the stall timeout. Meanwhile one member may be killed or
 // paused.
 void strike_disks(ConclaveCluster& cluster, HungDisks& disks, Random& random) {

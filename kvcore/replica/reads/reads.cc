@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/api/server_name.h"
 #include "conclave/base/overloaded.h"
 #include "conclave/base/planted_bugs.h"
 
@@ -69,6 +70,15 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
                           }
                         }},
              call);
+}
+
+void Reads::read_public_status(RequestId id, const api::StatusCall& call, Instant now) {
+  static_cast<void>(reader_.read(call, now));
+  etcdserverpb::StatusResponse& response = *call.response;
+  // Those fields tell the levels of all members.
+  response.DiscardUnknownFields();
+  api::set_server_name(response);
+  core_.answer(id, std::nullopt);
 }
 
 // Makes the first step of the walk at once. Nearly all walks end with it; only the others get into

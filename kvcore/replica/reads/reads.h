@@ -31,6 +31,8 @@ class Reads {
   void read_linearizable(RequestId id, const api::AnyCall& call, Instant now);
   // Checks the client's rights, then answers at once or, if the response is long, in steps.
   void read_applied(RequestId id, const api::AnyCall& call, Instant now);
+  // Answers with the part of the status that /health, /metrics and /version tell without a login.
+  void read_public_status(RequestId id, const api::StatusCall& call, Instant now);
 
   // Reads the records for the response of a write that was just applied, and answers its caller:
   // at once or, like a long read, in steps. The first step is paid from `slice`.
