@@ -114,9 +114,10 @@ constexpr Flag kDiscoverFlags[] = {kSelectTagFlag,     kSelectMetaFlag, kSelectZ
                                    kKeepMissingFlag};
 
 constexpr std::string_view kDiscoverDetails =
-    "Prints the instances of SERVICE: id, address, status, weight, zone and version. -w addr\n"
-    "prints only the addresses of the instances that get requests. -w json also has the metadata\n"
-    "and the tags. The exit status is 1 if SERVICE has no matching instance.\n"
+    "Prints the instances of SERVICE: id, address, status, weight, zone and version. If an\n"
+    "instance's check fails, the reason follows. -w addr prints only the addresses of the\n"
+    "instances that get requests. -w json also has the metadata and the tags. The exit status is\n"
+    "1 if SERVICE has no matching instance.\n"
     "\n"
     "With --watch, prints the instances again after each change, either as one line of JSON or\n"
     "followed by an empty line. While the cluster is unreachable, the last list stays valid, and\n"

@@ -45,16 +45,19 @@ Json instance_json(const InstancePointer& known) {
     out.add("metadata", std::move(metadata));
   }
   if (!instance.tags.empty()) out.add("tags", Json::array(instance.tags));
+  if (!instance.check_failure.empty()) out.add("check_failure", instance.check_failure);
   if (const auto& decided = known->decided) out.add("decided", decided_json(*decided));
   if (known->missing) out.add("missing", true);
   out.add("revision", known->revision);
   return out;
 }
 
-// Explains a state that the instance has not announced itself.
+// Explains why the instance has its state.
 std::string note(const KnownInstance& known) {
   std::vector<std::string> notes;
   if (known.missing) notes.emplace_back("missing");
+  const std::string& failure = known.instance.check_failure;
+  if (!failure.empty()) notes.push_back(printable(failure));
   if (known.decided) {
     const std::string& reason = known.decided->reason;
     notes.push_back("by an operator" + (reason.empty() ? "" : ": " + printable(reason)));

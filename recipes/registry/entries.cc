@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 
@@ -17,6 +18,7 @@ constexpr std::string_view kMetadata = "metadata.";
 constexpr std::string_view kTag = "tag.";
 // Tags are numbered with three digits, so that the order of their names is their own.
 constexpr std::size_t kTagDigits = 3;
+constexpr std::size_t kCheckFailureBytesMax = 300;
 
 Error unreadable(const KeyValue& kv, std::string_view what) {
   return {Errc::refused, "cannot read " + kv.key + ": " + std::string(what)};
@@ -103,6 +105,11 @@ std::string encode(const Instance& instance, const Announcer& announcer) {
     name.insert(0, kTagDigits - std::min(kTagDigits, name.size()), '0').insert(0, kTag);
     fields.set(std::move(name), instance.tags[i]);
   }
+  const bool is_ill =
+      instance.status == InstanceStatus::starting || instance.status == InstanceStatus::down;
+  if (is_ill && !instance.check_failure.empty()) {
+    fields.set("check_failure", as_utf8(instance.check_failure.substr(0, kCheckFailureBytesMax)));
+  }
   fields.set("process", std::to_string(announcer.began) + "-" + hex(announcer.nonce));
   return fields.encode();
 }
@@ -130,6 +137,7 @@ Result<Instance> decode_instance(const EntryName& name, const KeyValue& kv) {
   instance.weight = *weight;
   instance.zone = fields->text("zone");
   instance.version = fields->text("version");
+  instance.check_failure = fields->text("check_failure");
   instance.metadata = fields->below(kMetadata);
   for (auto& [number, tag] : fields->below(kTag)) instance.tags.push_back(std::move(tag));
   if (const Result<void> good = instance.check(); !good) {

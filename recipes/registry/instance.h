@@ -46,6 +46,9 @@ struct Instance {
   // Texts by which clients select it, and from which some gateways take their routes: "canary",
   // "urlprefix-/shop". None is empty; at most 256, of 8,192 bytes together. Their order is kept.
   std::vector<std::string> tags{};
+  // Why its health check fails, for people. It is announced only while the status is `starting` or
+  // `down`, and only its first 300 bytes are.
+  std::string check_failure{};
 
   // Errors: invalid_argument, with the name of the field that is wrong.
   Result<void> check() const;

@@ -30,12 +30,22 @@ inline summary::Summary summarize(ServiceRecord service) {
   const auto is_down = [](const InstancePointer& one) {
     return one->instance.status == InstanceStatus::down;
   };
+  const auto has_reason = [](const InstancePointer& one) {
+    return !one->instance.check_failure.empty();
+  };
+  const auto ill = available < all ? std::ranges::find_if(instances, has_reason) : instances.end();
+  const std::string why = ill == instances.end()
+                              ? ""
+                              : "; " + (*ill)->instance.id + ": " + (*ill)->instance.check_failure;
   if (available == 0) {
-    out.problem("no_instance", all == 0 ? "has no instance" : "has no instance that gets requests",
+    out.problem("no_instance",
+                all == 0 ? "has no instance" : "has no instance that gets requests" + why,
                 service.vacant_since_ms);
   } else if (const auto down = available < all ? std::ranges::count_if(instances, is_down) : 0) {
     out.notice("down", std::to_string(down) + of_all +
-                           (down == 1 ? " instances is down" : " instances are down"));
+                           (down == 1 ? " instances is down" : " instances are down") + why);
+  } else if (!why.empty()) {
+    out.notice("starting", "has an instance that is not up yet" + why);
   }
   out.state = std::move(service);
   return out;

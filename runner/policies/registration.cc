@@ -22,6 +22,8 @@ using namespace std::chrono_literals;
 // in time, the lease expires by itself.
 constexpr auto kWithdrawTimeout = 1s;
 constexpr auto kRegistryCloseTimeout = 400ms;
+// Each new reason for a failing check is a write that every client of the service receives.
+constexpr auto kFailureUpdateInterval = 10s;
 
 // Looks after an announced instance until its COMMAND ends or a signal comes.
 class RegistrationPolicy {
@@ -73,18 +75,23 @@ class RegistrationPolicy {
   void repeat(const CheckRun& check, const std::stop_token& stop) {
     HealthCount count(pace_.rise, pace_.fall);
     bool was_healthy = false;
+    Instant next_update{};
     do {
       HookReport unused;
       const Result<void> passed = check(stop, {}, unused);
-      if (stop.stop_requested() || !count.add(passed.has_value())) continue;
+      if (stop.stop_requested()) continue;
+      const bool has_changed = count.add(passed.has_value());
+      const bool still_fails = !passed && count.state() == HealthCount::State::ill;
+      if (!has_changed && !(still_fails && BootClock::now() >= next_update)) continue;
+      next_update = BootClock::now() + kFailureUpdateInterval;
       was_healthy = was_healthy || passed;
-      if (!was_healthy) {
-        tell(name_ + " is not up yet: " + passed.error().message);
-        continue;
-      }
-      static_cast<void>(
-          registration_.set_status(passed ? InstanceStatus::up : InstanceStatus::down));
-      tell(name_ + (passed ? " is healthy" : " gets no requests: " + passed.error().message));
+      Instance instance = registration_.instance();
+      if (was_healthy) instance.status = passed ? InstanceStatus::up : InstanceStatus::down;
+      instance.check_failure = passed ? "" : passed.error().message;
+      static_cast<void>(registration_.set(std::move(instance)));
+      if (!has_changed) continue;
+      const char* const trouble = was_healthy ? " gets no requests: " : " is not up yet: ";
+      tell(name_ + (passed ? " is healthy" : trouble + passed.error().message));
     } while (sleep_for(pace_.interval, stop));
   }
 
