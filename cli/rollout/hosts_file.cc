@@ -14,6 +14,7 @@
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/utf8.h"
+#include "conclave/cli/rollout/listed_zones.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::cli {
@@ -26,6 +27,15 @@ constexpr std::string_view kVagueHostHeadings[] = {"name",     "names",   "id", 
                                                    "machines", "node",    "nodes",      "nodename"};
 constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "zonename", "az",
                                               "availabilityzone"};
+// These may or may not be what --zone-limit is meant to count.
+constexpr std::string_view kVagueZoneHeadings[] = {
+    "rack",    "racks",         "rackid",     "rackname",  "cabinet", "room",
+    "dc",      "site",          "location",   "region",    "pod",     "cell",
+    "chassis", "failuredomain", "datacenter", "datacentre"};
+// Other tools print these beside the names of hosts.
+constexpr std::string_view kOtherHeadings[] = {
+    "status", "state", "role",   "roles", "age",   "version", "ip",    "address", "ipaddress",
+    "port",   "type",  "uptime", "os",    "owner", "note",    "notes", "comment", "env"};
 constexpr std::string_view kListSeparators = ",;\t ";
 
 using HostCells = std::vector<std::string>;
@@ -98,13 +108,17 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
   return cells;
 }
 
+bool is_one_of(const std::string& cell, std::span<const std::string_view> headings) {
+  std::string heading = lower_cased(cell);
+  std::erase_if(heading, [](char c) { return c == ' ' || c == '_' || c == '-' || c == ':'; });
+  return std::ranges::find(headings, heading) != headings.end();
+}
+
 std::vector<std::size_t> columns_headed(const HostCells& header,
                                         std::span<const std::string_view> headings) {
   std::vector<std::size_t> columns;
   for (std::size_t column = 0; column < header.size(); ++column) {
-    std::string heading = lower_cased(header[column]);
-    std::erase_if(heading, [](char c) { return c == ' ' || c == '_' || c == '-' || c == ':'; });
-    if (std::ranges::find(headings, heading) != headings.end()) columns.push_back(column);
+    if (is_one_of(header[column], headings)) columns.push_back(column);
   }
   return columns;
 }
@@ -121,7 +135,13 @@ Result<std::optional<HostsLayout>> as_hosts_header(std::string_view line, std::s
     if (hosts.empty() && at_top) hosts = columns_headed(layout.header, kVagueHostHeadings);
     const std::vector<std::size_t> zones = columns_headed(layout.header, kZoneHeadings);
     // A title such as "Our hosts" is no header.
-    const bool is_prose = separators == kListSeparators && zones.empty();
+    const auto is_heading = [](const std::string& cell) {
+      return is_one_of(cell, kOtherHeadings) || is_one_of(cell, kVagueZoneHeadings);
+    };
+    const bool has_only_headings =
+        at_top && layout.header.size() > 1 &&
+        std::ranges::count_if(layout.header, is_heading) + 1 == std::ssize(layout.header);
+    const bool is_prose = separators == kListSeparators && zones.empty() && !has_only_headings;
     if (hosts.empty() || is_prose) continue;
     for (const std::vector<std::size_t>& columns : {hosts, zones}) {
       if (columns.size() < 2) continue;
@@ -170,6 +190,59 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
   return HostsLayout{};
 }
 
+// "web1 ansible_host=10.0.0.1 zone=a" becomes "web1 a". If none of the variables of such a row is
+// the zone, it returns them.
+HostCells drop_inventory_variables(HostCells& cells) {
+  const auto is_variable = [](const std::string& cell) {
+    const std::size_t equals = cell.find('=');
+    return equals != 0 && equals != std::string::npos;
+  };
+  if (cells.size() < 2 || !std::all_of(cells.begin() + 1, cells.end(), is_variable)) return {};
+  HostCells variables(cells.begin() + 1, cells.end());
+  cells.resize(1);
+  for (const auto headings : {std::span<const std::string_view>(kZoneHeadings),
+                              std::span<const std::string_view>(kVagueZoneHeadings)}) {
+    std::vector<std::string_view> values;
+    for (std::string_view variable : variables) {
+      if (is_one_of(std::string(take_until(variable, '=')), headings)) values.push_back(variable);
+    }
+    if (values.size() != 1) continue;
+    std::erase_if(cells.emplace_back(values.front()), [](char c) { return c == '"' || c == '\''; });
+    return {};
+  }
+  return variables;
+}
+
+// A variable of the user's own might be meant as the zone.
+void warn_of_variables(const HostCells& ignored, std::size_t line, HostsFile& file) {
+  const auto own = std::ranges::find_if(
+      ignored, [](const std::string& variable) { return !variable.starts_with("ansible_"); });
+  if (own == ignored.end() || !file.doubt_about_zones.empty()) return;
+  file.doubt_about_zones = at_hosts_line(
+      line, shown_cell(*own) + " is ignored, so the host has no zone; name one variable zone");
+}
+
+// Rows that other tools and spreadsheets add around the hosts. Empty: it may be a host.
+std::string why_no_host(const HostCells& cells, const std::string& id) {
+  constexpr std::string_view kSumLabels[] = {"total", "totals", "grandtotal", "sum", "count"};
+  const auto is_number = [](const std::string& cell) {
+    return !cell.empty() && cell.find_first_not_of("0123456789") == std::string::npos;
+  };
+  if (id.starts_with('[') && id.ends_with(']')) {
+    return "is a group of an Ansible inventory; list only the hosts, one on each line";
+  }
+  // An IPv6 address may end in two colons.
+  if (id.ends_with(':') && !id.ends_with("::")) {
+    return "is a label, as in YAML; list only the hosts, one on each line";
+  }
+  const bool is_count = id.starts_with('(') || (cells.size() > 1 && cells[1].starts_with('(') &&
+                                                is_one_of(id, kHostHeadings));
+  if (is_count || (is_one_of(id, kSumLabels) && std::ranges::any_of(cells, is_number))) {
+    return "begins a count, and is no host; remove this line";
+  }
+  return "";
+}
+
 Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
                                                  const HostsLayout& layout) {
   if (layout.header.empty() && cells.size() > 2) {
@@ -185,6 +258,9 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
     return column < cells.size() ? cells[column] : std::string();
   };
   HostsFile::Host host{cell(layout.host_column), cell(layout.zone_column.value_or(cells.size()))};
+  if (const std::string why = why_no_host(cells, host.id); !why.empty()) {
+    return shown_cell(host.id) + " " + why;
+  }
   Result<void> good = session::check_part("the host's name", host.id);
   if (good && !host.zone.empty()) good = session::check_part("the zone", host.zone);
   if (!good) return good.error().message;
@@ -224,6 +300,12 @@ bool are_numbered_alike(std::string one, std::string other) {
 
 // Without a header, a second column might also hold more hosts, or their addresses.
 Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>& lines) {
+  // "az" might also be the name of a zone.
+  for (const std::string& cell : {file.hosts.front().id, file.hosts.front().zone}) {
+    if (cell.size() > 2 && is_one_of(cell, kZoneHeadings)) {
+      return wrong_hosts_line(lines.front(), "this line is a header, but no column is named host");
+    }
+  }
   std::set<std::string_view> ids;
   for (const HostsFile::Host& host : file.hosts) ids.insert(host.id);
   std::optional<std::size_t> doubtful;  // the first host whose zone looks like another host
@@ -241,10 +323,14 @@ Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>
     }
     if (!doubtful && are_numbered_alike(zone, file.hosts[i].id)) doubtful = i;
   }
+  const HostsFile::Host& first = file.hosts.front();
   if (doubtful) {
     file.warnings.push_back(at_hosts_line(
         lines[*doubtful],
         shown_cell(file.hosts[*doubtful].zone) + " looks like a host, but is read as a zone"));
+  } else if (may_begin_with_header(file.hosts) &&
+             (is_one_of(first.zone, kHostHeadings) || is_one_of(first.zone, kVagueHostHeadings))) {
+    return wrong_hosts_line(lines.front(), "this line looks like a title; begin it with #");
   } else if (may_begin_with_header(file.hosts)) {
     file.warnings.push_back(at_hosts_line(
         lines.front(), shown_cell(file.hosts.front().id) +
@@ -253,14 +339,27 @@ Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>
   return {};
 }
 
-void warn_of_hosts_header(const HostsLayout& layout, std::vector<std::string>& warnings) {
-  if (layout.header.size() > 1 && !layout.zone_column) {
+void warn_of_hosts_header(const HostsLayout& layout, HostsFile& file) {
+  std::vector<std::string>& warnings = file.warnings;
+  const std::vector<std::size_t> vague = columns_headed(layout.header, kVagueZoneHeadings);
+  if (!layout.zone_column && !vague.empty()) {
+    file.doubt_about_zones = at_hosts_line(layout.header_line,
+                                           "no column is named zone, so the hosts have no zones; "
+                                           "rename or remove " +
+                                               shown_cell(layout.header[vague[0]]));
+  } else if (layout.header.size() > 1 && !layout.zone_column) {
     warnings.push_back(
         at_hosts_line(layout.header_line, "no column is named zone, so the hosts have no zones"));
   } else if (layout.header.size() == 1 && columns_headed(layout.header, kHostHeadings).empty()) {
     warnings.push_back(at_hosts_line(
         layout.header_line, shown_cell(layout.header[0]) + " is read as a header, not as a host"));
   }
+}
+
+// If blanks separate the columns, an empty cell leaves no trace, and the cells after it move left.
+bool may_have_shifted(const HostCells& cells, const HostsLayout& layout) {
+  return layout.separators == kListSeparators && layout.zone_column && cells.size() > 1 &&
+         cells.size() < layout.header.size() && cells.size() <= *layout.zone_column;
 }
 
 }  // namespace
@@ -274,19 +373,26 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   HostsFile file;
   const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);
   if (!layout) return layout.error();
-  warn_of_hosts_header(*layout, file.warnings);
+  warn_of_hosts_header(*layout, file);
 
   std::vector<std::size_t> lines;             // of each host
   std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
   for (std::size_t next_line = layout->header_line + 1; !text.empty();) {
     const std::size_t line = next_line;
     const std::string_view before = text;
-    const std::optional<HostCells> cells = take_hosts_row(text, *layout);
+    std::optional<HostCells> cells = take_hosts_row(text, *layout);
     if (!cells) return wrong_hosts_line(line, "a quote is not closed");
     next_line += static_cast<std::size_t>(
         std::ranges::count(before.substr(0, before.size() - text.size()), '\n'));
     // Files that were joined repeat the header.
     if (cells->empty() || *cells == layout->header) continue;
+    if (layout->header.empty()) warn_of_variables(drop_inventory_variables(*cells), line, file);
+    if (may_have_shifted(*cells, *layout) && file.doubt_about_zones.empty()) {
+      file.doubt_about_zones = at_hosts_line(
+          line,
+          "this line has fewer columns than the header, so its zone is unclear; separate "
+          "the columns with commas");
+    }
     Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout);
     if (!host) return wrong_hosts_line(line, host.error());
     const auto [place, is_new] = places.emplace(lower_cased(host->id), file.hosts.size());
@@ -306,6 +412,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   if (layout->header.empty()) {
     if (Result<void> clear = check_unnamed_zones(file, lines); !clear) return clear.error();
   }
+  check_zones(file, lines, !layout->header.empty());
   return file;
 }
 

@@ -110,8 +110,7 @@ Result<RolloutPlan::KeepUp> parse_keep_up(const std::string& text) {
   return RolloutPlan::KeepUp{std::string(trimmed(text.substr(0, equals))), instances};
 }
 
-Result<std::vector<RolloutPlan::Host>> plan_hosts(std::vector<std::string>& warnings,
-                                                  const Arguments& arguments,
+Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const Arguments& arguments,
                                                   const std::string& flag) {
   const std::string path = arguments.text(flag);
   if (path.empty()) return empty_plan_list(flag);
@@ -121,14 +120,14 @@ Result<std::vector<RolloutPlan::Host>> plan_hosts(std::vector<std::string>& warn
   const Result<HostsFile> file = parse_hosts_file(*bytes);
   if (!file) return usage_error(path + ": " + file.error().message);
   for (const std::string& warning : file->warnings)
-    warnings.push_back(std::string(path).append(": ").append(warning));
+    remarks.warnings.push_back(std::string(path).append(": ").append(warning));
+  if (!file->doubt_about_zones.empty()) remarks.doubt = path + ": " + file->doubt_about_zones;
   return file->hosts;
 }
 
 }  // namespace
 
-Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
-                                       std::vector<std::string>& warnings) {
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks& remarks) {
   rollout::PlanChange settings;
   std::optional<Error> first_error;
   const auto take = [&]<class T>(const char* flag, T RolloutPlan::*term, const auto& read) {
@@ -151,7 +150,7 @@ Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
   take("canary", &RolloutPlan::canaries, plan_list);
   take("waves", &RolloutPlan::waves, plan_items<Share, parse_wave>);
   take("keep-up", &RolloutPlan::keep_up, plan_items<RolloutPlan::KeepUp, parse_keep_up>);
-  take("hosts", &RolloutPlan::hosts, std::bind_front(plan_hosts, std::ref(warnings)));
+  take("hosts", &RolloutPlan::hosts, std::bind_front(plan_hosts, std::ref(remarks)));
   if (first_error) return *first_error;
   return settings;
 }

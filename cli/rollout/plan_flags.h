@@ -81,11 +81,16 @@ inline constexpr auto kRolloutSetFlags = [] {
   return flags;
 }();
 
+// What is doubtful in the file of --hosts; see HostsFile. Each line begins with the file's name.
+struct HostsRemarks {
+  std::vector<std::string> warnings{};
+  std::string doubt{};
+};
+
 // The settings that the flags of `rollout start` and `rollout set` name. Errors are
 // invalid_argument and name the flag; whether the plan makes sense as a whole is for
 // RolloutPlan::check(). It reads the file of --hosts, and adds what is doubtful in it to
-// `warnings`.
-Result<rollout::PlanChange> plan_flags(const Arguments& arguments,
-                                       std::vector<std::string>& warnings);
+// `remarks`.
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks& remarks);
 
 }  // namespace conclave::cli

@@ -24,7 +24,7 @@ struct OrderFlags {
   RolloutOrder order{};
   rollout::PlanChange settings{};  // for start and set
   bool json = false;
-  std::vector<std::string> warnings{};
+  HostsRemarks remarks{};
 };
 
 Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
@@ -35,7 +35,7 @@ Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
   if (arguments.takes("reason")) order.reason = arguments.text("reason");
   if (order.kind == OrderKind::erase) order.force = arguments.is_set("force");
   if (order.kind > OrderKind::set) return flags;
-  Result<rollout::PlanChange> settings = plan_flags(arguments, flags.warnings);
+  Result<rollout::PlanChange> settings = plan_flags(arguments, flags.remarks);
   if (!settings) return settings.error();
   flags.settings = *std::move(settings);
   if (order.kind == OrderKind::start) {
@@ -117,11 +117,22 @@ void warn_of_shared_services(Store& store, const RolloutState& state) {
   }
 }
 
+// The limit may also come from the stored plan.
+bool will_limit_zones(const Rollout& rollout, const OrderFlags& flags) {
+  const Result<RolloutTerms> stored = rollout.terms();
+  const Result<RolloutPlan> plan =
+      stored ? flags.settings.plan_after(flags.order.kind, *stored) : flags.settings.named();
+  return plan && plan->zone_limit;
+}
+
 Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
   if (flags.order.kind > OrderKind::set) return rollout.order(flags.order);
+  const std::string& doubt = flags.remarks.doubt;
+  if (!doubt.empty() && will_limit_zones(rollout, flags)) return usage_error(doubt);
   const auto change = flags.settings.commit(rollout, flags.order.kind);
   if (!change) return change.error();
-  std::ranges::for_each(flags.warnings, warn_operator);
+  std::ranges::for_each(flags.remarks.warnings, warn_operator);
+  if (!doubt.empty()) warn_operator(doubt);
   warn_of_change(*change, flags.settings.named());
   return {};
 }

@@ -49,12 +49,45 @@ TEST(HostsFile, SaysWhatItAssumed) {
            {"web1\nweb2\nweb1\n", "line 3: 'web1' is also in line 1, and counts once"},
            {"Our hosts\n\nhost\nweb1\nweb2\n", "line 1: this line is above the header"},
            {"server\nweb1\nweb2\n", "line 1: 'server' is read as a header"},
-           {"host,rack\nweb1,a\nweb2,b\n", "line 1: no column is named zone"},
+           {"host,owner\nweb1,a\nweb2,b\n", "line 1: no column is named zone"},
+           {"NAME  STATUS  AGE\nweb1  Ready   3d\nweb2  Ready   4d\n",
+            "line 1: no column is named zone"},
+           {"host,zone\nweb1,a\nweb2,\n", "line 3: 'web2' has no zone, or shares a merged cell"},
+           {"host,zone\nweb1,a\nweb2,n/a\n", "line 3: 'n/a' is read as the name of a zone"},
+           {"web1 rack-1\nweb2 Rack-1\n",
+            "line 2: 'Rack-1' is read as the zone 'rack-1' of line 1"},
            {"computer,site\nweb2,b\n", "line 1: 'computer' is read as a host"},
            {"web1,web2\nweb3,web4\n", "line 1: 'web2' looks like a host"}}) {
     const HostsFile file = parse_hosts_file(bytes).value();
     EXPECT_EQ(file.hosts.size(), 2U) << bytes;
     EXPECT_THAT(file.warnings, testing::ElementsAre(testing::StartsWith(warning)));
+  }
+}
+
+TEST(HostsFile, ReadsAnInventoryAndTheSpellingsOfAZone) {
+  EXPECT_EQ(hosts_read_from("a ansible_host=192.0.2.1\nb ansible_port=22 zone=r1\nc rack='r2'\n"),
+            "a/ b/r1 c/r2");
+  EXPECT_EQ(hosts_read_from("host,zone\na,rack-1\nb,RACK 01\nc,rack1\nd,rack-10\ne,1-11\nf,11-1\n"),
+            "a/rack-1 b/rack-1 c/rack-1 d/rack-10 e/1-11 f/11-1");
+}
+
+TEST(HostsFile, DoubtsZonesThatMayMeanSomethingElse) {
+  for (const auto& [bytes, doubt] : std::vector<std::pair<std::string, std::string>>{
+           {"host,zone\na,r1\nb,\nc,r2\nd,\n", "line 3: 'b' has no zone, or shares a merged cell"},
+           {"host,zone\na,r1\nb,ditto\n", "line 3: 'ditto' may stand for the zone above"},
+           {"host,rack\na,r1\nb,r1\n", "line 1: no column is named zone"},
+           {"HOST NOTE ZONE\na    old  r1\nb         r1\n", "line 3: this line has fewer columns"},
+           {"a group=x\nb group=x\n", "line 1: 'group=x' is ignored"},
+           {"a 10.0.0.1:22\nb 10.0.0.2:22\n", "line 1: '10.0.0.1:22' looks like an address"},
+           {"a 2001:db8::1\nb 2001:db8::2\n", "line 1: '2001:db8::1' looks like an address"},
+           {"a a.example\nb b.example\n", "line 1: 'a.example' looks like another name"},
+           {"a running\nb stopped\n", "line 1: 'running' looks like a state"},
+           {"1 alpha\n2 beta\n", "line 1: '1' looks like a number of the line"}}) {
+    EXPECT_THAT(parse_hosts_file(bytes).value().doubt_about_zones, testing::StartsWith(doubt));
+  }
+  for (const char* bytes : {"host,zone\nb,\nc,\na,r1\n", "host,zone\na,up\nb,10.0.0.0/24\n",
+                            "a dc1:row2:rack3\nb eu.de.fra.1\n", "a ansible_host=192.0.2.1\n"}) {
+    EXPECT_EQ(parse_hosts_file(bytes).value().doubt_about_zones, "") << bytes;
   }
 }
 
@@ -82,6 +115,13 @@ TEST(HostsFile, RefusesWhatIsAmbiguousAndNamesTheLine) {
            {"host,zone\n,a\n", "line 2: the host's name must not be empty"},
            {"host,zone\nweb1,\"a\nweb2,b\n", "line 2: a quote is not closed"},
            {"host,zone\nweb1,Z\xfcrich\n", "line 2: this line is not UTF-8"},
+           {"[web]\nweb1\n", "line 1: '[web]' is a group of an Ansible inventory"},
+           {"all:\n  hosts:\n    web1:\n", "line 1: "},
+           {"web1:\nweb2:\n", "line 1: 'web1:' is a label"},
+           {"  hosts (2):\n    web1\n    web2\n", "line 1: 'hosts' begins a count"},
+           {"host,zone\nweb1,a\nTotal,1\n", "line 3: 'Total' begins a count"},
+           {"Our servers\nweb1\nweb2\n", "line 1: this line looks like a title"},
+           {"zone\nr1\nr2\n", "line 1: this line is a header, but no column is named host"},
            {"web[1-9]\n", "line 1: 'web[1-9]' is not the name of one host"}}) {
     EXPECT_THAT(hosts_read_from(bytes), testing::StartsWith(error));
   }

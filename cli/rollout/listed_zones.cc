@@ -1,0 +1,167 @@
+#include "conclave/cli/rollout/listed_zones.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/letter_case.h"
+
+namespace conclave::cli {
+namespace {
+
+using ListedHosts = std::vector<HostsFile::Host>;
+
+constexpr std::string_view kDittoMarks[] = {"\"", "''", "〃", "„", "”", "^", "↑", "ditto", "same"};
+constexpr std::string_view kPlaceholders[] = {
+    "-", "--", "–", "—", "?", "n/a", "#n/a", "none", "<none>", "null", "nan", "tbd", "unknown"};
+constexpr std::string_view kHostStates[] = {
+    "up",     "down",   "ok",      "ready",   "notready", "running",  "stopped",
+    "active", "online", "offline", "alive",   "failed",   "healthy",  "true",
+    "false",  "yes",    "no",      "enabled", "success",  "inactive", "disabled"};
+
+template <class Words>
+bool is_any_of(const std::string& zone, const Words& words) {
+  return std::ranges::count(words, lower_cased(zone)) > 0;
+}
+
+std::string about_zone(std::size_t line, const std::string& zone, const std::string& text) {
+  return "line " + std::to_string(line) + ": '" + printable(zone) + "' " + text;
+}
+
+// The same for "rack-1", "Rack 1" and "RACK_01".
+std::string zone_without_spelling(const std::string& zone) {
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  const std::string text = lower_cased(zone);
+  std::string plain;
+  bool is_in_number = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == ' ' || c == '-' || c == '_' || c == '#') {
+      is_in_number = false;
+    } else if (!is_digit(c)) {
+      plain += c;
+      is_in_number = false;
+    } else if (is_in_number || c != '0' || at + 1 == text.size() || !is_digit(text[at + 1])) {
+      // The mark keeps "1-11" apart from "11-1".
+      if (!is_in_number) plain += '-';
+      plain += c;
+      is_in_number = true;
+    }
+  }
+  return plain;
+}
+
+// To join zones can only lower the number of hosts at once, so it is safe even if it is wrong.
+void join_spellings(HostsFile& file, const std::vector<std::size_t>& lines) {
+  std::map<std::string, std::size_t> first_hosts;
+  std::set<std::string> told;
+  for (std::size_t i = 0; i < file.hosts.size(); ++i) {
+    std::string& zone = file.hosts[i].zone;
+    if (zone.empty()) continue;
+    const std::size_t first = first_hosts.emplace(zone_without_spelling(zone), i).first->second;
+    const std::string& name = file.hosts[first].zone;
+    if (zone == name) continue;
+    if (told.insert(zone).second) {
+      file.warnings.push_back(about_zone(
+          lines[i], zone,
+          "is read as the zone '" + printable(name) + "' of line " + std::to_string(lines[first])));
+    }
+    zone = name;
+  }
+}
+
+// A spreadsheet saves a merged cell in its first row, and leaves the other rows empty. So every
+// zone is named only once. A single host without a zone is more likely to have none.
+void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines) {
+  const ListedHosts& hosts = file.hosts;
+  const auto has_zone = [](const HostsFile::Host& host) { return !host.zone.empty(); };
+  const auto empty = std::ranges::find_if_not(hosts, has_zone);
+  if (empty == hosts.begin() || empty == hosts.end()) return;
+  std::set<std::string_view> zones;
+  for (const HostsFile::Host& host : hosts) {
+    if (has_zone(host)) zones.insert(host.zone);
+  }
+  const auto with_zone = std::ranges::count_if(hosts, has_zone);
+  const auto without_zone = std::ssize(hosts) - with_zone;
+  const bool is_each_once = std::ssize(zones) == with_zone;
+  if (!is_each_once && without_zone < with_zone) return;
+  std::string line = about_zone(lines[static_cast<std::size_t>(empty - hosts.begin())], empty->id,
+                                "has no zone, or shares a merged cell with the line above; give "
+                                "each host its zone, or list the hosts without one first");
+  if (is_each_once && without_zone > 1 && file.doubt_about_zones.empty()) {
+    file.doubt_about_zones = std::move(line);
+  } else {
+    file.warnings.push_back(std::move(line));
+  }
+}
+
+// What the second column of a list seems to hold instead of a zone. Empty: it may be a zone.
+std::string_view other_meaning(const HostsFile::Host& host) {
+  const std::string& zone = host.zone;
+  const std::string_view digits = std::string_view(zone).substr(0, zone.find_first_of(":/"));
+  const bool is_ipv4 = std::ranges::count(digits, '.') == 3 &&
+                       digits.find_first_not_of("0123456789.") == std::string::npos;
+  const bool is_ipv6_or_mac =
+      std::ranges::count(zone, ':') >= 2 &&
+      lower_cased(zone).find_first_not_of("0123456789abcdef:/") == std::string::npos;
+  if (is_ipv4 || is_ipv6_or_mac || zone.find('@') != std::string::npos ||
+      zone.find("://") != std::string::npos) {
+    return "an address";
+  }
+  if (lower_cased(zone).starts_with(lower_cased(host.id) + ".") ||
+      lower_cased(host.id).starts_with(lower_cased(zone) + ".")) {
+    return "another name of the host";
+  }
+  return is_any_of(zone, kHostStates) ? "a state" : "";
+}
+
+void check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines) {
+  constexpr std::size_t kHostsForPattern = 4;
+  const std::string advice = "; remove that column, or add the header host,zone";
+  std::set<std::string_view> zones;
+  for (std::size_t i = 0; i < file.hosts.size(); ++i) {
+    const HostsFile::Host& host = file.hosts[i];
+    if (host.zone.empty()) continue;
+    zones.insert(host.zone);
+    const std::string meaning(other_meaning(host));
+    if (meaning.empty() || !file.doubt_about_zones.empty()) continue;
+    file.doubt_about_zones =
+        about_zone(lines[i], host.zone, "looks like " + meaning + ", not a zone" + advice);
+  }
+  if (zones.size() != file.hosts.size() || !file.doubt_about_zones.empty()) return;
+  const auto is_numbered = [](const HostsFile::Host& host) {
+    return host.id.find_first_not_of("0123456789.)") == std::string::npos;
+  };
+  if (std::ranges::all_of(file.hosts, is_numbered)) {
+    file.doubt_about_zones = about_zone(lines.front(), file.hosts.front().id,
+                                        "looks like a number of the line, not a host" + advice);
+  } else if (zones.size() >= kHostsForPattern) {
+    file.warnings.push_back(about_zone(lines.front(), file.hosts.front().zone,
+                                       "is read as a zone, but no two hosts share one" + advice));
+  }
+}
+
+}  // namespace
+
+void check_zones(HostsFile& file, const std::vector<std::size_t>& lines, bool has_header) {
+  bool has_placeholder = false;
+  for (std::size_t i = 0; i < file.hosts.size(); ++i) {
+    const std::string& zone = file.hosts[i].zone;
+    if (is_any_of(zone, kDittoMarks) && file.doubt_about_zones.empty()) {
+      file.doubt_about_zones =
+          about_zone(lines[i], zone, "may stand for the zone above; give each host its zone");
+    } else if (is_any_of(zone, kPlaceholders) && !std::exchange(has_placeholder, true)) {
+      file.warnings.push_back(about_zone(
+          lines[i], zone, "is read as the name of a zone; if the host has none, leave it out"));
+    }
+  }
+  join_spellings(file, lines);
+  if (!has_header) check_unnamed_column(file, lines);
+  check_merged_cells(file, lines);
+}
+
+}  // namespace conclave::cli
