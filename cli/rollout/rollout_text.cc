@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/cli/format/text.h"
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/windows.h"
 
 namespace conclave::cli {
@@ -92,8 +93,18 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
 // Each reason has the whole phrase, because scripts look for it.
 std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) {
   std::string line = "nobody is admitted: " + why.text;
-  if (state.admissible.empty()) return line;
-  return "apart from " + some_host_names(state.admissible) + ", " + line;
+  std::vector<std::string> exceptions;
+  if (!state.admissible.empty()) exceptions.push_back(some_host_names(state.admissible));
+  if (!state.also_admissible.empty()) exceptions.push_back(state.also_admissible);
+  return exceptions.empty() ? line : "apart from " + joined(exceptions, " and ") + ", " + line;
+}
+
+std::string keep_up_line(const RolloutState& state, const RolloutPlan::KeepUp& kept) {
+  const std::string rule = "keep-up " + kept.service + "=" + std::to_string(kept.instances) + "; ";
+  const auto up = state.instances_up_by_service.find(kept.service);
+  if (up != state.instances_up_by_service.end()) return rule + std::to_string(up->second) + " up";
+  return rule + "unknown, because this user may not read that service ('" +
+         registry::service_prefix(kept.service) + "')";
 }
 
 Json keep_up_json(const RolloutPlan::KeepUp& kept) {
@@ -131,7 +142,8 @@ Json rollout_host_json(const RolloutHost& host) {
       .add("deadline_ms", host.deadline_ms)
       .add("address", host.address)
       .add("never_asked", host.never_asked)
-      .add("uncovered", host.uncovered);
+      .add("uncovered", host.uncovered)
+      .add("recheck_overdue", host.recheck_overdue);
 }
 
 Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
@@ -177,12 +189,7 @@ std::string rollout_text(const RolloutState& state) {
   if (!plan.is_standing() && plan.fleet > 0) add(progress_bar(state));
   if (state.wave != 0) add(wave_settings(state));
   add(plan_settings(state));
-  for (std::size_t i = 0; i < plan.keep_up.size(); ++i) {
-    add("keep-up " + plan.keep_up[i].service + "=" + std::to_string(plan.keep_up[i].instances) +
-        "; " +
-        (i < state.instances_up.size() ? std::to_string(state.instances_up[i]) + " up"
-                                       : "this user may not read that service"));
-  }
+  for (const RolloutPlan::KeepUp& kept : plan.keep_up) add(keep_up_line(state, kept));
   for (const std::string& window : plan.windows) add("window " + window);
   for (const std::string& blackout : plan.blackouts) add("blackout " + blackout);
   if (state.outcome != RolloutState::Outcome::succeeded) {
@@ -190,7 +197,7 @@ std::string rollout_text(const RolloutState& state) {
   }
   if (state.estimated_end_ms != 0) add("may end " + clock->text(state.estimated_end_ms));
   for (const RolloutHost& host : state.hosts) {
-    if (host.state == RolloutHost::State::done && !host.held) continue;
+    if (host.state == RolloutHost::State::done && !host.held && !host.recheck_overdue) continue;
     add(rollout_host_line(host, plan, *clock));
   }
   for (const RolloutState::Warning& warning : state.warnings) {
@@ -234,6 +241,7 @@ Json rollout_json(const RolloutState& state) {
       .add("plan", rollout_plan_json(state.plan))
       .add("obstacles", Json::array(state.obstacles, rollout_obstacle_json))
       .add("admissible", Json::array(state.admissible))
+      .add("also_admissible", state.also_admissible)
       .add("hosts", Json::array(state.hosts, rollout_host_json))
       .add("warnings", Json::array(state.warnings, [](const RolloutState::Warning& warning) {
              return Json::object().add("host", warning.host).add("text", warning.text);

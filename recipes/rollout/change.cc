@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/base/check.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/planted_bugs.h"
@@ -14,7 +15,22 @@ using HostState = RolloutHost::State;
 using ResultKind = RolloutResult::Kind;
 
 constexpr const char* kOverdueReason = "it has passed its deadline";
+constexpr const char* kLateRecheckReason = "it has not reported its recheck within the deadline";
 constexpr std::size_t kMostFormerMachines = 8;
+
+std::vector<const Holder*> uncounted_late(const Snapshot& snapshot, std::int64_t now_ms) {
+  std::vector<const Holder*> late;
+  for (const Holder& holder : snapshot.holders) {
+    if (holder.is_late(now_ms) && !holder.is_counted()) late.push_back(&holder);
+  }
+  if (!are_rechecks_late(snapshot, now_ms)) return late;
+  // A snapshot that is read for a change has only the first few rechecks, so no others are counted.
+  std::int64_t read = 0;
+  for (const Holder& owed : snapshot.owed_rechecks) {
+    if (read++ <= kRechecksNamed && !owed.overdue) late.push_back(&owed);
+  }
+  return late;
+}
 
 }  // namespace
 
@@ -79,7 +95,15 @@ void Change::start_soak(const RolloutPlan& plan) {
     ended.set("timer_ms", length.count());
     txn_.success.emplace_back(machine::start_timer(keys_.soak_timer, length));
   }
+  if (start_recheck_deadline(plan)) ended.set("recheck_timer", keys_.recheck_timer);
   put(keys_.ended, ended.encode());
+}
+
+bool Change::start_recheck_deadline(const RolloutPlan& plan) {
+  if (plan.deadline.count() == 0 || !wave_needs_rechecks(plan, tally_)) return false;
+  txn_.success.emplace_back(
+      machine::start_timer(keys_.recheck_timer, soak_of(plan) + plan.deadline));
+  return true;
 }
 
 void Change::pass_canary(const std::string& id) {
@@ -179,8 +203,12 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
                .address = holder.address,
                .former_machines = holder.id == snapshot_.id ? snapshot_.record.former_machines
                                                             : std::vector<std::string>()});
-  if (state == HostState::due) return;
   const RolloutPlan& plan = snapshot_.plan.value().terms;
+  if (state == HostState::due) {
+    // No recheck was due while this host was at work.
+    start_recheck_deadline(plan);
+    return;
+  }
   start_soak(plan);
   // A host without a machine asks through a bridge, which cannot check it.
   if (state == HostState::done && !holder.machine.empty() && wave_needs_rechecks(plan, tally_)) {
@@ -227,7 +255,20 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
               result.reason);
 }
 
+void Change::count_recheck_failure(const std::string& id, const std::string& why) {
+  const std::string& version = snapshot_.plan.value().terms.version;
+  count_failure({.id = id, .version = version, .round = round_, .first_wave = !tally_.past_first},
+                why);
+}
+
 void Change::settle_overdue(const Holder& holder) {
+  if (holder.is_recheck) {
+    const std::string key = Keys::of(keys_.rechecks, holder.id);
+    txn_.compares.push_back(modified_at(key, holder.mod_revision));
+    txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
+    put(key, "overdue=1\n");
+    return count_recheck_failure(holder.id, kLateRecheckReason);
+  }
   count_failure(holder, kOverdueReason);
   if (snapshot_.plan.value().terms.release_overdue && holder.is_counted()) {
     announce({"release", holder.id, holder.version, kOverdueReason});
@@ -249,19 +290,24 @@ void Change::pause_after_restore(std::int64_t known_approval, const std::string&
 
 void Change::end_recheck(const std::string& failure) {
   const std::string& version = snapshot_.plan.value().terms.version;
-  txn_.compares.push_back(exists(Keys::of(keys_.rechecks, snapshot_.id)));
+  const auto owed = std::ranges::find(snapshot_.owed_rechecks, snapshot_.id, &Holder::id);
+  CONCLAVE_CHECK(owed != snapshot_.owed_rechecks.end(), snapshot_.id);
+  txn_.compares.push_back(modified_at(Keys::of(keys_.rechecks, snapshot_.id), owed->mod_revision));
   if (failure.empty()) {
     // If another host has ended meanwhile, the soak has begun again.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     owes_recheck_ = false;
+    // A status has shown this failure, even if nobody was there to count it.
+    if (!owed->overdue && are_rechecks_late(snapshot_, now_ms_)) {
+      return count_recheck_failure(snapshot_.id, kLateRecheckReason);
+    }
     return announce({"recheck", snapshot_.id, version, ""});
   }
   Record record = snapshot_.record;
   record.state = HostState::failed;
   record.reason = "its recheck has failed: " + failure;
-  count_failure(
-      {.id = snapshot_.id, .version = version, .round = round_, .first_wave = !tally_.past_first},
-      record.reason);
+  if (!owed->overdue) count_recheck_failure(snapshot_.id, record.reason);
+  announce({"failure", snapshot_.id, version, record.reason});
   reopen(record);
 }
 
@@ -333,10 +379,23 @@ Txn Change::txn() {
 
 Failures failures_with_overdue(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms) {
   Change counting(keys, snapshot, now_ms);
-  for (const Holder& holder : snapshot.holders) {
-    if (holder.is_late(now_ms) && !holder.is_counted()) counting.settle_overdue(holder);
-  }
+  for (const Holder* late : uncounted_late(snapshot, now_ms)) counting.settle_overdue(*late);
   return counting.failures();
+}
+
+std::vector<RolloutEvent> events_of_overdue(const Keys& keys, const Snapshot& snapshot,
+                                            std::int64_t now_ms) {
+  std::vector<RolloutEvent> events;
+  if (!snapshot.plan) return events;
+  const std::string& version = snapshot.plan->terms.version;
+  for (const Holder* late : uncounted_late(snapshot, now_ms)) {
+    events.push_back({"failure", late->id, late->is_recheck ? version : late->version,
+                      late->is_recheck ? kLateRecheckReason : kOverdueReason, snapshot.revision});
+  }
+  const std::string stop = failures_with_overdue(keys, snapshot, now_ms).stop;
+  if (stop != snapshot.failures.stop)
+    events.push_back({"stop", "", version, stop, snapshot.revision});
+  return events;
 }
 
 }  // namespace conclave::rollout

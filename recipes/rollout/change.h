@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/rollout/entries.h"
 
@@ -23,7 +24,8 @@ class Change {
   void fence() { rewrites_tally_ = true; }
   // The result that the holder reports.
   void finish(const Holder& holder, const RolloutResult& result);
-  // Counts a holder that is past its deadline, and frees its permit if the plan says so.
+  // Counts a holder that is past its deadline, and frees its permit if the plan says so. A host
+  // whose recheck is late is counted too, and may still report it.
   void settle_overdue(const Holder& holder);
   // Leaves the receipt, by which the holder learns that its permit was taken away.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
@@ -45,6 +47,9 @@ class Change {
   void start_deadline(Holder& holder, std::chrono::milliseconds length);
   // Notes that a host has ended now, and begins the soak that `plan` asks for.
   void start_soak(const RolloutPlan& plan);
+  // Begins the time within which the wave's hosts have to report their rechecks. Returns whether
+  // the plan limits that time. start_soak() calls it.
+  bool start_recheck_deadline(const RolloutPlan& plan);
 
   void write(const Holder& holder);
   void write(const std::string& id, const Record& record);
@@ -63,6 +68,7 @@ class Change {
   bool is_current(const Holder& holder) const;
   bool is_canary(const std::string& id) const;
   void count_failure(const Holder& holder, const std::string& why);
+  void count_recheck_failure(const std::string& id, const std::string& why);
   void count_begun(Holder& holder);
   void record(const Holder& holder, RolloutHost::State state, const std::string& reason);
 
@@ -81,5 +87,8 @@ class Change {
 
 // The failures as they will be once somebody has counted the holders that are late.
 Failures failures_with_overdue(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
+// The events "failure" and "stop" that counting them will cause.
+std::vector<RolloutEvent> events_of_overdue(const Keys& keys, const Snapshot& snapshot,
+                                            std::int64_t now_ms);
 
 }  // namespace conclave::rollout

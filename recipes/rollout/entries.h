@@ -41,6 +41,7 @@ struct Keys {
   std::string timers = shared + "t/";           // see machine/store_timer.h
   std::string deadline_timers = timers + "h/";  // <id>: of a permit
   std::string soak_timer = timers + "soak";
+  std::string recheck_timer = timers + "recheck";  // runs for the soak and then the deadline
   // <id>+<token>: the receipt for a pinned permit, which only its holder deletes.
   std::string receipts = root + "e/";
   std::string records = root + "r/";   // <id>: a host's result
@@ -153,6 +154,7 @@ struct Holder {
   std::string timer{};         // the key of the deadline's timer; empty: `deadline_ms` counts
   std::int64_t timer_ms = 0;   // its length
   bool timer_running = false;  // not stored: Snapshot::read() finds it out
+  bool is_recheck = false;     // not stored: it is one of Snapshot::owed_rechecks, and no permit
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // `now_ms` counts only for a permit without a timer, which release 0.2.0 has written.
@@ -245,6 +247,10 @@ struct Snapshot {
   bool noted = false;  // the host has a note
   // Hosts that owe a recheck: the first few, and the snapshot's own if it does.
   std::set<std::string> rechecks{};
+  // The same hosts in the form of holders, because a late recheck is counted like a late permit.
+  std::vector<Holder> owed_rechecks{};
+  bool has_recheck_timer = false;  // hosts of earlier releases start none
+  bool recheck_timer_running = false;
   std::string list{};         // the parts of the list of hosts that were read
   std::uint64_t cluster = 0;  // that has answered; 0: unknown
   std::string restored{};     // why the plan counts as paused after a restore; empty: it does not

@@ -221,6 +221,13 @@ bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms) {
          (!is_soaking(snapshot, plan, now_ms) || CONCLAVE_PLANTED(recheck_comes_early));
 }
 
+bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms) {
+  if (!snapshot.plan || snapshot.plan->aborted || !snapshot.has_recheck_timer) return false;
+  const RolloutPlan& plan = snapshot.plan->terms;
+  return plan.deadline.count() != 0 && !snapshot.recheck_timer_running &&
+         wave_needs_rechecks(plan, snapshot.tally) && are_rechecks_due(snapshot, now_ms);
+}
+
 std::vector<std::string> canaries_due(const Snapshot& snapshot) {
   std::vector<std::string> due =
       snapshot.plan ? snapshot.plan->terms.canaries : std::vector<std::string>();
@@ -240,7 +247,10 @@ const Holder* unsettled_holder(const Snapshot& snapshot, std::int64_t now_ms) {
   const auto found = std::ranges::find_if(snapshot.holders, [&](const Holder& holder) {
     return holder.is_late(now_ms) && (releases || !holder.is_counted());
   });
-  return found == snapshot.holders.end() ? nullptr : &*found;
+  if (found != snapshot.holders.end()) return &*found;
+  const auto owed = std::ranges::find(snapshot.owed_rechecks, false, &Holder::overdue);
+  const bool is_late = owed != snapshot.owed_rechecks.end() && are_rechecks_late(snapshot, now_ms);
+  return is_late ? &*owed : nullptr;
 }
 
 }  // namespace conclave::rollout

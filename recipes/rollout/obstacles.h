@@ -35,12 +35,15 @@ bool wave_needs_rechecks(const RolloutPlan& plan, const Tally& tally);
 bool owes_recheck(const Snapshot& snapshot);
 // Whether the present wave is full, has ended, and has soaked. The snapshot must have a plan.
 bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms);
+// Whether they are due, and the store has measured that the plan's deadline has passed since.
+bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms);
 
 // The canaries that have neither succeeded nor been skipped.
 std::vector<std::string> canaries_due(const Snapshot& snapshot);
 // The wave of the latest host that has begun, from 0.
 std::size_t present_wave(const std::vector<std::int64_t>& sizes, const Tally& tally);
-// A holder that is past its deadline, and still has to be counted or released; null: none.
+// A holder or a recheck that is past its deadline, and is not yet counted or released.
+// Null: there is none.
 const Holder* unsettled_holder(const Snapshot& snapshot, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

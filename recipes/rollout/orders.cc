@@ -59,7 +59,12 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
         "the version and the canaries cannot be changed: skip a canary, or start "
         "another version");
   }
-  if (soak_of(terms) != soak_of(plan.terms) && snapshot.tally.begun > 0) change.start_soak(terms);
+  if (soak_of(terms) != soak_of(plan.terms) && snapshot.tally.begun > 0) {
+    change.start_soak(terms);
+  } else if (terms.deadline != plan.terms.deadline ||
+             terms.wave_sizes() != plan.terms.wave_sizes()) {
+    change.start_recheck_deadline(terms);
+  }
   if (plan.terms.recheck && !terms.recheck) change.erase(keys.rechecks, prefix_end(keys.rechecks));
   store_terms(keys, order, plan, change);
   change.apply_budget(terms.failure_budget, "");

@@ -4,6 +4,8 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
+#include <tuple>
 #include <variant>
 
 #include "conclave/base/bytes.h"
@@ -174,6 +176,7 @@ class EventReader {
     timers_.clear();
     plan_ = {};
     failures_.clear();
+    may_have_late_recheck_ = true;
     for (const KeyValue& kv : loaded.kvs) remember(kv);
     if (!loaded.gap) return {};
     return {{"gap", "", plan_.terms.version, "the store has compacted or lost events",
@@ -183,6 +186,7 @@ class EventReader {
   // A permit that goes without news has succeeded: that needs no put, which a full store refuses.
   std::vector<RolloutEvent> take(const machine::Advanced& advanced) {
     const std::string stop_before = stop();
+    may_have_late_recheck_ = true;
     std::vector<RolloutEvent> events;
     std::optional<RolloutEvent> news;
     for (const Event& event : advanced.events) {
@@ -208,14 +212,33 @@ class EventReader {
       events.push_back({"stop", "", plan_.terms.version, stop()});
     }
     for (RolloutEvent& event : events) event.revision = advanced.revision;
+    std::erase_if(events, [this](const RolloutEvent& event) { return was_foreseen(event); });
     return events;
   }
 
-  bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) const {
+  // For a user who may not count late hosts: the events that counting them would cause. Each is
+  // returned once, and is left out when somebody else has counted the host.
+  std::vector<RolloutEvent> foresee(const Snapshot& snapshot, std::int64_t now_ms) {
+    std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
+    std::erase_if(events, [this](const RolloutEvent& event) {
+      return !foreseen_.emplace(event.kind, event.host, event.reason).second;
+    });
+    return events;
+  }
+
+  // The rechecks lie outside the shared keys, so it takes a read after each change to find out.
+  void on_counted() { may_have_late_recheck_ = false; }
+
+  bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
     std::vector<KeyValue> timers;
     for (const auto& [key, kv] : timers_) timers.push_back(kv);
     const std::lock_guard lock(seen.mutex);
     seen.watch.observe(timers, now);
+    if (seen.watch.is_running(keys_.recheck_timer)) {
+      may_have_late_recheck_ = true;
+    } else if (may_have_late_recheck_ && plan_.terms.recheck && plan_.terms.deadline.count() != 0) {
+      return true;
+    }
     return std::ranges::any_of(holders_, [&](const auto& entry) {
       Holder holder = entry.second;
       holder.timer_running = seen.watch.is_running(holder.timer);
@@ -224,6 +247,14 @@ class EventReader {
   }
 
  private:
+  bool was_foreseen(const RolloutEvent& event) {
+    // The host is at work anew, so its next failure is news.
+    if (event.kind == "start") {
+      std::erase_if(foreseen_,
+                    [&event](const auto& one) { return std::get<1>(one) == event.host; });
+    }
+    return foreseen_.erase({event.kind, event.host, event.reason}) > 0;
+  }
   std::string stop() const {
     return failures_.empty() ? "" : rollout::Failures::decode(failures_, plan_.round).stop;
   }
@@ -241,6 +272,8 @@ class EventReader {
   std::string failures_{};
   std::map<std::string, Holder> holders_{};
   std::map<std::string, KeyValue> timers_{};
+  bool may_have_late_recheck_ = false;
+  std::set<std::tuple<std::string, std::string, std::string>> foreseen_{};  // kind, host, reason
 };
 
 }  // namespace
@@ -305,14 +338,25 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
   Result<Snapshot> snapshot = snapshot_in(store, keys, "", *read, timers);
   if (!snapshot) return snapshot.error();
   if (!snapshot->plan) return rollout::no_such_rollout(keys);
-  Txn reads;
-  rollout::Capacity::request(snapshot->plan->terms.keep_up, reads);
-  Result<TxnResult> services = TxnResult{};
-  if (!reads.success.empty()) services = session::commit(store, std::move(reads));
-  if (!services && services.error().code != Errc::permission_denied) return services.error();
-  return rollout::state_in(keys, *std::move(snapshot),
-                           std::get<GetResult>(read->results.front()).kvs, services,
-                           store.executor().wall_clock_ms());
+  auto services = rollout::read_kept_services(store, snapshot->plan->terms.keep_up);
+  if (!services) return services.error();
+  const auto evaluate = [&] {
+    return rollout::state_in(keys, *snapshot, std::get<GetResult>(read->results.front()).kvs,
+                             *services, store.executor().wall_clock_ms());
+  };
+  RolloutState state = evaluate();
+  // A host that serves none of the kept services may well serve another.
+  if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {
+    Result<std::set<std::string>> machines = rollout::read_machines(store);
+    if (!machines) return machines.error();
+    services->machines = *std::move(machines);
+    state = evaluate();
+  }
+  if (const std::optional<RolloutShortage>& lack = state.shortage; lack && lack->blocks) {
+    rollout::add_lost_instances(
+        state, rollout::find_lost_instances(store, lack->service, lack->unregistered));
+  }
+  return state;
 }
 
 Result<RolloutTerms> Rollout::terms() const {
@@ -363,11 +407,21 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   machine::BlockingFollower follower(*store_, std::move(options));
   if (wait.on_note) wait.on_note("watching " + name_);
   EventReader reader(keys);
+  const auto count_or_foresee = [&] {
+    const Result<void> counted = count_overdue();
+    if (counted) return reader.on_counted();
+    if (counted.error().code != Errc::permission_denied) return;
+    const Result<Snapshot> snapshot = read_snapshot(*store_, keys, *timers_, {});
+    if (!snapshot) return;
+    reader.on_counted();
+    std::ranges::for_each(reader.foresee(*snapshot, executor.wall_clock_ms()), std::cref(on_event));
+  };
+  bool is_away = false;
   const Instant end = wait.deadline.value_or(Instant::max());
   for (Instant count_at{}; !wait.stop.stop_requested() && executor.now() < end;) {
     if (executor.now() >= count_at) {
       if (reader.has_unsettled_holder(*timers_, executor.now(), executor.wall_clock_ms())) {
-        static_cast<void>(count_overdue());
+        count_or_foresee();
       }
       count_at = executor.now() + std::chrono::seconds(1);
     }
@@ -380,6 +434,9 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
     } else if (const auto& problem = std::get<machine::Reachability>(*update).problem;
                problem && !machine::is_transient(problem->code)) {
       return *problem;
+    } else if (std::exchange(is_away, problem.has_value()) != problem.has_value()) {
+      pass_note(wait, problem ? "waiting for the store: " + problem->message
+                              : "watching " + name_ + " again");
     }
   }
   return {};

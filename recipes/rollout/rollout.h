@@ -237,7 +237,7 @@ class Rollout {
   // ask do that, too; this is for the time when none does.
   Result<void> count_overdue() const;
   // Calls `on_event` on this thread for each event from now on, in order, through outages, until
-  // `wait` ends it. It counts overdue hosts if it has the right to.
+  // `wait` ends it. It counts overdue hosts; without the right to, it only reports their failures.
   Result<void> watch(const std::function<void(const RolloutEvent&)>& on_event,
                      const RolloutWait& wait) const;
 

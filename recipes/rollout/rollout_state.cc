@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "conclave/registry/host_match.h"
 #include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
 #include "conclave/rollout/obstacles.h"
@@ -22,11 +23,13 @@ using ShownState = RolloutHost::State;
 
 // An estimate that is further away than this many windows is none.
 constexpr int kMostWindowsAhead = 2000;
+// For a recheck under a plan without a deadline. The packaged timer runs a host every ten minutes.
+constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
 struct HostTable {
   std::map<std::string, RolloutHost> hosts;
-  std::int64_t took_ms = 0;                        // the sum, of the hosts that are done
+  std::int64_t took_ms = 0;                        // the sum, of the hosts that count as done
   std::map<std::string, std::string> drain_hosts;  // of those in a queue or at work, by id
   std::set<std::string> begun;                     // hosts that have a place in a wave
   std::set<std::string> spared;                    // hosts in a queue that keep_up would admit
@@ -46,8 +49,14 @@ struct HostTable {
   }
 };
 
+// A plan without a list has every host.
+bool is_in_plan(const RolloutPlan& plan, const std::string& id) {
+  return plan.hosts.empty() ||
+         std::ranges::binary_search(plan.hosts, id, {}, &RolloutPlan::Host::id);
+}
+
 void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
-                  const std::vector<KeyValue>& kvs) {
+                  const RolloutPlan& plan, const std::vector<KeyValue>& kvs) {
   for (const KeyValue& kv : kvs) {
     if (!kv.key.starts_with(keys.records)) continue;
     Record record = Record::decode(kv.value, snapshot.round());
@@ -58,8 +67,28 @@ void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
     host.note = std::move(record.reason);
     host.since_ms = record.ended_ms;
     host.address = std::move(record.address);
-    if (snapshot.rechecks.contains(host.id)) host.note = "its recheck is still to come";
-    if (record.state == ShownState::done) table.took_ms += record.took_ms;
+    if (record.state == ShownState::done && is_in_plan(plan, host.id)) {
+      table.took_ms += record.took_ms;
+    }
+  }
+}
+
+// Without a timer in the store, the clocks decide. That is only shown, and counts as no failure.
+void take_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
+  const RolloutPlan& plan = snapshot.plan.value().terms;
+  const bool has_deadline = plan.deadline.count() != 0;
+  const bool are_due = wave_needs_rechecks(plan, snapshot.tally) && !snapshot.plan->aborted &&
+                       are_rechecks_due(snapshot, now_ms);
+  const std::int64_t deadline_ms =
+      snapshot.ended_ms + (plan.soak + (has_deadline ? plan.deadline : kUsualRecheckTime)).count();
+  const bool are_late = has_deadline && snapshot.has_recheck_timer
+                            ? are_rechecks_late(snapshot, now_ms)
+                            : deadline_ms <= now_ms;
+  for (const Holder& owed : snapshot.owed_rechecks) {
+    RolloutHost& host = table.of(owed.id);
+    host.recheck_overdue = are_due && (are_late || owed.overdue);
+    host.note = host.recheck_overdue ? "its recheck is overdue" : "its recheck is still to come";
+    if (are_due) host.deadline_ms = deadline_ms;
   }
 }
 
@@ -123,16 +152,23 @@ std::vector<RolloutState::Warning> warnings_in(const Keys& keys, const std::vect
   return warnings;
 }
 
-// A full zone is an obstacle of the rollout only if it keeps out every host that waits.
-void explain_full_zones(RolloutState& state, const Snapshot& snapshot) {
-  if (!state.plan.zone_limit) return;
-  const std::int64_t cap = state.plan.zone_limit->of(state.plan.fleet);
+std::set<std::string> full_zones_of(const RolloutPlan& plan, const Snapshot& snapshot) {
+  std::set<std::string> full;
+  if (!plan.zone_limit) return full;
   std::map<std::string_view, std::int64_t> permits;
-  for (const Holder& holder : snapshot.holders) ++permits[holder.zone];
+  for (const Holder& holder : snapshot.holders) {
+    if (!holder.zone.empty() && ++permits[holder.zone] >= plan.zone_limit->of(plan.fleet)) {
+      full.insert(holder.zone);
+    }
+  }
+  return full;
+}
+
+// A full zone is an obstacle of the rollout only if it keeps out every host that waits.
+void explain_full_zones(RolloutState& state, const std::set<std::string>& full_zones) {
   std::int64_t kept_out = 0;
   for (RolloutHost& host : state.hosts) {
-    if (host.state != ShownState::waiting || host.zone.empty() || permits[host.zone] < cap)
-      continue;
+    if (host.state != ShownState::waiting || !full_zones.contains(host.zone)) continue;
     ++kept_out;
     if (host.note.empty()) host.note = kWaitsForZone;
   }
@@ -195,10 +231,9 @@ std::int64_t estimate_end(const RolloutState& state, const Snapshot& snapshot,
 RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snapshot) {
   using Outcome = RolloutState::Outcome;
   // A host that is not listed will never run, whatever the store has of it.
-  const auto is_due = [&listed = state.plan.hosts](const RolloutHost& host) {
+  const auto is_due = [&state](const RolloutHost& host) {
     return host.state == ShownState::due && !CONCLAVE_PLANTED(due_host_ignored) &&
-           (listed.empty() ||
-            std::ranges::binary_search(listed, host.id, {}, &RolloutPlan::Host::id));
+           is_in_plan(state.plan, host.id);
   };
   const bool all_ended = !state.plan.is_standing() && state.plan.fleet > 0 && state.running == 0 &&
                          state.waiting == 0 && std::ranges::none_of(state.hosts, is_due) &&
@@ -221,65 +256,164 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
   return found;
 }
 
-// `services` is the answer to Capacity::request(). An operator's role may lack the right to it.
+// An operator's role may lack the right to read some of the services.
 void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
-                      const Result<TxnResult>& services) {
-  if (!services || state.plan.keep_up.empty()) return;
-  const Capacity capacity(state.plan.keep_up, snapshot.holders, *services);
-  state.instances_up = capacity.instances_up();
-  std::optional<RolloutRefusal> lack = capacity.obstacle_for_all();
+                      const KeptServices& services) {
+  const bool sees_all = services.readable.size() == state.plan.keep_up.size();
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
-    if (!host.holds_permit) {
-      std::optional<RolloutRefusal> own = capacity.obstacle(machine);
-      if (!own) table.spared.insert(id);
+    if (!host.holds_permit) table.spared.insert(id);
+    // A wrong --drain-host would otherwise switch keep-up off without a sign.
+    const Result<std::string> name = registry::checked_host(machine);
+    host.uncovered =
+        sees_all && !services.readable.empty() && name && !services.machines.contains(*name);
+  }
+  std::optional<RolloutRefusal> first_lack;
+  for (const KeptServices::Service& service : services.readable) {
+    const Capacity capacity({service.term}, snapshot.holders, service.keys);
+    const std::int64_t up = capacity.instances_up().front();
+    state.instances_up_by_service[service.term.service] = up;
+    if (sees_all) state.instances_up.push_back(up);
+    std::optional<RolloutRefusal> lack = capacity.obstacle_for_all();
+    for (const auto& [id, machine] : table.drain_hosts) {
+      RolloutHost& host = table.of(id);
+      if (capacity.knows(machine)) host.uncovered = false;
+      auto own = host.holds_permit ? std::nullopt : capacity.obstacle(machine);
+      if (own) table.spared.erase(id);
       if (!lack) lack = std::move(own);
     }
-    // A wrong --drain-host would otherwise switch keep-up off without a sign.
-    host.uncovered = !machine.empty() && !capacity.knows(machine);
-    if (host.uncovered && host.note.empty()) {
-      host.note = "keep-up does not cover it, because no instance has an address at " + machine;
-    }
+    if (!lack || first_lack) continue;
+    first_lack = std::move(lack);
+    if (!snapshot.holders.empty()) continue;
+    state.shortage = shortage_of(service);
+    first_lack->text += causes_text(*state.shortage);
   }
-  if (lack) state.obstacles.push_back(*std::move(lack));
+  if (first_lack) state.obstacles.push_back(*std::move(first_lack));
+  for (const auto& [id, machine] : table.drain_hosts) {
+    RolloutHost& host = table.of(id);
+    if (!host.uncovered || !host.note.empty()) continue;
+    host.note = "keep-up does not cover it, because no instance has an address at " + machine;
+  }
 }
 
-// Fills in the hosts that none of the obstacles concerns.
-void find_admissible(RolloutState& state, const Snapshot& snapshot, const HostTable& table) {
-  if (state.obstacles.empty()) return;
-  const std::vector<std::string> canaries = canaries_due(snapshot);
-  const auto passes = [&](const std::string& id, RolloutReason reason) {
+// The store keeps the results of hosts that were taken off the list, but they count no more.
+void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table) {
+  state.hosts.reserve(table.hosts.size());
+  for (auto& [id, host] : table.hosts) {
+    if (is_in_plan(state.plan, id) || host.holds_permit) {
+      state.running += host.state <= ShownState::overdue ? 1 : 0;
+      state.failed += host.state == ShownState::failed ? 1 : 0;
+      state.waiting += host.state == ShownState::waiting ? 1 : 0;
+      state.skipped += host.state == ShownState::skipped ? 1 : 0;
+      state.done += host.state == ShownState::done ? 1 : 0;
+    } else if (!host.held && !snapshot.rechecks.contains(id)) {
+      continue;
+    }
+    state.hosts.push_back(std::move(host));
+  }
+  std::ranges::sort(state.hosts, [](const RolloutHost& one, const RolloutHost& other) {
+    return std::tie(one.state, one.since_ms, one.id) <
+           std::tie(other.state, other.since_ms, other.id);
+  });
+}
+
+// Finds the hosts that the obstacles do not concern. A host names its machine, its zone and its
+// local time only when it asks, so for a host that is not asking the answer may be "perhaps".
+class Exceptions {
+ public:
+  Exceptions(const Snapshot& snapshot, const HostTable& table,
+             const std::set<std::string>& full_zones, const Result<Windows>& windows)
+      : snapshot_(snapshot),
+        table_(table),
+        full_zones_(full_zones),
+        has_local_windows_(windows && windows->is_local()) {}
+
+  void fill_in(RolloutState& state) const {
+    if (state.obstacles.empty()) return;
+    for (const RolloutHost& host : state.hosts) {
+      const bool may_ask = host.state == ShownState::waiting || host.state == ShownState::due;
+      if (may_ask && !host.held) consider(state, host);
+    }
+    for (const std::string& canary : canaries_) {
+      if (!table_.hosts.contains(canary)) consider(state, {.id = canary});
+    }
+    // A standing plan does not remember its hosts, and a plan without a list knows only some.
+    const RolloutPlan& plan = state.plan;
+    if (plan.is_standing() || plan.fleet == 0 || std::ssize(state.hosts) < plan.fleet) {
+      consider(state, {});
+    }
+  }
+
+ private:
+  // A host without an id stands for those that the store does not know.
+  void consider(RolloutState& state, const RolloutHost& host) const {
+    if (!host.id.empty() && !is_in_plan(state.plan, host.id)) return;
+    if (full_zones_.contains(host.zone)) return;
+    std::string_view perhaps;
+    for (const RolloutRefusal& obstacle : state.obstacles) {
+      if (surely_passes(host, obstacle.reason)) continue;
+      perhaps = who_may_pass(host, obstacle.reason);
+      if (perhaps.empty()) return;
+    }
+    if (perhaps.empty()) {
+      state.admissible.push_back(host.id);
+    } else {
+      state.also_admissible = perhaps;
+    }
+  }
+
+  bool surely_passes(const RolloutHost& host, RolloutReason reason) const {
     switch (reason) {
       case RolloutReason::canaries_first:
-        return std::ranges::count(canaries, id) > 0;
+        return std::ranges::count(canaries_, host.id) > 0;
       case RolloutReason::wave_at_work:
       case RolloutReason::soaking:
       case RolloutReason::waves_over:
       case RolloutReason::rechecking:
-        return snapshot.tally.past_first && table.begun.contains(id);
+        return snapshot_.tally.past_first && table_.begun.contains(host.id);
       case RolloutReason::keep_up:
-        return table.spared.contains(id);
+        return table_.spared.contains(host.id);
+      case RolloutReason::zone_full:
+        return !host.zone.empty();
       default:
         return false;
     }
-  };
-  const auto consider = [&](const std::string& id) {
-    const auto is_passed = [&](const RolloutRefusal& one) { return passes(id, one.reason); };
-    if (std::ranges::all_of(state.obstacles, is_passed)) state.admissible.push_back(id);
-  };
-  for (const RolloutHost& host : state.hosts) {
-    const bool may_ask = host.state == ShownState::waiting || host.state == ShownState::due;
-    if (may_ask && !host.held && host.note != kWaitsForZone) consider(host.id);
   }
-  for (const std::string& canary : canaries) {
-    if (!table.hosts.contains(canary)) consider(canary);
+
+  // Empty: the host surely does not pass.
+  std::string_view who_may_pass(const RolloutHost& host, RolloutReason reason) const {
+    if (reason == RolloutReason::keep_up && !table_.drain_hosts.contains(host.id)) {
+      return "hosts that keep-up can spare";
+    }
+    if (reason == RolloutReason::zone_full) return "hosts in other zones";
+    if (reason != RolloutReason::window_closed || !has_local_windows_) return "";
+    const bool awaits_window =
+        host.state == ShownState::waiting && !table_.drain_hosts.contains(host.id);
+    return awaits_window ? "" : "hosts in other time zones";
   }
+
+  const Snapshot& snapshot_;
+  const HostTable& table_;
+  const std::set<std::string>& full_zones_;
+  const bool has_local_windows_;
+  const std::vector<std::string> canaries_ = canaries_due(snapshot_);
+};
+
+// Canaries cannot succeed while the shortage lasts. Any other obstacle ends in its own way.
+bool is_blocked_by_shortage(const RolloutState& state) {
+  const auto is_part_of_it = [](const RolloutRefusal& one) {
+    return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
+  };
+  const bool has_work =
+      state.waiting > 0 || (!state.plan.is_standing() && !state.also_admissible.empty());
+  return has_work && state.admissible.empty() &&
+         std::ranges::all_of(state.obstacles, is_part_of_it);
 }
 
 }  // namespace
 
 RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<KeyValue>& kvs,
-                      const Result<TxnResult>& services, std::int64_t now_ms) {
+                      const KeptServices& services, std::int64_t now_ms) {
   const StoredPlan& plan = snapshot.plan.value();
   const auto windows = Windows::parse(plan.terms.windows, plan.terms.blackouts);
   snapshot.failures = failures_with_overdue(keys, snapshot, now_ms);
@@ -301,26 +435,20 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
     for (const auto& [id, zone] : state.plan.hosts)
       table.hosts[id] = {.id = id, .zone = zone, .never_asked = true};
   }
-  take_records(table, keys, snapshot, kvs);
+  take_records(table, keys, snapshot, state.plan, kvs);
+  take_rechecks(table, snapshot, now_ms);
   take_waiters(table, keys, kvs, windows, now_ms, plan);
   take_holders(table, snapshot, now_ms);
   explain_capacity(state, snapshot, table, services);
-  if (plan.aborted) state.obstacles = {final_refusal(keys, snapshot, {}).value()};
-  state.hosts.reserve(table.hosts.size());
-  for (auto& [id, host] : table.hosts) {
-    state.running += host.state <= ShownState::overdue ? 1 : 0;
-    state.failed += host.state == ShownState::failed ? 1 : 0;
-    state.waiting += host.state == ShownState::waiting ? 1 : 0;
-    state.skipped += host.state == ShownState::skipped ? 1 : 0;
-    state.done += host.state == ShownState::done ? 1 : 0;
-    state.hosts.push_back(std::move(host));
+  if (plan.aborted) {
+    state.obstacles = {final_refusal(keys, snapshot, {}).value()};
+    state.shortage.reset();
   }
-  std::ranges::sort(state.hosts, [](const RolloutHost& one, const RolloutHost& other) {
-    return std::tie(one.state, one.since_ms, one.id) <
-           std::tie(other.state, other.since_ms, other.id);
-  });
-  explain_full_zones(state, snapshot);
-  find_admissible(state, snapshot, table);
+  list_hosts(state, snapshot, table);
+  const std::set<std::string> full_zones = full_zones_of(state.plan, snapshot);
+  explain_full_zones(state, full_zones);
+  Exceptions(snapshot, table, full_zones, windows).fill_in(state);
+  if (state.shortage) state.shortage->blocks = is_blocked_by_shortage(state);
   state.outcome = outcome_in(state, snapshot);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
       state.plan.fleet > 0 && windows) {

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -75,11 +77,23 @@ struct RolloutHost {
   std::int64_t deadline_ms = 0;
   std::string address{};     // RolloutRequest::address
   bool never_asked = false;  // the plan lists it, and it has not asked for this version
-  // It waits or works under `keep_up`, but none of those services has an instance at its
-  // `drain_host`, so the rule does not hold it back. The `drain_host` may be wrong.
+  // It waits or works under `keep_up`, but no service has an instance at its `drain_host`, so the
+  // rule does not hold it back. The `drain_host` may be wrong.
   bool uncovered = false;
+  // It is done, but has not reported its recheck within the plan's deadline after the soak. Without
+  // a deadline it has a quarter of an hour. `deadline_ms` is that time.
+  bool recheck_overdue = false;
 };
 std::string_view name_of(RolloutHost::State state);
+
+// A service of RolloutPlan::keep_up that cannot spare an instance, although no host has a permit.
+struct RolloutShortage {
+  std::string service{};
+  // The instances that get no requests, for people: "web/web-3 is down", "web/web-4 is gone".
+  std::vector<std::string> causes{};
+  std::int64_t unregistered = 0;  // the further instances that it takes to spare one
+  bool blocks = false;            // it is all that keeps the rollout from going on
+};
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
@@ -107,10 +121,11 @@ struct RolloutState {
   std::vector<RolloutRefusal> obstacles{};
   // If hosts keep asking, and take as long as those that are done. 0: unknown.
   std::int64_t estimated_end_ms = 0;
-  // All that the store knows of, by state; waiting ones by the time for which they have waited.
+  // All that the store knows of, by state; waiting ones by the time for which they have waited. A
+  // host that the plan's list lacks is left out, unless it is held or has a permit or a recheck.
   std::vector<RolloutHost> hosts{};
   std::string local_zone{};  // as RolloutTerms::local_zone
-  // For each of `plan.keep_up`. Empty: the user may not read those services.
+  // For each of `plan.keep_up`. Empty: the user may not read all of those services.
   std::vector<std::int64_t> instances_up{};
   // If there are obstacles: the hosts that may start all the same. These are canaries, hosts that
   // try again in their wave, and waiting hosts that `keep_up` can spare.
@@ -122,6 +137,11 @@ struct RolloutState {
   };
   // From RolloutResult::warning, by host.
   std::vector<Warning> warnings{};
+  // Further hosts that might start if they asked, for people: "hosts in other zones". Empty: none.
+  std::string also_admissible{};
+  // Like `instances_up`, by name, for each service that the user may read.
+  std::map<std::string, std::int64_t> instances_up_by_service{};
+  std::optional<RolloutShortage> shortage{};
 };
 std::string_view name_of(RolloutState::Outcome outcome);
 

@@ -29,6 +29,7 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
     const Fields fields = Fields::of(kv.value);
     snapshot.ended_ms = fields.bounded_number("ended_ms");
     snapshot.soak_timer_ms = fields.bounded_number("timer_ms");
+    snapshot.has_recheck_timer = fields.has("recheck_timer");
     snapshot.ended_revision = kv.mod_revision;
   } else if (kv.key == keys.restored) {
     snapshot.restored = Fields::of(kv.value).text("reason");
@@ -36,7 +37,11 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   } else if (kv.key == keys.deleted) {
     snapshot.deleted_round = Fields::of(kv.value).bounded_number("round");
   } else if (kv.key.starts_with(keys.rechecks)) {
-    snapshot.rechecks.insert(Keys::id_in(keys.rechecks, kv.key));
+    const auto [id, is_new] = snapshot.rechecks.insert(Keys::id_in(keys.rechecks, kv.key));
+    if (!is_new) return;
+    Holder& owed = snapshot.owed_rechecks.emplace_back(Holder{.id = *id, .is_recheck = true});
+    owed.overdue = Fields::of(kv.value).has("overdue");
+    owed.mod_revision = kv.mod_revision;
   } else if (kv.key.starts_with(keys.list)) {
     snapshot.list += kv.value;
   } else if (snapshot.id.empty()) {
@@ -138,6 +143,7 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
   timers.observe(timer_keys, now);
   for (Holder& holder : snapshot.holders) holder.timer_running = timers.is_running(holder.timer);
   snapshot.soak_timer_running = timers.is_running(keys.soak_timer);
+  snapshot.recheck_timer_running = timers.is_running(keys.recheck_timer);
   snapshot.restored = why_restored(snapshot);
   return snapshot;
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/reporting/kept_services.h"
 
 namespace conclave::rollout {
 
@@ -20,8 +21,8 @@ struct SeenTimers {
 Result<RolloutState> read_state(Store& store, const std::string& name, SeenTimers& timers);
 
 // What Rollout::status() makes of its reads. Pure. `kvs` has all keys of the rollout, and
-// `snapshot` was read from them and has a plan. `services` is the answer to Capacity::request().
+// `snapshot` was read from them and has a plan.
 RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<KeyValue>& kvs,
-                      const Result<TxnResult>& services, std::int64_t now_ms);
+                      const KeptServices& services, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

@@ -27,6 +27,19 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
     if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0) {
       out.problem("waves_over", obstacle.text);
     }
+    // If no host is asking and no instance is at fault, the remaining hosts may be exempt.
+    if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
+      out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
+                              "is blocked by " + obstacle.text});
+    }
+  }
+  const auto unchecked = std::ranges::find(state.hosts, true, &RolloutHost::recheck_overdue);
+  if (unchecked != state.hosts.end()) {
+    const auto count = std::ranges::count(state.hosts, true, &RolloutHost::recheck_overdue);
+    out.problem("recheck_overdue",
+                first_and_more(unchecked->id, count, "has not reported its recheck",
+                               "have not reported their rechecks"),
+                unchecked->deadline_ms);
   }
   const auto late = std::ranges::find(state.hosts, State::overdue, &RolloutHost::state);
   if (late != state.hosts.end()) {

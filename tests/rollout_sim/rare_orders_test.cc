@@ -64,7 +64,7 @@ class RareRolloutOrders : public testing::Test {
     const TxnResult all =
         *store_.txn({.success = {Get{.key = keys_.root, .range_end = prefix_end(keys_.root)}}});
     return state_in(keys_, *Snapshot::read(keys_, "", all),
-                    std::get<GetResult>(all.results.at(0)).kvs, TxnResult{}, kNowMs)
+                    std::get<GetResult>(all.results.at(0)).kvs, {}, kNowMs)
         .outcome;
   }
   // Runs `keeps_promise` on an empty store twice. It must be true only without the planted bug.

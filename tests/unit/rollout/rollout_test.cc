@@ -356,6 +356,76 @@ TEST_F(RolloutTest, TheNextWaveWaitsForTheRechecks) {
   EXPECT_EQ(rollout.acquire({.id = "e", .machine = "e", .rechecks = true}).value().recheck, 0);
 }
 
+TEST_F(RolloutTest, ARecheckThatMissesTheDeadlineCountsAsOneFailure) {
+  start({.version = "1", .canaries = {"a"}, .soak = 1h, .deadline = 1h, .recheck = true});
+  upgrade("a");
+  end_timer(keys.soak_timer);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::rechecking);
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::under_way);
+  end_timer(keys.recheck_timer);
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::stopped);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
+  EXPECT_EQ(rollout.status().value().failures, 1);
+  order(Order::forgive);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::rechecking);
+  EXPECT_TRUE(rollout.status().value().hosts.back().recheck_overdue);
+  report("a", ask("a").recheck);
+  EXPECT_TRUE(ask("b").permit);
+}
+
+TEST_F(RolloutTest, ACanaryThatComesBackLateDoesNotOpenTheNextWave) {
+  start({.version = "1", .canaries = {"a"}, .deadline = 1h, .recheck = true});
+  upgrade("a");
+  end_timer(keys.soak_timer);
+  end_timer(keys.recheck_timer);
+  report("a", ask("a").recheck);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
+}
+
+TEST_F(RolloutTest, OnlyListedHostsAreCounted) {
+  RolloutPlan plan{.version = "1", .failure_budget = 9, .hosts = {{"a"}, {"b"}, {"c"}, {"d"}}};
+  start(plan);
+  upgrade("a");
+  rollout.finish(ask("b").permit.value(), {RolloutResult::Kind::failure, "bad"}).value();
+  order(Order::skip, "c");
+  plan.hosts = {{"d"}, {"e"}};
+  rollout.order({.kind = Order::set, .plan = plan}).value();
+  const RolloutState state = rollout.status().value();
+  EXPECT_EQ(state.done + state.failed + state.skipped, 0);
+  EXPECT_EQ(state.hosts.size(), 2U);
+  upgrade("d");
+  upgrade("e");
+  EXPECT_EQ(rollout.status().value().done, 2);
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::succeeded);
+}
+
+TEST_F(RolloutTest, AShortageNamesItsCausesAndWhoMayStartAllTheSame) {
+  for (const char* host : {"a", "b", "c"}) announce(host, host);
+  announce("d", "d", "down");
+  apply(Delete{.key = "+svc/web/c/instance"});
+  start({.version = "1", .fleet = 4, .keep_up = {{"web", 3}}});
+  RolloutState state = rollout.status().value();
+  EXPECT_EQ(state.obstacles.at(0).text,
+            "keep-up web=3: only 1 instance would stay up; web/d is down, web/c is gone");
+  EXPECT_TRUE(state.shortage.value().blocks);
+  EXPECT_EQ(state.also_admissible, "hosts that keep-up can spare");
+  order(Order::pause);
+  state = rollout.status().value();
+  EXPECT_FALSE(state.shortage.value().blocks);
+  EXPECT_EQ(state.also_admissible, "");
+}
+
+TEST_F(RolloutTest, AHostOfAnotherServiceIsNotTakenForAWrongDrainHost) {
+  announce("a", "a");
+  apply(Put{.key = "+svc/db/x/instance", .value = "address=x:5432\n"});
+  start({.version = "1", .limit = {2}, .keep_up = {{"web", 1}}});
+  ASSERT_TRUE(ask("x").permit && ask("y").permit);
+  const RolloutState state = rollout.status().value();
+  for (const RolloutHost& host : state.hosts) {
+    EXPECT_EQ(host.uncovered, host.id == "y");
+  }
+}
+
 TEST_F(RolloutTest, AFailedRecheckOfACanaryStopsTheRollout) {
   start({.version = "1", .canaries = {"a"}, .failure_budget = 9, .recheck = true});
   upgrade("a");
