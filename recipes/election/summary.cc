@@ -91,6 +91,38 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   }
 }
 
+// A leader whose successors are not ready is one failure away from an outage. During a pause the
+// operator may well have stopped them.
+void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
+  if (!status.leader_acts) return;
+  const auto add = [&](bool is_problem, const char* kind, const std::string& text) {
+    out.findings.push_back({is_problem && !status.pause, kind, text});
+  };
+  CandidateList absent;
+  for (const CandidateStatus& one : status.absent) absent.push_back(&one);
+  if (!absent.empty()) {
+    // A candidate without data, such as a container, is often replaced by one with another name.
+    const bool has_data = std::ranges::any_of(
+        status.absent, [](const CandidateStatus& one) { return one.position || one.max_lag; });
+    add(has_data, "absent",
+        "lacks a candidate: " + subject_and(absent, "is", "are") +
+            " not running; use --forget for one that is gone for good");
+  }
+  const CandidateList unfit = running_with(status, [&status](const CandidateStatus& one) {
+    using enum election::Reason;
+    const election::Reason reason = reason_of(one);
+    return !is_acting(status, one) && !one.follow_fails &&
+           (reason == unhealthy || reason == demotion_fails || reason == cannot_demote ||
+            !one.in_sync);
+  });
+  if (!unfit.empty()) {
+    const std::string others =
+        unfit.size() > 1 ? " and " + std::to_string(unfit.size() - 1) + " more" : "";
+    add(true, "unfit",
+        "has a candidate that is not ready: " + described(status, *unfit.front()) + others);
+  }
+}
+
 void add_election_findings(summary::Summary& out, const ElectionStatus& status) {
   if (const std::optional<PauseStatus>& pause = status.pause) {
     if (pause->leader && !pause->leader_runs) {
@@ -234,6 +266,7 @@ summary::Summary summarize(ElectionRecord election) {
                                        {"not_standing", std::ssize(status.aside)},
                                        {"paused", status.pause.has_value()}});
   add_election_findings(out, status);
+  add_standby_findings(out, status);
   out.state = std::move(election);
   return out;
 }
