@@ -1,20 +1,24 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/display.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/console/reading/status.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
 #include "conclave/runner/policies/rollout_watch.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/session/wall_clock.h"
 
 namespace conclave::cli {
 namespace {
@@ -75,7 +79,16 @@ std::string as_screen(std::string text) {
 }
 
 int list_rollouts(Client& client, bool json) {
-  const Result<std::vector<std::string>> names = Rollout::names(client);
+  Result<std::vector<std::string>> names = Rollout::names(client);
+  if (!names && names.error().reason == ErrorReason::missing_right) {
+    const std::string need =
+        "the user needs: " + grant_command("read", std::string(kRolloutRecipe.root));
+    Error refusal = names.error();
+    refusal.message += "; " + need;
+    names = console::read_visible_names(client, kRolloutRecipe);
+    if (names && names->empty()) return fail(refusal);
+    if (names) say("further rollouts are unknown; to list all, " + need);
+  }
   if (!names) return fail(names.error());
   std::string text;
   Json all = Json::array();
@@ -139,6 +152,17 @@ int run_rollout_status(const Arguments& arguments) {
                         {.subject = "the rollout", .say = say}, show);
 }
 
+// Says each new finding of `conclave status` that keeps the rollout waiting.
+void tell_findings(const RolloutState& state, std::set<std::string>& told) {
+  const std::set<std::string> before = std::exchange(told, {});
+  const summary::Summary item = summarize(RolloutRecord{state}, session::wall_clock_ms());
+  for (const summary::Finding& finding : item.findings) {
+    if (!finding.is_problem && finding.kind != "paused" && finding.kind != "blocked") continue;
+    told.insert(finding.text);
+    if (!before.contains(finding.text)) say(printable(state.name + ": " + finding.text));
+  }
+}
+
 int run_rollout_wait(const Arguments& arguments) {
   const Result<RolloutQuery> query = rollout_query(arguments);
   if (!query) return fail(query.error());
@@ -148,6 +172,7 @@ int run_rollout_wait(const Arguments& arguments) {
   const Rollout rollout(*client, query->name.value());
   std::optional<std::string> version;
   std::string told;
+  std::set<std::string> told_findings;
   const auto judge = [&](const RolloutState& state) -> std::optional<int> {
     if (version && *version != state.plan.version) {
       return fail({Errc::refused, state.name + " has given up " + *version + " for another plan"});
@@ -161,6 +186,7 @@ int run_rollout_wait(const Arguments& arguments) {
       // If nobody is at work or asking, the wait depends on these hosts alone.
       const std::string due = state.running + state.waiting == 0 ? due_hosts_text(state) : "";
       if (!due.empty() && std::exchange(told, due) != due) say("waiting for " + state.name + due);
+      tell_findings(state, told_findings);
       // If the last hosts have vanished, nobody else is left to free their permits.
       if (state.plan.release_overdue && state.running > 0)
         static_cast<void>(rollout.count_overdue());
@@ -206,7 +232,8 @@ constexpr std::string_view kRolloutWaitDetails =
     "failed, or if the rollout was stopped, aborted, deleted or replaced by another version.\n"
     "\n"
     "If no host is upgrading or waiting, the command names the hosts that still have to "
-    "upgrade. If one of them is gone for good, use conclave rollout skip.";
+    "upgrade. If one of them is gone for good, use conclave rollout skip. It also says when "
+    "the rollout is paused or blocked, and when a host is overdue or has failed.";
 
 constexpr std::string_view kRolloutWatchDetails =
     "Prints a line for each event from now on. These are the events:\n"

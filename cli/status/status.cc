@@ -96,6 +96,11 @@ StatusPart cluster_part(const Model& model, std::int64_t now_ms, bool has_prefix
     return one.is_problem && one.section == Section::cluster;
   });
   StatusPart part{is_unhealthy ? "Cluster: NOT HEALTHY" : "Cluster: healthy"};
+  if (!is_unhealthy && model.cache.state().cluster.is_partly_unknown()) {
+    part.heading = members.empty() ? "Cluster: available; its members are unknown"
+                                   : "Cluster: available; the health of its members is unknown "
+                                     "without the role root";
+  }
   if (model.error()) {
     part.heading = "Cluster: NOT AVAILABLE";
     if (model.is_loaded) {
@@ -112,10 +117,14 @@ StatusPart cluster_part(const Model& model, std::int64_t now_ms, bool has_prefix
   return part;
 }
 
-StatusPart attention_part(const std::vector<Finding>& findings, std::int64_t now_ms) {
+StatusPart attention_part(const Model& model, std::int64_t now_ms) {
+  const std::vector<Finding>& findings = model.cache.findings();
   const auto problems = std::ranges::count(findings, true, &Finding::is_problem);
   StatusPart part{problems == 0 ? "Nothing needs attention"
                                 : "Needs attention: " + std::to_string(problems)};
+  if (problems == 0 && model.rights.reads != model.rights.scope) {
+    part.heading += " among the keys that this user may read";
+  }
   part.rows.reserve(findings.size());
   for (const Finding& finding : findings) {
     std::string name(name_of(finding.section));
@@ -129,9 +138,16 @@ StatusPart attention_part(const std::vector<Finding>& findings, std::int64_t now
   return part;
 }
 
-StatusPart section_part(const console::Items& items, Section section, std::int64_t now_ms) {
+std::string count_text(std::size_t items, const std::string& why_incomplete) {
+  if (why_incomplete.empty()) return items == 0 ? "none" : std::to_string(items);
+  return (items == 0 ? "" : std::to_string(items) + "; any others are ") + "unknown, because " +
+         why_incomplete;
+}
+
+StatusPart section_part(const Model& model, Section section, std::int64_t now_ms) {
+  const console::Items& items = model.cache.state()[section];
   StatusPart part{std::string(name_of(section)) + ": " +
-                  (items.empty() ? "none" : std::to_string(items.size()))};
+                  count_text(items.size(), model.cache.why_incomplete(section))};
   part.heading.front() = static_cast<char>(part.heading.front() - 'a' + 'A');
   part.rows.reserve(items.size());
   for (const bool with_problem : {true, false}) {
@@ -174,12 +190,12 @@ void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size
 // it. `has_prefixes` says that the user has asked for only some keys.
 std::string status_text(const Model& model, std::int64_t now_ms, std::size_t lines,
                         bool has_prefixes) {
-  const console::StoreState& now = model.cache.state();
   std::vector<StatusPart> parts{cluster_part(model, now_ms, has_prefixes)};
+  // A store that cannot be read is a problem, and its members may tell why.
+  if (model.is_loaded || model.error()) parts.push_back(attention_part(model, now_ms));
   if (model.is_loaded) {
-    parts.push_back(attention_part(model.cache.findings(), now_ms));
     for (const console::RecipeSection& each : console::kRecipes) {
-      parts.push_back(section_part(now[each.section], each.section, now_ms));
+      parts.push_back(section_part(model, each.section, now_ms));
     }
   }
   share_lines(parts, static_cast<std::size_t>(model.cache.problems()),
@@ -246,10 +262,13 @@ std::string status_json(const console::Model& model) {
   out.add("attention", Json::array(model.cache.findings(), status_of_finding));
   if (!model.is_loaded) return out.line();
   out.add("sees_all_keys", model.rights.reads_everything());
+  Json unknown = Json::object();
   for (const auto& [section, recipe] : console::kRecipes) {
     out.add(recipe.plural, Json::array(now[section], status_of_item));
+    const std::string why = model.cache.why_incomplete(section);
+    if (!why.empty()) unknown.add(recipe.plural, why);
   }
-  return out.line();
+  return out.add("unknown", std::move(unknown)).line();
 }
 
 std::string status_output(const StatusFlags& flags, const console::Model& model,
@@ -313,14 +332,19 @@ constexpr std::string_view kOverallStatusDetails =
     "\n"
     "A problem is marked with !, and makes the command exit with status 2. These count as "
     "problems:\n"
-    "  - a member that is unreachable, stalled or nearly full\n"
+    "  - a member that is unreachable, cut off, stalled or nearly full\n"
+    "  - endpoints that are in different clusters\n"
     "  - an alarm, or a member's certificate that expires soon\n"
-    "  - an election without a leader, or with a candidate that fails to follow\n"
-    "  - a frozen semaphore, or a rollout that failures have stopped\n"
-    "  - a holder, host or job that is overdue or has failed\n"
+    "  - an election without a leader\n"
+    "  - a candidate that is unhealthy, out of sync, or has data and is not running\n"
+    "  - a frozen semaphore\n"
+    "  - a rollout that failures have stopped, or that --keep-up blocks\n"
+    "  - a holder, host, recheck or job that is overdue or has failed\n"
     "  - a service in which no instance can take requests\n"
+    "  - an instance that a rollout has left drained\n"
     "\n"
-    "A state that an operator asked for, such as a paused rollout, is only a notice.\n"
+    "A state that an operator asked for, such as a paused rollout, is only a notice. Whatever "
+    "you may not read is shown as unknown, with the right that you lack.\n"
     "\n"
     "An election without candidates has no keys, and neither has a service without instances. "
     "If one disappeared recently, status shows a notice, because you may have shut it down on "

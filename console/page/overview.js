@@ -20,11 +20,13 @@ function findingRow({ problem, section, name, text, since_ms }) {
 /** @param {Overview} page @param {number} problems */
 function attention(page, problems) {
   const isStale = state.frame?.trouble || state.offline;
+  const seesAll = Object.keys(state.frame?.unknown ?? {}).length === 0;
+  const calm = seesAll ? "Nothing needs attention" : "Nothing needs attention among the keys that you see";
   return h("section.card.attention", null,
     problems > 0
       ? h("header", null, h("h2", null, "Needs attention", h("span.count", null, number(problems))))
       : h("header.calm", null, h("span.sign", { class: isStale ? "warn" : "good" }, icon(isStale ? "info" : "good")),
-        h("h2", null, isStale ? "Nothing needed attention when the store last answered" : "Nothing needs attention")),
+        h("h2", null, isStale ? "Nothing needed attention when the store last answered" : calm)),
     page.findings.map(findingRow),
     more(page.findings.length, page.total));
 }
@@ -32,11 +34,13 @@ function attention(page, problems) {
 /** @param {string} section @param {number} count */
 function tile(section, count) {
   const problems = state.frame?.problems[section] ?? 0;
-  return h("a.card.tile", { href: link({ view: section }) },
+  const unknown = state.frame?.unknown[section];
+  const note = unknown ? (count > 0 ? "Any others are unknown" : "Unknown") : count > 0 ? "No problems" : "None";
+  return h("a.card.tile", { href: link({ view: section }), title: unknown && capital(unknown) },
     h("span.tile-name", null, icon(section), capital(section)),
-    h("b", null, number(count)),
+    h("b", null, unknown && count === 0 ? "?" : number(count)),
     h("span.tile-note", { class: problems > 0 && "bad" },
-      problems > 0 ? [icon("warn"), counted(problems, "problem")] : count > 0 ? "No problems" : "None"));
+      problems > 0 ? [icon("warn"), counted(problems, "problem")] : note));
 }
 
 /** @param {Member} member */
@@ -61,6 +65,7 @@ export function overview(page) {
   /** @param {1 | 2 | 3 | 4} column @returns {[number, number | null][]} */
   const series = (column) => page.samples.map((sample) => [sample[0], sample[column]]);
   const isUnhealthy = problems.cluster > 0 || state.frame?.trouble;
+  const health = isUnhealthy ? "problem" : page.members.some((member) => member.role === "unknown") ? "unknown" : "healthy";
   return [
     heading("Overview", "The cluster, and what needs attention."),
     attention(page, Object.values(problems).reduce((sum, count) => sum + count, 0)),
@@ -72,7 +77,7 @@ export function overview(page) {
       chart("Locks and permits", series(3), number),
       chart("Instances serving", series(4), number)),
     card("Members",
-      page.members.length > 0 && badge(isUnhealthy ? "problem" : "healthy", `${answering} of ${page.members.length} answering`),
+      page.members.length > 0 && badge(health, `${answering} of ${page.members.length} answering`),
       table(["Member", "Role", "Lag", "Space", "Version"], page.members.map(memberRow))),
   ];
 }

@@ -130,10 +130,16 @@ export function listPage(page, { noun, about, hint, command }, body) {
       : heading(capital(view), about, (page.all > 0 || filter) && searchBox(`Filter ${counted(page.all, noun)}`)),
     alerts(page.findings),
     page.total > 0 ? body(page.items)
-    : name || filter ? empty("search", `No such ${noun}`, "None has this name at present.")
-    : empty(view, `No ${noun}s`, hint, command),
+    : unknownItems(view) || (name || filter ? empty("search", `No such ${noun}`, "None has this name at present.")
+      : empty(view, `No ${noun}s`, hint, command)),
     more(page.items.length, page.total),
   ];
+}
+
+/** Stands in for "there is none" if the visitor cannot see that. @param {string} section */
+export function unknownItems(section) {
+  const why = state.frame?.unknown[section];
+  return why && empty("search", "Unknown", `${capital(why)}.`);
 }
 
 /** Shares of a whole, as one bar. @param {[string, number][]} counts @param {number} whole */

@@ -2,6 +2,7 @@ import { REASON, actionButton } from "./actions.js";
 import { h } from "./dom.js";
 import {
   alerts, badge, bar, card, chosenChip, empty, facts, grid, heading, legend, listPage, more, searchBox, stacked, table, time,
+  unknownItems,
 } from "./parts.js";
 import { link, state } from "./state.js";
 import { capital, counted, duration, number } from "./text.js";
@@ -113,8 +114,9 @@ function waves({ plan, wave, outcome }) {
 function planFacts(rollout) {
   const { plan, obstacles } = rollout;
   const waitsFor = obstacles.map((one) => h("", null, capital(one.text)));
+  const otherwise = rollout.findings.some((one) => one.kind === "unknown") ? "Unknown" : "Nothing holds it up";
   return facts([
-    ["Why it waits", rollout.outcome !== "succeeded" && (waitsFor.length > 0 ? waitsFor : "Nothing holds it up")],
+    ["Why it waits", rollout.outcome !== "succeeded" && (waitsFor.length > 0 ? waitsFor : otherwise)],
     ["At once", `${counted(plan.limit, "host")}${plan.zone_limit ? `, ${plan.zone_limit} in each zone` : ""}`],
     ["Failures", `${rollout.failures} of the ${Math.max(plan.failure_budget, 1)} that stop it`],
     ["Soak", plan.soak_ms > 0 && duration(plan.soak_ms)],
@@ -132,7 +134,8 @@ function planFacts(rollout) {
 export function rollout(page) {
   const { name, filter } = state.route;
   if (!page) {
-    return [heading(name, null, null, "rollouts"), empty("search", "No such rollout", "None has this name at present.")];
+    return [heading(name, null, null, "rollouts"),
+      unknownItems("rollouts") || empty("search", "No such rollout", "None has this name at present.")];
   }
   return [
     heading(name, [stateBadge(page), subtitle(page)], rolloutButtons(page), "rollouts"),

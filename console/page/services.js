@@ -2,6 +2,7 @@ import { REASON, actionButton } from "./actions.js";
 import { h } from "./dom.js";
 import {
   alerts, badge, bar, card, chosenChip, empty, grid, heading, legend, listPage, more, searchBox, stacked, table,
+  unknownItems,
 } from "./parts.js";
 import { link, state } from "./state.js";
 import { counted, number } from "./text.js";
@@ -54,7 +55,8 @@ function instanceButtons({ service, id, may, seen, state: status, overridden, we
 function instanceTable(instances, ofHost) {
   return table(["Instance", "Status", ofHost ? "Service" : "Address", "Zone", "Weight", ""], instances.map((one) => [
     stacked(one.id, [ofHost && one.address, one.version, ...one.tags].filter(Boolean).join(" · ")),
-    h("", null, badge(one.state), one.overridden && h(".remark", null, one.reason || "overridden")),
+    h("", null, badge(one.state), one.check_failure && h(".remark", null, one.check_failure),
+      one.overridden && h(".remark", null, one.reason || "overridden")),
     ofHost ? h("a", { href: link({ view: "service", name: one.service }) }, one.service)
       : h("a", { href: link({ view: "host", name: one.host }), title: `All instances on ${one.host}` }, one.address),
     one.zone,
@@ -67,7 +69,8 @@ function instanceTable(instances, ofHost) {
 export function service(page) {
   const { name } = state.route;
   if (!page) {
-    return [heading(name, null, null, "services"), empty("search", "No such service", "None has this name at present.")];
+    return [heading(name, null, null, "services"),
+      unknownItems("services") || empty("search", "No such service", "None has this name at present.")];
   }
   return [
     heading(name, [stateBadge(page), page.zone_count > 0 && `in ${counted(page.zone_count, "zone")}`], null, "services"),
@@ -94,7 +97,7 @@ export function host({ name, may, seen, drained, total, instances }) {
   ];
   return [
     heading(name, `A host with ${counted(total, "instance")}`, buttons, "services"),
-    total === 0 ? empty("search", "No instances", "No instance has this host in its address.")
+    total === 0 ? unknownItems("services") || empty("search", "No instances", "No instance has this host in its address.")
       : h("section.card", null, instanceTable(instances, true), more(instances.length, total)),
   ];
 }

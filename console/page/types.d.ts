@@ -3,7 +3,7 @@
 interface Route { view: string; name: string; filter: string; chosen: string; limit: string }
 interface Frame {
   title: string; color: string; user: string; refusal: string; loaded: boolean; limited: boolean;
-  trouble: string; trouble_since_ms: number; problems: Record<string, number>;
+  trouble: string; trouble_since_ms: number; problems: Record<string, number>; unknown: Record<string, string>;
 }
 interface Finding { problem: boolean; section: string; name: string; kind: string; text: string; since_ms: number }
 interface Item { name: string; findings: Finding[] }
@@ -63,7 +63,7 @@ interface Rollout extends RolloutSummary {
 }
 interface Instance {
   service: string; id: string; address: string; host: string; zone: string; version: string; state: string;
-  weight: number; tags: string[]; overridden: boolean; reason: string; may: boolean; seen: string;
+  weight: number; tags: string[]; check_failure: string; overridden: boolean; reason: string; may: boolean; seen: string;
 }
 interface ServiceSummary extends Item { count: number; zone_count: number; counts: Record<string, number> }
 interface Service extends ServiceSummary { total: number; instances: Instance[]; zones: Zone[] }

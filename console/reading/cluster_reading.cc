@@ -1,10 +1,13 @@
 #include <algorithm>
+#include <functional>
 #include <future>
-#include <map>
+#include <optional>
+#include <utility>
 
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
 #include "conclave/client/api_call.h"
+#include "conclave/client/core/cluster_check.h"
 #include "conclave/console/reading/store_reading.h"
 
 namespace conclave::console {
@@ -12,32 +15,127 @@ namespace {
 
 constexpr std::chrono::milliseconds kMemberTimeout(2'000);
 
-using MemberAnswer = Result<etcdserverpb::StatusResponse>;
+// What is behind an endpoint. The ids are 0 if they are not known.
+struct EndpointAnswer {
+  Result<etcdserverpb::StatusResponse> status;
+  std::uint64_t cluster_id = 0;
+  std::uint64_t member_id = 0;
 
-std::future<MemberAnswer> ask_member(Client& client, const std::string& endpoint,
-                                     const CallOptions& options) {
-  return std::async(std::launch::async, [&client, endpoint, options] {
-    return client::call_at<api::StatusCall>(client, endpoint, {}, options);
-  });
+  bool is_refused() const {
+    return !status && (status.error().code == Errc::permission_denied ||
+                       status.error().reason == ErrorReason::login_refused);
+  }
+  bool leads() const { return status && status->leader() == member_id; }
+};
+using EndpointAnswers = std::vector<std::pair<std::string, EndpointAnswer>>;
+
+// Uses a client of its own, which sends no token.
+std::optional<ResponseHeader> ask_identity(const Client& client, const std::string& endpoint,
+                                           const CallOptions& options) {
+  Result<Client> anonymous = Client::connect({.endpoints = {endpoint},
+                                              .dial_timeout = client.options().dial_timeout,
+                                              .tls = client.options().tls});
+  if (!anonymous) return std::nullopt;
+  Result<RawStream> stream =
+      RawClient(*anonymous).open_at(endpoint, std::string(client::kIdentityMethod), options);
+  if (!stream) return std::nullopt;
+  stream->send(client::identity_request());
+  const auto reply = stream->next(options.stop, options.timeout);
+  return reply && *reply ? client::identity_in(**reply) : std::nullopt;
 }
 
-std::vector<MemberState> list_members(Client& client, const ClusterState& before,
-                                      const CallOptions& options) {
+EndpointAnswer ask_endpoint(Client& client, const std::string& endpoint,
+                            const CallOptions& options) {
+  EndpointAnswer answer{client::call_at<api::StatusCall>(client, endpoint, {}, options)};
+  if (answer.status) {
+    answer.cluster_id = answer.status->header().cluster_id();
+    answer.member_id = answer.status->header().member_id();
+  } else if (answer.is_refused() || !client.options().user.empty()) {
+    // Another cluster refuses our token, or waits in vain to learn of it.
+    const ResponseHeader identity =
+        ask_identity(client, endpoint, options).value_or(ResponseHeader());
+    answer.cluster_id = identity.cluster_id;
+    answer.member_id = identity.member_id;
+  }
+  return answer;
+}
+
+void ask_at_once(Client& client, const std::vector<std::string>& endpoints,
+                 const CallOptions& options, EndpointAnswers& answers) {
+  std::vector<std::future<EndpointAnswer>> asked;
+  asked.reserve(endpoints.size());
+  for (const std::string& endpoint : endpoints) {
+    asked.push_back(
+        std::async(std::launch::async, ask_endpoint, std::ref(client), endpoint, options));
+  }
+  for (std::size_t i = 0; i < asked.size(); ++i) answers.emplace_back(endpoints[i], asked[i].get());
+}
+
+// Returns the id of the cluster that has listed them; 0: unknown.
+std::uint64_t list_members(Client& client, const ClusterState& before, const CallOptions& options,
+                           std::vector<MemberState>& members) {
   const auto list = client::call<api::MemberListCall>(client, {}, options);
-  std::vector<MemberState> members;
   if (!list) {
-    members.reserve(before.members.size());
     for (const MemberState& one : before.members)
       members.push_back({one.id, one.name, one.address});
-    return members;
+    return 0;
   }
-  members.reserve(static_cast<std::size_t>(list->members_size()));
   for (const etcdserverpb::Member& one : list->members()) {
     members.push_back({one.id(), one.name().empty() ? hex(one.id()) : one.name(),
                        one.clienturls().empty() ? "" : one.clienturls(0)});
   }
   std::ranges::sort(members, {}, &MemberState::name);
-  return members;
+  return list->header().cluster_id();
+}
+
+bool is_address_of(const MemberState& member, const std::string& endpoint) {
+  const std::string& url = member.address;
+  return endpoint == url || endpoint == url.substr(url.rfind('/') + 1);
+}
+
+// Servers that etcd has restored with the same flags have the same ids. But one server that has two
+// addresses cannot go back in its log between two questions.
+bool are_copies(Client& client, const std::string& one, const std::string& other,
+                std::uint64_t member_id, const CallOptions& options) {
+  std::vector<std::uint64_t> indexes;
+  for (const std::string& endpoint : {one, other, one}) {
+    const auto status = client::call_at<api::StatusCall>(client, endpoint, {}, options);
+    if (!status || status->header().member_id() != member_id) return false;
+    indexes.push_back(status->raftindex());
+  }
+  return !std::ranges::is_sorted(indexes);
+}
+
+// Takes the answers of other clusters out of `answers`, and names their endpoints in `cluster`.
+void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallOptions& options,
+                      EndpointAnswers& answers, ClusterState& cluster) {
+  const auto is_listed = [&cluster](const EndpointAnswer& answer) {
+    return std::ranges::count(cluster.members, answer.member_id, &MemberState::id) > 0;
+  };
+  auto first = std::ranges::find_if(answers, [&](const auto& one) {
+    return is_listed(one.second) && one.second.cluster_id != 0 &&
+           (listing_cluster == 0 || one.second.cluster_id == listing_cluster);
+  });
+  if (first == answers.end()) {
+    first =
+        std::ranges::find_if(answers, [](const auto& one) { return one.second.cluster_id != 0; });
+  }
+  if (first == answers.end()) return;
+  const auto& [own_endpoint, own] = *first;
+  cluster.own_endpoint = own_endpoint;
+  for (const auto& [endpoint, answer] : answers) {
+    if (answer.cluster_id == 0 || endpoint == cluster.own_endpoint) continue;
+    // --force-new-cluster keeps the id of the cluster, but drops the other members.
+    const bool has_seceded = is_listed(own) && answer.leads() && !is_listed(answer);
+    if (answer.cluster_id != own.cluster_id || has_seceded ||
+        (answer.member_id == own.member_id &&
+         are_copies(client, cluster.own_endpoint, endpoint, own.member_id, options))) {
+      cluster.foreign_endpoints.push_back(endpoint);
+    }
+  }
+  std::erase_if(answers, [&cluster](const auto& one) {
+    return std::ranges::count(cluster.foreign_endpoints, one.first) > 0;
+  });
 }
 
 void describe_member(MemberState& member, const etcdserverpb::StatusResponse& status,
@@ -55,48 +153,46 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.quota_bytes = status.dbsizequota();
   member.errors = client::own_errors(status);
   member.warnings = api::warnings_of(status);
+  member.knows_leader = status.leader() != 0;
 }
 
 }  // namespace
 
 ClusterState read_cluster(Client& client, const ClusterState& before, const std::stop_token& stop) {
   const CallOptions options{std::min(kMemberTimeout, client.options().request_timeout), stop};
+  // This call also logs in, so that the time for a login is not held against a member.
+  ClusterState cluster;
+  const std::uint64_t listing_cluster = list_members(client, before, options, cluster.members);
   // The endpoints come first: what the members advertise may not be reachable from here.
-  std::map<std::string, std::future<MemberAnswer>> asked;
-  for (const std::string& endpoint : client.options().endpoints) {
-    asked.emplace(endpoint, ask_member(client, endpoint, options));
-  }
-  ClusterState cluster{.members = list_members(client, before, options)};
-  std::map<std::uint64_t, etcdserverpb::StatusResponse> statuses;
-  bool is_refused = false;
-  const auto collect = [&] {
-    for (auto& [endpoint, future] : asked) {
-      if (!future.valid()) continue;
-      const MemberAnswer answer = future.get();
-      if (answer) statuses[answer->header().member_id()] = *answer;
-      if (!answer && answer.error().code == Errc::permission_denied) is_refused = true;
-      if (!answer && answer.error().reason == ErrorReason::login_refused) is_refused = true;
-    }
-  };
-  collect();
+  EndpointAnswers answers;
+  ask_at_once(client, client.options().endpoints, options, answers);
+  std::vector<std::string> remaining;
   for (const MemberState& member : cluster.members) {
-    const std::string& url = member.address;
-    if (url.empty() || statuses.contains(member.id) || asked.contains(url)) continue;
-    if (asked.contains(url.substr(url.rfind('/') + 1))) continue;
-    asked.emplace(url, ask_member(client, url, options));
+    const auto is_it = [&member](const auto& one) {
+      return one.second.member_id == member.id || is_address_of(member, one.first);
+    };
+    if (!member.address.empty() && std::ranges::none_of(answers, is_it)) {
+      remaining.push_back(member.address);
+    }
   }
-  collect();
+  ask_at_once(client, remaining, options, answers);
+  separate_foreign(client, listing_cluster, options, answers, cluster);
   std::uint64_t newest_index = 0;
-  for (const auto& [id, status] : statuses) {
-    newest_index = std::max<std::uint64_t>(newest_index, status.raftindex());
-    cluster.revision = std::max<std::int64_t>(cluster.revision, status.header().revision());
-    cluster.has_leader = cluster.has_leader || status.leader() != 0;
+  for (const auto& [endpoint, answer] : answers) {
+    if (!answer.status) continue;
+    newest_index = std::max<std::uint64_t>(newest_index, answer.status->raftindex());
+    cluster.revision = std::max<std::int64_t>(cluster.revision, answer.status->header().revision());
+    cluster.has_leader = cluster.has_leader || answer.status->leader() != 0;
   }
   for (MemberState& member : cluster.members) {
-    if (const auto found = statuses.find(member.id); found != statuses.end()) {
-      describe_member(member, found->second, newest_index);
-    } else if (is_refused) {
-      member.role = MemberState::Role::unknown;
+    for (const auto& [endpoint, answer] : answers) {
+      if (answer.status && answer.member_id == member.id) {
+        describe_member(member, *answer.status, newest_index);
+        break;
+      }
+      const bool is_it =
+          answer.member_id != 0 ? answer.member_id == member.id : is_address_of(member, endpoint);
+      if (is_it && answer.is_refused()) member.role = MemberState::Role::unknown;
     }
   }
   return cluster;

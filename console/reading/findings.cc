@@ -2,6 +2,7 @@
 #include <tuple>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/console/reading/store_state.h"
 
 namespace conclave::console {
@@ -13,11 +14,15 @@ constexpr std::int64_t kNoticeableSpacePercent = 80;
 constexpr std::int64_t kCriticalSpacePercent = 95;
 constexpr std::size_t kFindingBytesMax = 300;
 
-std::vector<summary::Finding> member_findings(const MemberState& member) {
+std::vector<summary::Finding> member_findings(const MemberState& member,
+                                              const ClusterState& cluster) {
   if (member.role == MemberState::Role::unreachable) {
     return {{true, "unreachable", "does not answer"}};
   }
   summary::Summary found;
+  if (!member.knows_leader && cluster.has_leader) {
+    found.problem("cut_off", "is cut off from the Raft leader");
+  }
   for (const auto& [kind, text] : member.errors) {
     using enum client::MemberError::Kind;
     if (kind == no_space) found.problem("alarm", "is full (NOSPACE): the store takes no puts");
@@ -56,8 +61,17 @@ std::vector<Finding> findings_of(const StoreState& state) {
   if (answers && !state.cluster.has_leader) {
     add(Section::cluster, "", {true, "no_leader", "has no leader"});
   }
+  if (const auto& foreign = state.cluster.foreign_endpoints; !foreign.empty()) {
+    add(Section::cluster, "",
+        {true, "split",
+         "is split, so two clients can hold the same lock: " + joined(foreign, ", ") +
+             (foreign.size() == 1 ? " is" : " are") + " not in the same cluster as " +
+             state.cluster.own_endpoint});
+  }
   for (const MemberState& member : members) {
-    for (const auto& finding : member_findings(member)) add(Section::cluster, member.name, finding);
+    for (const summary::Finding& finding : member_findings(member, state.cluster)) {
+      add(Section::cluster, member.name, finding);
+    }
   }
   for (const RecipeSection& each : kRecipes) {
     for (const auto& [name, item] : state[each.section]) {
@@ -71,6 +85,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
     if (missing.empty()) continue;
     add(Section::services, name, {true, "missing", "has " + registry::missing_text(missing)});
   }
+  for (const auto& [name, finding] : state.left_drains) add(Section::services, name, finding);
   // Only notices: the history has no times, so these may have been given up long ago.
   for (const std::string& name : state.vanished.elections) {
     add(Section::elections, name, {false, "no_leader", "has no candidate any more"});
@@ -81,6 +96,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
   for (const auto& [item, why] : state.unreadable) {
     add(item.first, item.second, {true, "unreadable", why});
   }
+  for (const auto& [item, finding] : state.unknown) add(item.first, item.second, finding);
   std::ranges::stable_sort(all, [](const Finding& one, const Finding& other) {
     return std::tie(other.is_problem, one.section, one.name) <
            std::tie(one.is_problem, other.section, other.name);

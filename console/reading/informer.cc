@@ -252,7 +252,7 @@ Result<void> Informer::load(const std::stop_token& stop) {
   }
   Result<Rights> rights = read_rights(client_, options_.scope, stop);
   if (!rights) return rights.error();
-  Result<KeyCache> keys = read_recipe_keys(client_, rights->reads, stop);
+  Result<KeyCache> keys = read_recipe_keys(client_, *rights, stop);
   if (!keys) return keys.error();
   change([&](Model& model, std::int64_t /*now_ms*/) {
     if (model.is_loaded && model.rights.reads != rights->reads) model.cache.forget();
@@ -315,11 +315,15 @@ void Informer::poll(const std::stop_token& stop) {
       const KeyRanges readable = with_model(
           [](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
       auto missing = read_missing_within(client_, readable);
+      const auto shortages = with_model([](const Model& model) { return model.cache.shortages(); });
+      LostInstances lost =
+          readable.empty() ? LostInstances() : read_lost_instances(client_, shortages);
       if (stop.stop_requested()) return;
       change([&](Model& model, std::int64_t now_ms) {
         if (!model.needs_login) {
           model.cache.set_cluster(std::move(cluster));
           model.cache.set_missing(std::move(missing));
+          model.cache.set_lost_instances(std::move(lost));
         }
         model.cache.set_expiries(expires_ms);
         return add_sample(model, now_ms);

@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
-#include "conclave/console/reading/rights.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -66,8 +65,15 @@ CachedStore::CachedStore(const KeyCache& cached, std::string leased_prefix)
       cached_(cached),
       leased_prefix_(std::move(leased_prefix)) {}
 
-GetResult CachedStore::read(const Get& get) const {
+Result<GetResult> CachedStore::read(const Get& get) const {
   const KeyRange range = KeyRange::of_request(get.key, get.range_end);
+  if (!covers(cached_.visibility.reads, range)) {
+    return Error{Errc::permission_denied, cached_.visibility.why_hidden(get.key),
+                 ErrorReason::missing_right};
+  }
+  if (get.revision != 0 && get.revision != cached_.revision) {
+    return Error{Errc::compacted, "the console keeps only the newest revision"};
+  }
   GetResult result;
   result.revision = cached_.revision;
   for (auto each = cached_.values.lower_bound(range.begin);
@@ -95,7 +101,9 @@ void CachedStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
   for (const Op& op : txn.success) {
     const Get* get = std::get_if<Get>(&op);
     if (get == nullptr) return refuse(std::move(done));
-    result.results.emplace_back(read(*get));
+    Result<GetResult> found = read(*get);
+    if (!found) return done(found.error());
+    result.results.emplace_back(*std::move(found));
   }
   done(std::move(result));
 }

@@ -9,6 +9,7 @@
 
 #include "conclave/console/reading/partial_store.h"
 #include "conclave/console/reading/recipes.h"
+#include "conclave/console/reading/rights.h"
 
 namespace conclave::console {
 
@@ -29,13 +30,15 @@ struct KeyCache {
   std::int64_t revision = 0;
   std::map<std::string, KeyValue, std::less<>> values{};
   std::uint64_t cluster_id = 0;  // from which they were read
+  Visibility visibility{};
 
   // A key of the recipes. If it is absent, it has no value and its revisions are 0.
   const KeyValue& entry(std::string_view key) const;
 };
 
 // Answers reads from a KeyCache, so that the recipes' own functions decode it. Their blocking calls
-// return at once. leases() lists those of the keys below `leased_prefix`.
+// return at once. Like the store, it refuses to read keys that are not visible. It has no history.
+// leases() lists those of the keys below `leased_prefix`.
 class CachedStore final : public PartialStore {
  public:
   explicit CachedStore(const KeyCache& cached, std::string leased_prefix = {});
@@ -46,7 +49,7 @@ class CachedStore final : public PartialStore {
   void leases(Instant deadline, Done<std::vector<LeaseId>> done) override;
 
  private:
-  GetResult read(const Get& get) const;
+  Result<GetResult> read(const Get& get) const;
 
   const KeyCache& cached_;
   std::string leased_prefix_;

@@ -85,6 +85,21 @@ KeyRanges Scope::browsable_without_login() const {
   return intersection(ranges(), merged(std::move(all)));
 }
 
+std::string Visibility::why_hidden(const std::string& prefix) const {
+  const KeyRange wanted = KeyRange::of_prefix(prefix);
+  if (!covers(scope, wanted)) return "--prefixes leaves out '" + prefix + "'";
+  const bool reads_part = !intersection(reads, {wanted}).empty();
+  return std::string("this user may not read ") + (reads_part ? "all of '" : "'") + prefix + "'";
+}
+
+std::string Visibility::why_incomplete(const std::string& root) const {
+  const KeyRanges wanted = root.empty() ? scope : intersection(scope, {KeyRange::of_prefix(root)});
+  if (wanted.empty()) return why_hidden(root);
+  if (intersection(wanted, reads) == wanted) return "";
+  if (scope != all_keys()) return "this user may not read all keys of --prefixes";
+  return root.empty() ? "this user may not read all keys" : why_hidden(root);
+}
+
 bool Rights::may_change(const std::string& prefix) const {
   const KeyRange wanted = KeyRange::of_prefix(prefix);
   return covers(reads, wanted) && covers(writes, wanted);

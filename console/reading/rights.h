@@ -50,12 +50,26 @@ struct Scope {
   KeyRanges browsable_without_login() const;
 };
 
+// Which keys a reader sees. Of all others it knows nothing, not even that they are absent.
+struct Visibility {
+  KeyRanges reads = all_keys();
+  KeyRanges scope = all_keys();  // the keys that --prefixes leaves; `reads` lies within them
+
+  bool shows(const std::string& prefix) const { return covers(reads, KeyRange::of_prefix(prefix)); }
+  // For a prefix that it does not show: "this user may not read '+svc/web/'".
+  std::string why_hidden(const std::string& prefix) const;
+  // Why there may be further items below a recipe's root, which is empty if they may be anywhere.
+  // Empty: the user may read all that --prefixes asks for.
+  std::string why_incomplete(const std::string& root) const;
+};
+
 // What a user may do within the scope. It says what to read and what to offer; the store decides.
 struct Rights {
   KeyRanges reads{};
   KeyRanges writes{};
   // The keys whose names and values the console may show if the store lets it read them.
   KeyRanges browsable{};
+  KeyRanges scope = all_keys();
 
   bool reads_everything() const { return reads == all_keys(); }
   // Whether the user may read and write all keys with this prefix.

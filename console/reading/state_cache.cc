@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <cstdlib>
 #include <limits>
+#include <tuple>
 
+#include "conclave/console/reading/left_drains.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
+#include "conclave/rollout/reporting/kept_services.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {
@@ -22,6 +25,16 @@ std::unique_ptr<registry::DirectoryState> empty_directory() {
   // Gateways keep instances that have vanished together. An operator must see that they are gone.
   return std::make_unique<registry::DirectoryState>(
       registry::KeepRule{.min = std::numeric_limits<std::int64_t>::max()});
+}
+
+// The queue of an election shows whose turn it is, but neither a promotion nor a pause, nor the
+// candidates that do not campaign.
+void admit_only_queue(summary::Summary& election, const std::string& why) {
+  for (summary::Finding& finding : election.findings) {
+    if (finding.kind == "no_leader") finding.text = "has no leader";
+  }
+  election.notice("unknown",
+                  "may be paused, or have failing hooks; that is unknown, because " + why);
 }
 
 }  // namespace
@@ -56,6 +69,7 @@ void StateCache::load(KeyCache keys) {
   for (const std::string& name : expected_.elections) decode_at(Section::locks, name, 0);
   for (const std::string& name : expected_.services) decode_at(Section::services, name, 0);
   keys_ = std::move(keys);
+  state_.unknown.clear();
   directory_ = empty_directory();
   directory_->load({}, keys_.revision, instances);
   state_.error.reset();
@@ -67,6 +81,7 @@ void StateCache::forget() {
   keys_ = {};
   directory_ = empty_directory();
   state_ = {.error = state_.error, .error_since_ms = state_.error_since_ms};
+  lost_instances_.clear();
   due_ms_.clear();
   for (std::size_t section = 0; section < kSections; ++section) {
     touch(static_cast<Section>(section));
@@ -112,6 +127,14 @@ void StateCache::set_cluster(ClusterState cluster) {
 }
 
 void StateCache::set_vanished(Names names) {
+  // An election may seem to have vanished only because its queue is not visible.
+  const Visibility& visibility = keys_.visibility;
+  std::erase_if(names.elections, [&visibility](const std::string& name) {
+    return !visibility.shows(session::queue_prefix(name));
+  });
+  std::erase_if(names.services, [&visibility](const std::string& name) {
+    return !visibility.shows(registry::service_prefix(name));
+  });
   state_.vanished = std::move(names);
   touch(Section::cluster);
 }
@@ -120,6 +143,22 @@ void StateCache::set_missing(registry::MissingByService missing) {
   if (missing == state_.missing) return;
   state_.missing = std::move(missing);
   touch(Section::services);
+}
+
+std::map<std::string, std::int64_t> StateCache::shortages() const {
+  std::map<std::string, std::int64_t> wanted;
+  for (const auto& [name, item] : state_[Section::rollouts]) {
+    const std::optional<RolloutShortage>& lack = item.as<RolloutRecord>().state.shortage;
+    if (!lack || !lack->blocks) continue;
+    wanted[lack->service] = std::max(wanted[lack->service], lack->unregistered);
+  }
+  return wanted;
+}
+
+void StateCache::set_lost_instances(LostInstances lost) {
+  if (lost == lost_instances_) return;
+  lost_instances_ = std::move(lost);
+  for (const auto& [name, item] : state_[Section::rollouts]) decode_at(Section::rollouts, name, 0);
 }
 
 std::vector<LeaseId> StateCache::detached_leases(std::int64_t after_ms) const {
@@ -159,7 +198,16 @@ bool StateCache::refresh(std::int64_t now_ms) {
     return each.second <= now_ms;
   });
   for (const auto& [section, name] : due) decode(section, name, now_ms);
-  if (std::exchange(are_findings_old_, false)) findings_ = findings_of(state_);
+  if (std::exchange(are_findings_old_, false)) {
+    auto left_drains = find_left_drains(keys_, state_[Section::services]);
+    // The end of a permit changes the page of a service, too.
+    const auto text = [](const auto& one) { return std::tie(one.first, one.second.text); };
+    if (!std::ranges::equal(left_drains, state_.left_drains, {}, text, text)) {
+      ++generations_.at(static_cast<std::size_t>(Section::services));
+    }
+    state_.left_drains = std::move(left_drains);
+    findings_ = findings_of(state_);
+  }
   return std::exchange(is_touched_, false);
 }
 
@@ -167,9 +215,33 @@ std::int64_t StateCache::problems() const {
   return std::ranges::count(findings_, true, &Finding::is_problem);
 }
 
+std::string StateCache::why_incomplete(Section section) const {
+  // The queue of an election may be anywhere, like that of a lock.
+  const bool has_root = section > Section::elections;
+  return keys_.visibility.why_incomplete(has_root ? std::string(recipe_of(section).root) : "");
+}
+
+bool StateCache::is_expected(Section section, const std::string& name) const {
+  const auto& expected = section == Section::services ? expected_.services : expected_.elections;
+  const bool may_be = section == Section::services || section <= Section::elections;
+  return may_be && std::ranges::find(expected, name) != expected.end();
+}
+
+// A check that names the item must not pass without having seen it.
+void StateCache::hide(Section section, const std::string& name, const std::string& prefix) {
+  touch(section);
+  state_[section].erase(name);
+  state_.unknown[{section, name}] = {is_expected(section, name), "unknown",
+                                     "is unknown, because " + keys_.visibility.why_hidden(prefix)};
+}
+
 void StateCache::decode(Section section, const std::string& name, std::int64_t now_ms) {
   touch(section);
   if (section == Section::locks) return decode_queue(name, now_ms);
+  if (const std::string prefix = recipe_of(section).prefixes_of(name).front();
+      !keys_.visibility.shows(prefix)) {
+    return hide(section, name, prefix);
+  }
   if (section == Section::services) return decode_service(name, now_ms);
   state_.unreadable.erase({section, name});
   const auto earlier = state_[section].extract(name);
@@ -177,6 +249,7 @@ void StateCache::decode(Section section, const std::string& name, std::int64_t n
   Result<summary::Summary> item =
       recipe_of(section).read(store, name, earlier ? &earlier.mapped() : nullptr, now_ms);
   if (item) {
+    if (section == Section::rollouts) complete_rollout(*item, now_ms);
     if (item->next_change_ms != 0) decode_at(section, name, item->next_change_ms);
     state_[section][name] = *std::move(item);
   } else if (item.error().code != Errc::not_found) {
@@ -184,10 +257,28 @@ void StateCache::decode(Section section, const std::string& name, std::int64_t n
   }
 }
 
+// Adds what a rollout cannot learn from its own keys.
+void StateCache::complete_rollout(summary::Summary& item, std::int64_t now_ms) {
+  const std::optional<RolloutShortage>& lack = item.as<RolloutRecord>().state.shortage;
+  const auto lost = lack ? lost_instances_.find(lack->service) : lost_instances_.end();
+  if (lost != lost_instances_.end()) {
+    RolloutRecord record = item.as<RolloutRecord>();
+    rollout::add_lost_instances(record.state, lost->second);
+    item = summarize(std::move(record), now_ms);
+  }
+  const RolloutState& state = item.as<RolloutRecord>().state;
+  if (state.outcome != RolloutState::Outcome::under_way) return;
+  for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {
+    const std::string prefix = registry::service_prefix(kept.service);
+    if (keys_.visibility.shows(prefix)) continue;
+    item.notice("unknown", "may wait for --keep-up; that is unknown, because " +
+                               keys_.visibility.why_hidden(prefix));
+  }
+}
+
 bool StateCache::is_retained(Section section, const std::string& name, std::int64_t vacant_since_ms,
                              std::int64_t now_ms) {
-  const auto& expected = section == Section::services ? expected_.services : expected_.elections;
-  if (std::ranges::find(expected, name) != expected.end()) return true;
+  if (is_expected(section, name)) return true;
   if (vacant_since_ms == 0 || now_ms >= vacant_since_ms + kVacancyMs) return false;
   if (due_ms_.size() >= kTimersForVacancies) return false;
   decode_at(section, name, vacant_since_ms + kVacancyMs);
@@ -196,6 +287,15 @@ bool StateCache::is_retained(Section section, const std::string& name, std::int6
 
 void StateCache::decode_queue(const std::string& name, std::int64_t now_ms) {
   const std::string prefix = session::queue_prefix(name);
+  if (state_.unknown.erase({Section::elections, name}) > 0) touch(Section::elections);
+  if (!keys_.visibility.shows(prefix)) {
+    // An election that has ended leaves keys behind, but no entry of a candidate.
+    const std::string entries = election::Keys(name).entries;
+    const auto first = keys_.values.lower_bound(entries);
+    const bool runs = first != keys_.values.end() && first->first.starts_with(entries);
+    if (runs || is_expected(Section::elections, name)) hide(Section::elections, name, prefix);
+    return;
+  }
   CachedStore store(keys_, prefix);
   const auto earlier = state_[Section::locks].extract(name);
   if (Result<LockList> list = list_locks(store, prefix)) {
@@ -226,7 +326,10 @@ void StateCache::decode_election(const std::string& name, std::int64_t now_ms) {
   ElectionRecord election = earlier == nullptr ? ElectionRecord() : *earlier;
   election.update(*std::move(status), now_ms);
   if (has_keys || is_retained(Section::locks, name, election.vacant_since_ms, now_ms)) {
-    state_[Section::elections][name] = summarize(std::move(election));
+    summary::Summary& item = state_[Section::elections][name] = summarize(std::move(election));
+    if (const std::string root = election::Keys(name).root; !keys_.visibility.shows(root)) {
+      admit_only_queue(item, keys_.visibility.why_hidden(root));
+    }
   } else {
     state_[Section::elections].erase(name);
   }

@@ -38,6 +38,9 @@ class StateCache {
   void set_cluster(ClusterState cluster);
   void set_vanished(Names names);
   void set_missing(registry::MissingByService missing);
+  // The services that block a rollout, and how many lost instances would explain that.
+  std::map<std::string, std::int64_t> shortages() const;
+  void set_lost_instances(LostInstances lost);
   // The leases of detached locks whose expiry is not known to be later than `after_ms`.
   std::vector<LeaseId> detached_leases(std::int64_t after_ms) const;
   void set_expiries(const std::map<LeaseId, std::int64_t>& expires_ms);
@@ -48,6 +51,8 @@ class StateCache {
   const StoreState& state() const { return state_; }
   const std::vector<Finding>& findings() const { return findings_; }
   std::int64_t problems() const;
+  // Why a recipe's section may have more items than it shows. Empty: it has not.
+  std::string why_incomplete(Section section) const;
   const KeyCache& keys() const { return keys_; }
   // Rises whenever the section may have changed.
   std::uint64_t generation(Section section) const {
@@ -61,6 +66,10 @@ class StateCache {
   void decode_queue(const std::string& name, std::int64_t now_ms);
   void decode_election(const std::string& name, std::int64_t now_ms);
   void decode_service(const std::string& name, std::int64_t now_ms);
+  void complete_rollout(summary::Summary& item, std::int64_t now_ms);
+  // Replaces an item whose keys below `prefix` are not visible by a finding that says so.
+  void hide(Section section, const std::string& name, const std::string& prefix);
+  bool is_expected(Section section, const std::string& name) const;
   // Whether an item that has no keys is still shown.
   bool is_retained(Section section, const std::string& name, std::int64_t vacant_since_ms,
                    std::int64_t now_ms);
@@ -69,6 +78,7 @@ class StateCache {
   KeyCache keys_;
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
+  LostInstances lost_instances_;
   std::vector<Finding> findings_;
   // The items that have to be decoded again, and when; 0: at once.
   std::map<std::pair<Section, std::string>, std::int64_t> due_ms_;

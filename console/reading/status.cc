@@ -112,7 +112,7 @@ Names find_vanished(Client& client, const Model& model) {
 Result<void> load_once(Client& client, const Scope& scope, Model& model) {
   Result<Rights> rights = read_rights(client, scope);
   if (!rights) return rights.error();
-  Result<KeyCache> keys = read_recipe_keys(client, rights->reads);
+  Result<KeyCache> keys = read_recipe_keys(client, *rights);
   if (!keys) return keys.error();
   model.cache.load(*std::move(keys));
   model.cache.refresh(session::wall_clock_ms());
@@ -122,7 +122,15 @@ Result<void> load_once(Client& client, const Scope& scope, Model& model) {
 }
 
 Result<std::vector<std::string>> item_names(Client& client, const summary::Recipe& recipe) {
-  if (recipe.names != nullptr) return recipe.names(client);
+  if (recipe.names == nullptr) return read_visible_names(client, recipe);
+  Result<std::vector<std::string>> names = recipe.names(client);
+  const bool lacks_right = !names && names.error().reason == ErrorReason::missing_right;
+  return lacks_right ? read_visible_names(client, recipe) : names;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> read_visible_names(Client& client, const summary::Recipe& recipe) {
   const Section section = section_of(recipe);
   Scope scope;
   // The queues of locks and elections may be anywhere.
@@ -134,8 +142,6 @@ Result<std::vector<std::string>> item_names(Client& client, const summary::Recip
   return names;
 }
 
-}  // namespace
-
 Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions& options) {
   auto cluster = std::async(std::launch::async, [&client] { return read_cluster(client, {}); });
   auto model = std::make_unique<Model>(options.expected);
@@ -143,6 +149,7 @@ Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions
   if (const Result<void> loaded = load_once(client, options.scope, *model)) {
     cache.set_vanished(find_vanished(client, *model));
     cache.set_missing(read_missing_within(client, model->rights.reads));
+    cache.set_lost_instances(read_lost_instances(client, cache.shortages()));
     cache.set_expiries(read_expiries(client, cache.detached_leases(0)));
   } else if (loaded.error().code == Errc::permission_denied) {
     return loaded.error();

@@ -24,7 +24,10 @@ Result<void> watch_status(Client& client, const InformerOptions& options,
                           const std::function<std::string(const Model&)>& format,
                           const std::function<bool(const std::string&)>& show);
 
-// The names of one recipe's items. After timed_out, the reads go on in a thread that cannot be
+// The names of those of a recipe's items that the user may read. Errors: those of a read.
+Result<std::vector<std::string>> read_visible_names(Client& client, const summary::Recipe& recipe);
+
+// The same within a time. After timed_out, the reads go on in a thread that cannot be
 // stopped, so the process must end with std::_Exit(). Errors: also those of a read.
 Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
                                                  Duration timeout);

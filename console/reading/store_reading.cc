@@ -6,10 +6,15 @@
 #include <utility>
 #include <variant>
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509.h>
+
 #include "conclave/client/api_call.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/entries.h"
+#include "conclave/rollout/reporting/kept_services.h"
 #include "conclave/session/await.h"
 #include "conclave/session/wall_clock.h"
 
@@ -25,10 +30,30 @@ bool lacks_right(const Error& error) {
   return error.reason == ErrorReason::missing_right;
 }
 
+// The last common name in a certificate, which a server takes for the user. Empty: it has none.
+std::string common_name_in(const std::string& file) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_file(file.c_str(), "r"), BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
+      input ? PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr) : nullptr, X509_free);
+  std::string name;
+  const X509_NAME* subject = certificate ? X509_get_subject_name(certificate.get()) : nullptr;
+  for (int at = -1;
+       subject != nullptr && (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
+    unsigned char* text = nullptr;
+    const int size =
+        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    if (size >= 0) name.assign(text, text + size);
+    OPENSSL_free(text);
+  }
+  ERR_clear_error();
+  return name;
+}
+
 // Every user may ask for its own roles, and for their permissions.
-Result<Rights> rights_by_roles(Client& client, const CallOptions& options) {
+Result<Rights> rights_by_roles(Client& client, const std::string& user_name,
+                               const CallOptions& options) {
   etcdserverpb::AuthUserGetRequest user;
-  user.set_name(client.options().user);
+  user.set_name(user_name);
   const auto roles = client::call<api::UserGetCall>(client, user, options);
   if (!roles) return roles.error();
   Rights rights;
@@ -47,8 +72,14 @@ Result<Rights> rights_by_roles(Client& client, const CallOptions& options) {
   return Rights{merged(std::move(rights.reads)), merged(std::move(rights.writes))};
 }
 
-// The user of a client certificate does not know its name, and can only try.
-Result<Rights> rights_by_trial(Client& client, const Scope& scope, const CallOptions& options) {
+// Behind a proxy, the store may know the client by another name than that of its certificate. The
+// client can then only try.
+Result<Rights> rights_by_certificate(Client& client, const Scope& scope,
+                                     const CallOptions& options) {
+  if (const std::string name = common_name_in(client.options().tls.cert_file); !name.empty()) {
+    Result<Rights> by_roles = rights_by_roles(client, name, options);
+    if (by_roles || machine::is_transient(by_roles.error().code)) return by_roles;
+  }
   Rights rights;
   for (const KeyRange& range : scope.prefixes.empty() ? recipe_roots() : scope.ranges()) {
     const auto probed = probe_ranges(client, {range}, options);
@@ -243,20 +274,22 @@ Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_t
   const Result<std::int64_t> all = probe_ranges(client, all_keys(), options);
   if (!all && !lacks_right(all.error())) return all.error();
   const bool has_user = !client.options().user.empty();
-  Result<Rights> rights = has_user ? rights_by_roles(client, options) : Rights();
+  Result<Rights> rights =
+      has_user ? rights_by_roles(client, client.options().user, options) : Rights();
   // While authentication is off, the user need not exist, and the roles mean nothing.
   const bool is_by_roles = has_user && rights && (!all || rights->reads_everything());
   if (all && !is_by_roles) rights = Rights{all_keys(), all_keys()};
-  if (!all && !has_user) rights = rights_by_trial(client, scope, options);
+  if (!all && !has_user) rights = rights_by_certificate(client, scope, options);
   if (!rights) return rights;
   return Rights{intersection(rights->reads, wanted), intersection(rights->writes, wanted),
-                is_by_roles ? wanted : scope.browsable_without_login()};
+                is_by_roles ? wanted : scope.browsable_without_login(), wanted};
 }
 
-Result<KeyCache> read_recipe_keys(Client& client, const KeyRanges& ranges,
+Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
                                   const std::stop_token& stop) {
   for (int attempt = 1;; ++attempt) {
-    Result<KeyCache> keys = read_recipe_keys_once(client, ranges, stop);
+    Result<KeyCache> keys = read_recipe_keys_once(client, rights.reads, stop);
+    if (keys) keys->visibility = {rights.reads, rights.scope};
     if (keys || keys.error().code != Errc::compacted || attempt == kReadAttempts) return keys;
   }
 }
@@ -281,6 +314,15 @@ registry::MissingByService read_missing_within(Client& client, const KeyRanges& 
     return !covers(ranges, KeyRange::of_request(registry::service_prefix(service.first), ""));
   });
   return missing;
+}
+
+LostInstances read_lost_instances(Client& client,
+                                  const std::map<std::string, std::int64_t>& shortages) {
+  LostInstances lost;
+  for (const auto& [service, wanted] : shortages) {
+    lost[service] = rollout::find_lost_instances(client, service, wanted);
+  }
+  return lost;
 }
 
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,

@@ -24,13 +24,13 @@ Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_t
 Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
                                   const CallOptions& options);
 
-// The recipes' keys within these ranges, at one revision. No value of users' data is fetched.
+// The recipes' keys that the user may read, at one revision. No value of users' data is fetched.
 //
 // The keys of locks and elections may be anywhere, but each has a lease, so they are found through
 // the list of leases. Walking all keys instead would make etcd before 3.7 load every value. The
 // ranges are walked only if the user may not inspect the leases, or if they have fewer keys than
 // the store has leases. A key that is deleted or moved to another lease meanwhile may be missing.
-Result<KeyCache> read_recipe_keys(Client& client, const KeyRanges& ranges,
+Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
                                   const std::stop_token& stop = {});
 // When these leases expire, in milliseconds since 1970. One that cannot be asked is left out.
 std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
@@ -39,6 +39,10 @@ std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<
 // The missing instances that bridges list, of the services within these ranges. Never fails.
 registry::MissingByService read_missing_within(Client& client, const KeyRanges& ranges);
 
+// For StateCache::shortages(): the instances that those services have lost. Never fails.
+LostInstances read_lost_instances(Client& client,
+                                  const std::map<std::string, std::int64_t>& shortages);
+
 // Errors: permission_denied: name or password is wrong; refused: authentication is off.
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,
                             const std::stop_token& stop = {});
@@ -46,8 +50,8 @@ Result<void> check_password(Client& client, const std::string& user, const std::
 // user. etcd 3.4 has no call that tells this, and later ones tell only root.
 Result<void> check_open_to_all(Client& client, const std::stop_token& stop = {});
 
-// Asks all members at once, never fails, and blocks for 2 s at most in each of three steps. If no
-// endpoint lists the members, they are taken from `before`.
+// Asks all endpoints at once, and then the remaining members. It never fails, and no request takes
+// more than 2 s. If no endpoint lists the members, they are taken from `before`.
 ClusterState read_cluster(Client& client, const ClusterState& before,
                           const std::stop_token& stop = {});
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -20,7 +21,7 @@ namespace conclave::console {
 // What is going on in a store, as plain values. Times are milliseconds since 1970; 0: none.
 
 struct MemberState {
-  // `unknown`: the user may not ask it.
+  // `unknown`: it answers, but does not tell this user its status.
   enum class Role : std::uint8_t { leader, follower, learner, unreachable, unknown };
   std::uint64_t id = 0;
   std::string name{};
@@ -33,6 +34,7 @@ struct MemberState {
   std::int64_t quota_bytes = 0;               // 0: it does not say
   std::vector<client::MemberError> errors{};  // its alarms, and whether its disk hangs
   std::vector<std::string> warnings{};        // such as a certificate that expires soon
+  bool knows_leader = true;
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
@@ -45,6 +47,15 @@ struct ClusterState {
   std::vector<MemberState> members{};  // by name
   std::int64_t revision = 0;
   bool has_leader = false;  // a member says so
+  // The endpoint of this cluster that answered first, and those at which another cluster answers.
+  std::string own_endpoint{};
+  std::vector<std::string> foreign_endpoints{};
+
+  // Whether the state of some member could not be seen.
+  bool is_partly_unknown() const {
+    return members.empty() ||
+           std::ranges::count(members, MemberState::Role::unknown, &MemberState::role) > 0;
+  }
 
   friend bool operator==(const ClusterState&, const ClusterState&) = default;
 };
@@ -55,6 +66,9 @@ struct Names {
   std::vector<std::string> services{};
 };
 
+// The ids of the instances that services have lost, by service.
+using LostInstances = std::map<std::string, std::vector<std::string>>;
+
 // The items of one recipe, by name.
 using Items = std::map<std::string, summary::Summary>;
 
@@ -63,6 +77,10 @@ struct StoreState {
   std::array<Items, kSections> sections{};
   // The items whose keys cannot be decoded, each with the reason.
   std::map<std::pair<Section, std::string>, std::string> unreadable{};
+  // The items that exist or are expected, but whose keys are not all visible.
+  std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
+  // The drains of rollouts under which no upgrade is at work, by service.
+  std::vector<std::pair<std::string, summary::Finding>> left_drains{};
   Names vanished{};                      // that only the store's history has
   registry::MissingByService missing{};  // instances that are gone, but that bridges still hand out
   // Why the store cannot be read. Everything else is then the last known state.

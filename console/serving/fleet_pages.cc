@@ -97,6 +97,7 @@ Json instance_json(const Model& model, const KnownInstance& one) {
           {"state", state_of(one)},
           {"weight", instance.weight},
           {"tags", first_of(instance.tags, 8, label_text)},
+          {"check_failure", label_text(instance.check_failure)},
           {"overridden", one.decided.has_value()},
           {"reason", one.decided ? label_text(one.decided->reason) : ""},
           {"may", may_do(model, drain)},

@@ -206,7 +206,9 @@ Json list_page(const Model& model, const PageQuery& query, Section section) {
   for (const Finding& finding : model.cache.findings()) {
     if (finding.section != section) continue;
     if (finding.is_problem) with_problem.insert(finding.name);
-    if (finding.kind == "unreadable" && unreadable.size() < kRowsInList) {
+    if ((finding.kind == "unreadable" ||
+         (finding.kind == "unknown" && !items.contains(finding.name))) &&
+        unreadable.size() < kRowsInList) {
       unreadable.push_back(finding_json(finding));
     }
   }
@@ -286,6 +288,11 @@ Json frame_state_json(const Model& model) {
               {"limited", model.is_loaded && !sees_all},
               {"trouble", error ? label_text(error->message) : ""},
               {"trouble_since_ms", model.cache.state().error_since_ms}};
+  out["unknown"] = Json::object();
+  for (const auto& [section, recipe] : kRecipes) {
+    const std::string why = model.cache.why_incomplete(section);
+    if (!why.empty()) out["unknown"][std::string(recipe.plural)] = label_text(why);
+  }
   for (std::size_t section = 0; section < kSections; ++section) {
     out["problems"][std::string(name_of(static_cast<Section>(section)))] = problems.at(section);
   }

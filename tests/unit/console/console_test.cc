@@ -56,6 +56,15 @@ TEST(Findings, OfMembers) {
   EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! unavailable", "!a stalled", "!b warning"));
 }
 
+TEST(Findings, OfAMemberThatAloneHasNoRaftLeader) {
+  using Role = MemberState::Role;
+  StoreState now;
+  now.cluster = {.members = {{.name = "a", .role = Role::leader},
+                             {.name = "b", .role = Role::follower, .knows_leader = false}},
+                 .has_leader = true};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("!b cut_off"));
+}
+
 TEST(Findings, OfRolloutsTellAPauseFromAStopAndEndWithSuccess) {
   RolloutState state;
   const auto findings = [&state] {
@@ -140,6 +149,48 @@ TEST(StateCache, WhatHasVanishedIsVacantForAnHourOrAsLongAsItIsExpected) {
   EXPECT_EQ(cache.findings().size(), 3U);
   EXPECT_TRUE(cache.refresh(5 + StateCache::kVacancyMs));
   EXPECT_THAT(briefly(cache.findings()), ElementsAre("!db no_instance"));
+}
+
+TEST(StateCache, ADrainWithoutAPermitIsAProblemIfThePermitIsVisible) {
+  const std::string permit = "+rollout/os/s/h/a";
+  const std::vector<Event> drained{
+      put_at(2, "+svc/web/a/instance", "address=a:1\n"),
+      put_at(3, "+svc/web/b/instance", "address=b:1\n"),
+      put_at(4, "+svc/web/a/override", "status=draining\nhost=a\nowner=rollout os/a\n")};
+  StateCache cache;
+  cache.apply(drained, 1);
+  cache.apply({put_at(5, permit, "token=t\nround=1\nattempt=1\nsince_ms=1\ndrain_host=a\n")}, 1);
+  cache.refresh(1);
+  EXPECT_THAT(cache.findings(), IsEmpty());
+  cache.apply({erase_at(6, permit)}, 2);
+  cache.refresh(2);
+  EXPECT_THAT(briefly(cache.findings()), ElementsAre("!web left_drained"));
+
+  StateCache limited;
+  limited.load({.visibility = {.reads = {KeyRange::of_prefix("+svc/")}}});
+  limited.apply(drained, 1);
+  limited.refresh(1);
+  EXPECT_THAT(briefly(limited.findings()), ElementsAre("web unknown"));
+}
+
+TEST(Findings, OfCandidatesThatCouldNotTakeOver) {
+  ElectionStatus status{.candidates = {{}}, .leader_acts = true};
+  status.candidates[0].contender.position = 1;
+  const auto findings = [&status] {
+    ElectionRecord election;
+    election.update(status, 1);
+    StoreState now;
+    now[Section::elections]["db"] = summarize(std::move(election));
+    return briefly(findings_of(now));
+  };
+  status.absent = {{}};
+  EXPECT_THAT(findings(), ElementsAre("db absent"));
+  status.absent[0].position = 7;
+  status.aside = {{.hindrance = "not healthy"}};
+  status.aside[0].contender.position = 0;
+  EXPECT_THAT(findings(), ElementsAre("!db absent", "!db unfit"));
+  status.pause.emplace();
+  EXPECT_THAT(findings(), ElementsAre("db paused", "db absent", "db unfit"));
 }
 
 TEST(Rights, RangesThatTouchCountAsOne) {

@@ -1,0 +1,230 @@
+"""Status reports nothing that it could not see, and keeps silent about nothing that it could."""
+import json
+import pathlib
+import subprocess
+from typing import Any
+
+from console_rig import ask, fields
+from rig import BIN, PEERS, Process, Rig
+
+# The roles of docs/security.md and docs/production.md.
+ROLES = {
+    "locker": ["readwrite deploy/ --prefix"],
+    "candidate": ["readwrite db/ --prefix"],
+    "database": [f"readwrite {prefix} --prefix" for prefix in ["db/", "+elect/db/", "+svc/db/", "+svc/db-replica/"]],
+    "operator": ["readwrite +rollout/os/ --prefix"],
+    "host": ["read +rollout/os/ --prefix", "write +rollout/os/e +rollout/os/s/p", "write +rollout/os/s/q +rollout/os/x",
+             "write +rollout/os/z/ --prefix", "read +svc/ --prefix"],
+    "backups": ["readwrite +sem/backups/ --prefix", "readwrite +once/report/ --prefix"],
+    "instance": ["readwrite +svc/web/a/ --prefix", "read +elect/ --prefix"],
+}
+
+
+class StatusRig(Rig):
+    program: pathlib.Path = BIN / "conclaved"
+
+    def run_conclave(self, *words: object) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([BIN / "conclave", "--endpoints", self.endpoints, *map(str, words)], cwd=self.folder,
+                              capture_output=True, text=True, timeout=120, check=False)
+
+    def status(self, *flags: object) -> Any:
+        ended = self.run_conclave("status", "-w", "json", *flags)
+        self.assertTrue(ended.stdout, ended.stderr)
+        return json.loads(ended.stdout)
+
+    def findings(self, *flags: object) -> dict[str, str]:
+        """The texts, by "!name kind" for a problem and "name kind" for a notice."""
+        return {f"{'!' * one['problem']}{one['name']} {one['kind']}": one["text"] for one in self.status(*flags)["attention"]}
+
+
+class Roles(StatusRig):
+    def setUp(self) -> None:
+        super().setUp()
+        key = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650"
+        lines = [f"{key} -subj /CN=ca -keyout ca.key -out ca.pem"] + [
+            f"{key} -subj /CN={name} -CA ca.pem -CAkey ca.key -keyout {name}.key -out {name}.pem "
+            "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE" for name in ["nobody", "root", *ROLES]]
+        for line in lines:
+            self.assertEqual(self.start("/usr/bin/openssl", *line.split()).wait(), 0, self.recent())
+        self.endpoints = f"https://127.0.0.1:{self.port()}"
+        self.start(self.program, "--listen-client-urls", self.endpoints, "--advertise-client-urls", self.endpoints,
+                   "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--cert-file", "nobody.pem", "--key-file", "nobody.key",
+                   "--client-cert-auth", "--trusted-ca-file", "ca.pem", "--bcrypt-cost", 4)
+        self.root = self.certificate("root")
+        self.until("a store", lambda: self.conclave(*self.root, "get", "x").wait() == 0)
+        lines = ["user add root:secret", "lock deploy --detach --ttl 600", "semaphore backups --set-limit 1",
+                 "semaphore backups --freeze", "once report --every 1h -- true",
+                 "rollout start os --version 1 --fleet 3 --keep-up web=2", "rollout start other"]
+        for name, grants in ROLES.items():
+            lines += [f"user add {name}:secret", f"role add {name}", f"user grant-role {name} {name}"]
+            lines += [f"role grant-permission {name} {grant}" for grant in grants]
+        for line in [*lines, "auth enable"]:
+            self.do(*self.root, *line.split())
+        for name, status in [("a", "up"), ("b", "up"), ("c", "down")]:
+            self.do(*self.root, "put", f"+svc/web/{name}/instance", fields(address=f"{name}:80", status=status))
+        self.conclave(*self.root, "elect", "db", "10.0.0.7:5432", "--stay", "--on-leader", "true", "--on-demote", "true",
+                      "--register", "db", "--ttl", 60)
+        self.conclave(*self.root, "rollout", "run", "os", "--id", "a", "--state-dir", "a", "--drain-host", "a", "--", "true")
+        self.until("a leader and a waiting host", lambda: (shown := self.status(*self.root))["rollouts"][0]["waiting"] == 1
+                   and [one["name"] for one in shown["services"]] == ["db", "web"])
+
+    def certificate(self, name: str) -> list[str]:
+        return ["--cacert", "ca.pem", "--cert", f"{name}.pem", "--key", f"{name}.key"]
+
+    def test_each_role_is_told_what_it_can_see_and_which_right_it_lacks(self) -> None:
+        expecting = ["--expect-elections", "db", "--expect-services", "web"]
+        hidden = {"!db unknown": "may not read 'db/'", "!web unknown": "may not read '+svc/web/'"}
+        expected: dict[str, tuple[list[str], dict[str, str]]] = {
+            "locker": (["deploy"], hidden),
+            "candidate": (["db"], {"!web unknown": "'+svc/web/'", "db unknown": "may not read '+elect/db/'"}),
+            "database": (["db", "db"], {"!web unknown": "'+svc/web/'"}),
+            "operator": (["os"], {**hidden, "os unknown": "may not read '+svc/web/'"}),
+            "host": (["os", "db", "web"], {"!db unknown": "'db/'", "!os blocked": "web/c is down", "web down": "1 of 3"}),
+            "backups": (["backups", "report"], {**hidden, "!backups frozen": "frozen"}),
+            "instance": ([], {**hidden, "!web unknown": "may not read all of '+svc/web/'"}),
+        }
+        for name, (items, texts) in expected.items():
+            for login in [self.certificate(name), [*self.certificate("nobody"), "--user", f"{name}:secret"]]:
+                with self.subTest(login=login):
+                    shown = self.status(*login)
+                    sections = ["locks", "elections", "semaphores", "rollouts", "jobs", "services"]
+                    self.assertEqual([one["name"] for section in sections for one in shown[section]], items)
+                    found = self.findings(*login, *expecting)
+                    self.assertEqual(found.keys(), texts.keys())
+                    for kind, text in texts.items():
+                        self.assertIn(text, found[kind])
+                    self.assertNotRegex(self.run_conclave(*login, "status").stdout, ": none|no leader|attention\n")
+        operator = self.certificate("operator")
+        self.assertIn("keep-up web=2; unknown", self.output(*operator, "rollout", "status", "os"))
+        listed = self.run_conclave(*operator, "rollout", "status")
+        self.assertEqual((listed.returncode, listed.stdout), (0, "os 1: 0 of 3 done, 1 waiting\n"))
+        self.assertIn("read '+rollout/'", listed.stderr)
+        self.assertIn("--prefixes leaves out '+svc/web/'", self.findings(*self.root, "--prefixes", "+rollout/")["os unknown"])
+
+
+class Rollouts(StatusRig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(self.program)
+
+    def register(self, name: str, *flags: object) -> Process:
+        instance = self.conclave("register", "web", f"{name}:80", "--id", name, *flags)
+        self.until(name, lambda: f"{name}:80" in self.run_conclave("discover", "web", "-w", "addr").stdout)
+        return instance
+
+    def console_shows(self, query: str, text: str) -> None:
+        port = self.port()
+        self.conclave("console", "--listen", f"127.0.0.1:{port}")
+        self.until(text, lambda: text in ask(port, f"/api/page?view={query}")[1])
+
+    def test_a_crashed_instance_that_blocks_a_rollout_is_named(self) -> None:
+        instances = [self.register(name, "--ttl", 2 if name == "c" else 60) for name in "abc"]
+        instances[2].kill()
+        self.until("its end", lambda: "c:80" not in self.output("discover", "web"))
+        self.do("rollout", "start", "os", "--version", 1, "--fleet", 3, "--keep-up", "web=2")
+        blocked = "is blocked by keep-up web=2: only 1 instance would stay up; web/c is gone"
+        self.assertEqual(self.findings(), {"!os blocked": blocked})
+        self.assertIn(blocked, self.run_conclave("rollout", "wait", "os", "--timeout", 0).stderr)
+        self.console_shows("overview", blocked)
+        self.register("c")
+        self.assertEqual(self.findings(), {})
+
+    def test_the_reason_for_a_failing_check_is_shown(self) -> None:
+        (self.folder / "code").write_text("0")
+        self.register("a", "--check", "exit $(cat code)", "--check-interval", "50ms")
+        (self.folder / "code").write_text("7")
+        reason = "the check has ended with 7"
+        self.until("the reason", lambda: reason in self.output("discover", "web"))
+        self.assertEqual(json.loads(self.output("discover", "web", "-w", "json"))["instances"][0]["check_failure"], reason)
+        self.assertIn(f"a: {reason}", self.findings()["!web no_instance"])
+        self.console_shows("service&name=web", f'"check_failure":"{reason}"')
+        (self.folder / "code").write_text("0")
+        self.until("no reason", lambda: "check" not in self.output("discover", "web"))
+
+    def test_a_watch_that_may_only_read_reports_a_canary_that_dies_in_the_soak(self) -> None:
+        for line in ["rollout start os --version 1 --fleet 2 --canary a --soak 3s --recheck --deadline 5s", "user add root:secret",
+                     "user add ann:hidden", "role add reader", "user grant-role ann reader",
+                     "role grant-permission reader read +rollout/os/ --prefix", "auth enable"]:
+            self.do(*line.split())
+        root, ann = ["--user", "root:secret"], ["--user", "ann:hidden"]
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, *ann, "rollout", "watch", "os", output="events")
+
+        def events() -> list[str]:
+            return [line.split()[2].rstrip(":") for line in (self.folder / "events").read_text().splitlines()]
+        self.until("the watch", lambda: "watching os" in self.recent())
+        canary = self.conclave(*root, "rollout", "run", "os", "--id", "a", "--state-dir", "a", "--until", "test ! -e checked && touch checked",
+                               "--", "true")
+        self.until("its success", lambda: "success" in events())
+        canary.kill()
+        waited = self.run_conclave(*ann, "rollout", "wait", "os")
+        self.assertEqual(waited.returncode, 1)
+        self.assertIn("the canary a has failed", waited.stdout)
+        self.assertEqual(self.findings(*ann).keys(), {"!os stopped", "!os recheck_overdue"})
+        self.until("the stop", lambda: "stop" in events())
+        self.do(*root, "rollout", "pause", "os")
+        self.until("the pause", lambda: "pause" in events())
+        self.assertEqual(events(), ["start", "success", "failure", "stop", "pause"])
+
+
+class Clusters(StatusRig):
+    def test_endpoints_in_different_clusters_are_a_problem(self) -> None:
+        endpoints = []
+        for _ in range(2):
+            self.start_store(self.program)
+            self.do("user", "add", "root:secret")
+            endpoints.append(self.endpoints)
+        for login in [[], ["--user", "root:secret"]]:
+            for endpoint in endpoints if login else []:
+                self.do("--endpoints", endpoint, "auth", "enable")
+            self.endpoints = ",".join(endpoints)
+            with self.subTest(login=login):
+                self.assertIn(f"{endpoints[1]} is not in the same cluster as {endpoints[0]}", self.findings(*login)["! split"])
+                warnings = (self.folder / "log").read_text().count("in different clusters")
+                holder = self.conclave(*login, "lock", "deploy")
+                self.until("a warning", lambda: (self.folder / "log").read_text().count("in different clusters") > warnings)
+                holder.terminate()
+                holder.wait()
+
+    def test_a_dead_member_is_a_problem_for_a_user_without_rights(self) -> None:
+        members = self.start_store(self.program, 3)
+        for line in ["user add root:secret", "user add ann:hidden", "auth enable"]:
+            self.do(*line.split())
+        port, member = members.popitem()
+        member.kill()
+        self.until("the store", lambda: self.conclave("--user", "root:secret", "get", "x").wait() == 0)
+        self.until("the problem", lambda: self.findings("--user", "ann:hidden").keys() == {f"!m{port} unreachable"})
+
+    def test_members_that_each_continued_alone_are_a_problem(self) -> None:
+        members = self.start_store(self.program, 2)
+        self.assertEqual(self.findings(), {})
+        self.assertEqual(self.findings("--endpoints", f"{self.endpoints},http://{self.endpoints.split(',')[0]}"), {})
+        for member in members.values():
+            member.kill()
+            member.wait()
+        for port, member in members.items():
+            # etcd would exit if the other member could tell it of its removal.
+            words = list(member.args)
+            words[words.index("--listen-peer-urls") + 1] = f"http://127.0.0.1:{self.port()}"
+            self.start(*words, "--force-new-cluster")
+            self.until("a member", lambda port=port: ask(port, "/health")[0] == 200)
+        self.assertIn("! split", self.findings())
+
+
+class RolesOnEtcd(Roles):
+    program = PEERS / "etcd"
+
+
+class RolloutsOnEtcd(Rollouts):
+    program = PEERS / "etcd"
+
+
+class ClustersOnEtcd(Clusters):
+    program = PEERS / "etcd"
+
+
+class RolesOnCurrentEtcd(Roles):
+    program = PEERS / "etcd-3.7"
+
+
+class ClustersOnCurrentEtcd(Clusters):
+    program = PEERS / "etcd-3.7"
