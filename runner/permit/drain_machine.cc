@@ -235,14 +235,29 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   proceed(clocks.now);
 }
 
+// A host that shares its user with its candidate may read that one election, which usually has the
+// name of the service that it registers.
+void DrainMachine::drop_source() {
+  const bool is_root = sources_.at(paged_source_).prefix == election::kElectionsRoot;
+  sources_.erase(sources_.begin() + static_cast<std::ptrdiff_t>(paged_source_));
+  // The ids of the watches are the indices of their sources.
+  for (Source& source : sources_) source.is_watched = false;
+  if (!is_root) return;
+  if (drains()) {
+    note("an election may not learn of this drain; " +
+             right_text("read", std::string(election::kElectionsRoot)),
+         true);
+  }
+  for (const std::string& service : survey_.elected_services()) {
+    const std::string root = election::Keys(service).root;
+    sources_.push_back({root, root});
+  }
+}
+
 // Leaves out the part that the user has no right to, if the upgrade can go on without it.
 bool DrainMachine::bears_refusal(Request request) {
-  if (request == Request::page && sources_.at(paged_source_).prefix == election::kElectionsRoot) {
-    if (drains()) {
-      note("elections do not learn of this drain; " + right_text("read", sources_.back().prefix),
-           true);
-    }
-    sources_.pop_back();
+  if (request == Request::page && paged_source_ > 0) {
+    drop_source();
     return true;
   }
   if (request != Request::target && request != Request::write) return false;

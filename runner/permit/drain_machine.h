@@ -107,6 +107,7 @@ class DrainMachine {
   void send(Instant now, Request request, Txn txn);
   void read_target(Instant now, Request request, const DrainTarget& target);
   void watch_sources();
+  void drop_source();
   bool bears_refusal(Request request);
   void on_fenced(const TxnResult& answer);
   void on_page(const GetResult& page);

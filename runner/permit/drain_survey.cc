@@ -18,6 +18,13 @@ DrainTarget target_of(const std::string& service, const std::string& id) {
   return {.key = registry::override_key(service, id), .instance = {.service = service, .id = id}};
 }
 
+// Empty unless the instance may be a follower; see leader_key_for().
+std::string elected_service_of(const registry::EntryName& instance) {
+  const std::string& service = instance.service;
+  if (!service.ends_with(kReplicaSuffix)) return "";
+  return service.substr(0, service.size() - kReplicaSuffix.size());
+}
+
 }  // namespace
 
 std::string DrainTarget::text() const {
@@ -28,6 +35,12 @@ void DrainSurvey::take(const KeyValue& kv) {
   if (kv.key.starts_with(election::kElectionsRoot)) return take_of_election(kv);
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   if (!name) return;
+  if (registry::is_leader_on(*name, kv, drain_.host)) elected_services_.insert(name->service);
+  if (const std::string service = elected_service_of(*name); !service.empty()) {
+    const bool is_here = registry::is_instance_on(*name, kv, drain_.host) ||
+                         registry::host_mark_of(kv).host == drain_.host;
+    if (is_here) elected_services_.insert(service);
+  }
   if (name->kind == registry::EntryName::Kind::override_) {
     take_drains(target_of(name->service, name->id), kv);
   } else if (wanted_ == Wanted::in_service) {
@@ -102,10 +115,8 @@ void DrainSurvey::add(DrainTarget target) {
 }
 
 std::string leader_key_for(const registry::EntryName& instance) {
-  std::string_view service = instance.service;
-  if (!service.ends_with(kReplicaSuffix)) return "";
-  service.remove_suffix(kReplicaSuffix.size());
-  return registry::instance_key(service, "leader");
+  const std::string service = elected_service_of(instance);
+  return service.empty() ? "" : registry::instance_key(service, "leader");
 }
 
 }  // namespace conclave::runner

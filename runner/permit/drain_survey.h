@@ -51,6 +51,8 @@ class DrainSurvey {
   // The services whose election this machine has been seen to lead. A drain would also hide the
   // next leader, so their shared entries are no targets.
   const std::vector<std::string>& led_services() const { return led_services_; }
+  // The services for which the machine seems to have a candidate, whatever is wanted.
+  const std::set<std::string>& elected_services() const { return elected_services_; }
 
  private:
   void take_instance(const registry::EntryName& name, const KeyValue& kv);
@@ -66,6 +68,7 @@ class DrainSurvey {
   bool has_own_drain_ = false;
   std::vector<DrainTarget> targets_{};
   std::vector<std::string> led_services_{};
+  std::set<std::string> elected_services_{};
   // Candidates with the machine's host name count only in elections where no VALUE names the
   // machine.
   std::vector<DrainTarget> namesakes_{};

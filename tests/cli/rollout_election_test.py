@@ -118,6 +118,14 @@ class OnConclaved(Fleet):
         self.ends(self.upgrade(1, NOTE, "--user", "host:secret"))
         self.assertEqual(self.output("--user", "root:secret", "elect", "db", "--leader"), "127.0.0.2:5432\n")
 
+        # A host that shares its user with its candidate needs no further right.
+        as_root("role", "revoke-permission", "host", "+elect/", "--prefix")
+        for prefix in ("+elect/db/", "+svc/db-replica/"):
+            as_root("role", "grant-permission", "host", "readwrite", prefix, "--prefix")
+        self.ends(self.upgrade(2, NOTE, "--user", "host:secret"))
+        self.assertEqual(self.output("--user", "root:secret", "elect", "db", "--leader"), "127.0.0.1:5432\n")
+        self.assertEqual(self.output("--user", "root:secret", "get", "--prefix", "+elect/db/s/drain/"), "")
+
 
 class OnEtcd(OnConclaved):
     store = PEERS / "etcd"
