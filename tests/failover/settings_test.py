@@ -167,8 +167,9 @@ class Settings(Hooks):
         self.follow(old, new)
         self.assertEqual(old.saved() + new.saved(), [])
 
-    def hold_up_replay(self, statement: str) -> list[Server]:
-        leader, replica = self.group(2, "max_standby_streaming_delay = -1", "max_connections = 6", "superuser_reserved_connections = 0")
+    def hold_up_replay(self, statement: str, *settings: str) -> list[Server]:
+        leader, replica = self.group(2, "max_standby_streaming_delay = -1", "max_connections = 6",
+                                     "superuser_reserved_connections = 0", *settings)
         leader.sql("INSERT INTO writes VALUES (1), (2)")
         self.until("the rows", lambda: rows(replica) == ["1", "2"])
         report = self.enterContext(contextlib.closing(replica.connect()))
@@ -197,7 +198,7 @@ class Settings(Hooks):
         self.assertIn("ends 1 sessions", self.follow(replica, leader))
 
     def test_a_snapshot_does_not_hold_up_the_promotion(self) -> None:
-        self.assert_takes_over(*self.hold_up_replay("VACUUM writes"))
+        self.assert_takes_over(*self.hold_up_replay("VACUUM writes", "track_activities = off"))
 
     def test_a_full_replica_is_promoted_despite_a_query(self) -> None:
         leader, replica = self.hold_up_replay("VACUUM writes")

@@ -15,7 +15,7 @@ QUIET_S=5
 REPLAY_IS_BLOCKED="EXISTS (SELECT FROM pg_stat_activity startup WHERE backend_type = 'startup' AND $STARTUP_WAITS_FOR_QUERY
   AND current_setting('max_standby_streaming_delay')::interval NOT BETWEEN '0 s' AND '30 s'
   AND coalesce(pg_last_xact_replay_timestamp(), '-infinity') < now() - interval '10 s'
-  AND EXISTS (SELECT FROM pg_stat_activity WHERE xact_start < now() - interval '10 s'))"
+  AND EXISTS (SELECT FROM pg_stat_activity WHERE xact_start < now() - interval '10 s' OR state = 'disabled'))"
 
 # Nobody reads a slot on a former primary. On the primary, a consumer may be away until its WAL exceeds the usual amount.
 # Only PostgreSQL 17 has the column `synced`, which marks its own copies of the primary's slots.
@@ -50,7 +50,7 @@ end_conflicting_sessions() {
                  AND session.backend_type = 'client backend' AND session.pid <> pg_backend_pid()
                  AND CASE startup.wait_event_type WHEN 'Lock' THEN session.pid IN (SELECT held.pid FROM pg_locks held
                        JOIN pg_locks wanted USING (database, relation) WHERE wanted.pid = startup.pid AND NOT wanted.granted)
-                     ELSE session.xact_start IS NOT NULL END" 2> /dev/null) || return
+                     ELSE session.state <> 'idle' END" 2> /dev/null) || return
   [[ $count == 0 ]] || say "ends $count sessions that hold up the replay"
 }
 
