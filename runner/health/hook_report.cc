@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "conclave/base/text/display.h"
@@ -95,9 +96,16 @@ HookReport ReportFile::take() {
 void ReportFile::read_new_lines() {
   // The hook guardian has deadlines to keep, however much a hook writes.
   constexpr off_t kBacklogBytesMax = 65536;
-  const off_t end = ::lseek(file_.get(), 0, SEEK_END);
-  // A hook that writes with > in the place of >> empties the file.
-  if (end < offset_) offset_ = 0;
+  struct stat status {};
+  if (::fstat(file_.get(), &status) != 0) return;
+  const off_t end = status.st_size;
+  const decltype(written_at_) written_at(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
+  const bool is_written = std::exchange(written_at_, written_at) != written_at;
+  // A hook that writes with > in the place of >> replaces the lines, perhaps by the same ones.
+  if (end < offset_ || (end == offset_ && is_written)) {
+    offset_ = 0;
+    buffer_.take_rest();
+  }
   offset_ = std::max(offset_, end - kBacklogBytesMax);
   if (end <= offset_) return;
   std::string bytes(static_cast<std::size_t>(end - offset_), '\0');

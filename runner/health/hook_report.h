@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -64,6 +65,7 @@ class ReportFile {
   UniqueFd file_;
   std::string path_ = "/dev/null";
   off_t offset_ = 0;
+  std::pair<std::int64_t, std::int64_t> written_at_{};  // seconds and nanoseconds
   LineBuffer buffer_;
   HookReport report_;
 };

@@ -96,4 +96,14 @@ std::string why_cannot_start(const std::string& program) {
                                 : "";
 }
 
+// The shell runs a file whose first bytes are not "#!" as a script of its own.
+std::string why_may_misbehave(const std::string& path) {
+  const std::string line = first_line_of(path);
+  if (line.starts_with("\xef\xbb\xbf")) return "begins with a byte order mark, so /bin/sh runs it";
+  const bool is_shell_text = !line.starts_with("#!") && line.find('\0') == line.npos;
+  return is_shell_text && line.ends_with('\r')
+             ? "has Windows line ends (CRLF), which the shell takes for a part of each line"
+             : "";
+}
+
 }  // namespace conclave::runner

@@ -16,5 +16,7 @@ std::optional<std::string> program_of(const std::string& line);
 
 // Why the program certainly cannot start, as "has Windows line ends (CRLF)". Empty: it may start.
 std::string why_cannot_start(const std::string& program);
+// What a Windows editor has done to a script that starts all the same. Empty: nothing.
+std::string why_may_misbehave(const std::string& path);
 
 }  // namespace conclave::runner

@@ -11,6 +11,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/base/text/text.h"
+#include "conclave/runner/hooks/hook_file.h"
 
 namespace conclave::runner {
 namespace {
@@ -77,9 +78,16 @@ void warn_of_misspelt(const HookFolder& folder, std::vector<std::string>& warnin
        each.increment(error)) {
     const std::string file = each->path().filename();
     const std::string_view meant = hook_meant_by(file);
-    if (meant.empty() || meant == file || folder.has(meant)) continue;
-    warnings.push_back(each->path().string() + " is no hook, and does not run; did you mean " +
-                       std::string(meant) + "?");
+    const std::string text = each->path().string() + " is no hook, and does not run";
+    if (!meant.empty() && meant != file && !folder.has(meant)) {
+      warnings.push_back(text + "; did you mean " + std::string(meant) + "?");
+    }
+    // A name such as on-leader-notify is that of a helper.
+    const auto is_helper_of = [&](const auto& hook) { return file.starts_with(hook.first); };
+    if (meant.empty() && (file.starts_with("on-") || file.starts_with("on_")) &&
+        std::ranges::none_of(folder.files, is_helper_of)) {
+      warnings.push_back(text + "; the hooks are " + joined(kHookNames, ", "));
+    }
   }
 }
 
@@ -133,7 +141,13 @@ Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
     });
     all.folders.push_back(*std::move(folder));
   }
-  for (const HookFolder& folder : all.folders) warn_of_misspelt(folder, all.warnings);
+  for (const HookFolder& folder : all.folders) {
+    warn_of_misspelt(folder, all.warnings);
+    for (const auto& [hook, file] : folder.files) {
+      const std::string doubt = why_may_misbehave(file);
+      if (!doubt.empty()) all.warnings.push_back(std::string(file).append(" ").append(doubt));
+    }
+  }
   return all;
 }
 

@@ -23,7 +23,7 @@ struct HookFolder {
 
 struct HookFolders {
   std::vector<HookFolder> folders{};
-  std::vector<std::string> warnings{};  // about misspelt hooks, and folders that are not used
+  std::vector<std::string> warnings{};  // about doubtful files, and folders that are not used
 
   // Errors: invalid_argument: the last folder has no hooks, or has one that is not executable.
   static Result<HookFolders> read(const std::vector<std::string>& paths);

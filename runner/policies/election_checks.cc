@@ -94,6 +94,7 @@ void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) 
     lock.unlock();
     round.answer = monitor.ask(expected.role, expected.leader, request_.check.timeout, stop);
     lock.lock();
+    if (stop.stop_requested()) break;
     if (gives_position) unranked_ = round;
     // The extra questions for a position must not make --fall count faster.
     if (round.asked_at >= check_at) {
@@ -162,15 +163,22 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
     std::stop_source round = rank_round_ = std::stop_source();
     const std::uint64_t serial = rank_serial_;
     const std::stop_callback with_thread(stop, [&round] { round.request_stop(); });
-    const std::optional<std::int64_t> position =
-        has_monitor ? await_position(lock, line_ended_at, answered != serial, round.get_token())
-                    : std::nullopt;
+    std::optional<MonitorAnswer> answer =
+        has_monitor ? await_answer(lock, line_ended_at, answered != serial, round.get_token())
+                    : MonitorAnswer();
     const Variables environment = variables();
     lock.unlock();
     if (round.stop_requested()) continue;
-    Result<std::int64_t> number = position.value_or(0);
-    if (!position) {
+    Result<std::int64_t> number = answer ? answer->position.value_or(0) : 0;
+    if (!answer || !answer->position) {
       number = number_in(line.run(request_.check.timeout, round.get_token(), environment));
+      if (!number && !answer) {
+        // A service without a free connection answers only the monitor, which may be done by now.
+        lock.lock();
+        answer = await_answer(lock, line_ended_at, /*is_urgent=*/true, round.get_token());
+        lock.unlock();
+        if (answer && answer->position) number = *answer->position;
+      }
       line_ended_at = BootClock::now();
     }
     if (round.stop_requested()) continue;
@@ -180,9 +188,9 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
   }
 }
 
-std::optional<std::int64_t> ElectionChecks::await_position(std::unique_lock<std::mutex>& lock,
-                                                           Instant since, bool is_urgent,
-                                                           const std::stop_token& stop) {
+std::optional<MonitorAnswer> ElectionChecks::await_answer(std::unique_lock<std::mutex>& lock,
+                                                          Instant since, bool is_urgent,
+                                                          const std::stop_token& stop) {
   const auto is_fresh = [&, serial = rank_serial_] {
     return unranked_ && unranked_->rank_serial == serial && unranked_->asked_at >= since;
   };
@@ -190,7 +198,7 @@ std::optional<std::int64_t> ElectionChecks::await_position(std::unique_lock<std:
       is_urgent ? monitor_has_answered_.wait_for(lock, stop, kUrgentAnswerTimeout, is_fresh)
                 : monitor_has_answered_.wait(lock, stop, is_fresh);
   if (!has_answer) return std::nullopt;
-  return std::exchange(unranked_, std::nullopt).value().answer.position;
+  return std::exchange(unranked_, std::nullopt).value().answer;
 }
 
 }  // namespace conclave::runner

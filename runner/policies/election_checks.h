@@ -61,9 +61,10 @@ class ElectionChecks {
   // Adds the outcome to `report`, and lowers `serial` to that of the expectation that was checked.
   void check(Watch& watch, HookReport& report, std::uint64_t& serial, const std::stop_token& stop);
   void repeat_ranking(ShellLine& line, bool has_monitor, const std::stop_token& stop);
-  // The monitor's position, if it was asked since `since` and since the latest read_rank_now().
-  std::optional<std::int64_t> await_position(std::unique_lock<std::mutex>& lock, Instant since,
-                                             bool is_urgent, const std::stop_token& stop);
+  // The monitor's answer to a question that was asked since `since`, and since the latest
+  // read_rank_now(). nullopt: a stop was requested, or an urgent answer has not come in time.
+  std::optional<MonitorAnswer> await_answer(std::unique_lock<std::mutex>& lock, Instant since,
+                                            bool is_urgent, const std::stop_token& stop);
   Variables variables() const;  // needs the mutex
 
   const ElectionRequest& request_;

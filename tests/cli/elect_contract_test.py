@@ -132,6 +132,13 @@ class OnConclaved(Folders):
         self.rounds_pass(B, 60)
         self.assertEqual(self.events(f"{A} demote"), [])
 
+    def test_a_slow_monitor_gives_the_position_if_no_new_connection_is_accepted(self) -> None:
+        folder = self.monitored('while read -r _; do sleep 0.4; echo ok 4711; done')
+        self.write(f"{folder}/priority-from", "#!/bin/sh\nsleep 3; exit 1\n")
+        self.campaign(A, "--hooks", folder, "--check-timeout", "60s", "--check-interval", "100ms")
+        self.lists("4711")
+        self.assertNotIn("ranking last", self.logged())
+
     def test_a_monitor_ends_with_its_candidate(self) -> None:
         folder = self.monitored('sleep 600 & echo $! > "$CONCLAVE_VALUE.pid"\n' + MONITOR)
         for value, process, how in zip((A, B), self.two(folder), (signal.SIGKILL, signal.SIGTERM)):
@@ -166,6 +173,12 @@ class OnConclaved(Folders):
         self.remove("works")
         self.sees(f"{A} demote")
         self.logs("--on-leader was cut short after 2s without progress; --hook-timeout sets that limit: redo is stuck")
+
+    def test_progress_counts_if_it_replaces_the_report(self) -> None:
+        work = 'for _ in 1 2 3 4 5 6 7 8 9 10; do echo progress > "$CONCLAVE_REPORT"; sleep 0.4; done'
+        self.campaign(A, "--on-leader", work, "--hook-timeout", "3s")
+        self.serves("db", A)
+        self.assertNotIn("cut short", self.logged())
 
     def test_a_demotion_is_told_its_reason(self) -> None:
         folder = self.database(on_demote='echo "$CONCLAVE_VALUE because $CONCLAVE_REASON" >> events', check="sh hook check")
@@ -210,13 +223,18 @@ class OnConclaved(Folders):
     def test_hooks_that_cannot_start_or_are_misspelt_get_a_warning(self) -> None:
         folder = self.hooks(on_leader="sh hook lead")
         self.write(f"{folder}/on_demote", "")
+        self.write(f"{folder}/on-stop", "")
         self.write(f"{folder}/on-leader.orig", "")
+        self.write(f"{folder}/on-leader-notify", "")
+        self.write(f"{folder}/check", "true \r\n")
         self.write(f"{folder}/on-follower", "#!/usr/bin/env no-such-shell\n")
         self.campaign(A, "--hooks", folder)
         self.serves("db", A)
         self.assertIn("on_demote is no hook, and does not run; did you mean on-demote?", self.logged())
         self.assertIn("on-follower needs the interpreter no-such-shell, which is missing", self.logged())
-        self.assertNotIn(".orig", self.logged())
+        self.assertIn("on-stop is no hook", self.logged())
+        self.assertIn("check has Windows line ends", self.logged())
+        self.assertEqual(self.logged().count("is no hook"), 2)
 
     def problems(self) -> str:
         return self.ask("status").stdout
