@@ -34,6 +34,7 @@ void SnapshotReader::read(Instant now) {
   reading_ = true;
   retry_at_ = Instant::max();
   queue_.reset();
+  unconfirmed_.reset();
   watched_revision_ = 0;
   actions_.emplace_back(machine::SendGet{++request_,
                                          session::read_queue(name_, SortOrder::ascending, 0),
@@ -51,13 +52,19 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
     if (machine::is_transient(error.code) || machine::is_revision_gone(error)) return {};
     return error;
   }
+  if (unconfirmed_) {
+    const bool is_same =
+        std::ranges::equal(answer->kvs, queue_.value().kvs, {}, &KeyValue::key, &KeyValue::key);
+    is_same ? finish(now, std::exchange(unconfirmed_, std::nullopt).value()) : read(now);
+    return {};
+  }
   if (queue_) {
-    finish(now, answer->kvs);
+    join(now, answer->kvs);
     return {};
   }
   queue_ = *answer;
   if (!with_entries_) {
-    finish(now, {});
+    finish(now, Snapshot::of(keys_, answer->revision, answer->kvs, {}));
     return {};
   }
   Get get{.key = keys_.root, .range_end = prefix_end(keys_.root), .revision = answer->revision};
@@ -66,9 +73,26 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
   return {};
 }
 
-void SnapshotReader::finish(Instant now, const std::vector<KeyValue>& own_kvs) {
-  const std::int64_t revision = queue_.value().revision;
-  snapshot_ = Snapshot::of(keys_, revision, queue_.value().kvs, own_kvs);
+// If the store was wiped between the two halves, the second lacks the entries of the first. Their
+// candidates would pass for foreign ones, whom others follow without waiting for a promotion. So a
+// key of our form without an entry counts only once the queue has been read a second time.
+void SnapshotReader::join(Instant now, const std::vector<KeyValue>& own_kvs) {
+  const GetResult& queue = queue_.value();
+  Snapshot snapshot = Snapshot::of(keys_, queue.revision, queue.kvs, own_kvs);
+  const bool lacks_entry = std::ranges::any_of(snapshot.queue, [&](const Place& place) {
+    return !place.entry && !keys_.entry_of(place.kv.key).empty();
+  });
+  if (!lacks_entry) return finish(now, std::move(snapshot));
+  unconfirmed_ = std::move(snapshot);
+  Get get = session::read_queue(name_, SortOrder::ascending, 0);
+  get.revision = queue.revision;
+  actions_.emplace_back(
+      machine::SendGet{++request_, std::move(get), now + machine::kRequestTimeout});
+}
+
+void SnapshotReader::finish(Instant now, Snapshot snapshot) {
+  const std::int64_t revision = snapshot.revision;
+  snapshot_ = std::move(snapshot);
   reading_ = false;
   const std::array<const std::string*, kWatches> prefixes{&keys_.signals, &keys_.queue,
                                                           &keys_.entries};

@@ -63,7 +63,8 @@ class SnapshotReader {
 
  private:
   void read(Instant now);
-  void finish(Instant now, const std::vector<KeyValue>& own_kvs);
+  void join(Instant now, const std::vector<KeyValue>& own_kvs);
+  void finish(Instant now, Snapshot snapshot);
   bool is_wanted(std::size_t watch) const { return watch < static_cast<std::size_t>(interest_); }
 
   std::string name_;
@@ -74,8 +75,9 @@ class SnapshotReader {
   std::optional<Snapshot> snapshot_;
   std::uint64_t request_ = 0;
   bool reading_ = false;
-  std::optional<GetResult> queue_;     // the first half of the read
-  std::int64_t watched_revision_ = 0;  // the latest revision that a watch has reported
+  std::optional<GetResult> queue_;       // the first half of the read
+  std::optional<Snapshot> unconfirmed_;  // both halves, while the first is read again
+  std::int64_t watched_revision_ = 0;    // the latest revision that a watch has reported
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
   std::vector<Action> actions_;
