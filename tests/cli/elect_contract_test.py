@@ -241,7 +241,7 @@ class OnConclaved(Folders):
 
     def test_status_shows_a_warning_for_as_long_as_a_hook_repeats_it(self) -> None:
         self.two(self.monitored(on_follower=f"[ ! -e full ] || {{ echo error no room for a clone {REPORT}; exit 1; }}"))
-        self.assertIn("Nothing needs attention", self.problems())
+        self.until("no problem", lambda: "Nothing needs attention" in self.problems())
         for lines, shown in (("warning a slot keeps WAL", f"has a warning from {B}: a slot keeps WAL"),
                              ("leader-unreachable", f"{B} cannot connect to {A}")):
             self.write(f"{B}.answer", f"{lines}\nok 5\n")
