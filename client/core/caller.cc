@@ -75,6 +75,7 @@ Caller::Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random&
 
 Caller::~Caller() {
   for (const auto& [id, call] : calls_) cancel_waits(call);
+  for (const auto& [attempt, timer] : overtaken_) executor_->cancel(timer);
 }
 
 void Caller::cancel_waits(const Call& call) {
@@ -170,10 +171,23 @@ bool Caller::is_stall(const Attempt& attempt) const {
   return executor_->now() - attempt.began >= kStallTime;
 }
 
+void Caller::await_overtaken(CallId id, const Attempt& attempt) {
+  if (is_stall(attempt)) return endpoints_->stalled(attempt.endpoint);
+  const std::pair key(id, attempt.number);
+  overtaken_[key] =
+      executor_->run_at(attempt.began + kStallTime, [this, key, endpoint = attempt.endpoint] {
+        overtaken_.erase(key);
+        endpoints_->stalled(endpoint);
+      });
+}
+
 void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
                       std::string_view reply) {
   const auto found = calls_.find(id);
-  if (found == calls_.end()) return;
+  if (found == calls_.end()) {
+    if (const auto late = overtaken_.extract({id, number})) executor_->cancel(late.mapped());
+    return;
+  }
   Call& call = found->second;
   const auto sent = std::ranges::find(call.under_way, number, &Attempt::number);
   if (sent == call.under_way.end()) return;
@@ -185,10 +199,8 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
       verdict.error(describe(status, endpoints_->name(attempt.endpoint), call.request.method));
   switch (verdict.fate) {
     case Fate::succeeded:
-      // Move the streams off any endpoint that has left its attempt unanswered for kStallTime.
-      for (const Attempt& other : std::exchange(call.under_way, {})) {
-        if (is_stall(other)) endpoints_->stalled(other.endpoint);
-      }
+      // Move the streams off any endpoint that leaves its attempt unanswered for kStallTime.
+      for (const Attempt& other : std::exchange(call.under_way, {})) await_overtaken(id, other);
       return finish(id, std::string(reply));
     case Fate::refused:
       return finish(id, std::move(error));

@@ -2,11 +2,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/random.h"
@@ -113,6 +115,7 @@ class Caller {
   void send(CallId id, Endpoints::Index endpoint);
   void silent(CallId id);
   bool is_stall(const Attempt& attempt) const;
+  void await_overtaken(CallId id, const Attempt& attempt);
   void answered(CallId id, std::size_t number, const CallStatus& status, std::string_view reply);
   void token_rejected(CallId id, const Attempt& attempt, Error error);
   void retry_or_fail(CallId id, Endpoints::Index failed, Error error);
@@ -134,6 +137,9 @@ class Caller {
 
   std::unordered_map<CallId, Call> calls_;
   CallId next_call_ = 1;
+  // The unanswered attempts of calls that another endpoint has answered, by call and number. Each
+  // has the timer after which its endpoint counts as stalled.
+  std::map<std::pair<CallId, std::size_t>, Executor::TimerId> overtaken_;
 
   std::string token_;
   std::string accepted_password_;  // by the last login that succeeded

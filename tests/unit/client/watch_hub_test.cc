@@ -296,6 +296,22 @@ TEST_F(WatchHubTest, LeavesAnEndpointThatStalledACall) {
   create(6, 5);
 }
 
+TEST_F(WatchHubTest, LeavesAnEndpointThatNeverAnswersAnOvertakenRead) {
+  open({"a:1", "b:1"});
+  const auto watched = watch("x");
+  create(0, 5);
+  std::optional<Result<GetResult>> got;
+  core_->get({.key = "k"}, in(4 * kSecond), into(got));
+  executor_.advance(std::chrono::milliseconds(600));
+  const auto unanswered = network_.take_call();
+  network_.take_call().answer({}, etcdserverpb::RangeResponse().SerializeAsString());
+  executor_.run();
+  ASSERT_TRUE(got && *got);
+  EXPECT_EQ(network_.stream().endpoint, "a:1") << "it may only be slow";
+  executor_.advance(std::chrono::milliseconds(600));
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+}
+
 TEST_F(WatchHubTest, PausesWhileNobodyCanBeReached) {
   open({"a:1", "b:1"});
   const auto watched = watch("x");
