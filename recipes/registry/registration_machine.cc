@@ -8,6 +8,11 @@
 namespace conclave::registry {
 namespace {
 
+// Requests keep coming until the store knows that they should stop, and the member in use may have
+// fallen silent. So the first attempt to say so is given up early, and the next goes to another
+// member. Each write compares the key, so it does no harm if both arrive.
+constexpr Duration kUrgentTimeout = std::chrono::milliseconds(600);
+
 machine::FollowOptions both_keys_of(const Instance& instance) {
   auto options = machine::FollowOptions::of_prefix(instance_prefix(instance.service, instance.id));
   options.retries_refusals = true;
@@ -112,11 +117,17 @@ void RegistrationMachine::act(Instant now) {
     if (std::optional<Txn> txn = leaving_ ? withdrawal() : announcement()) {
       asking_ = true;
       asked_at_ = own_revision_;
-      actions_.emplace_back(
-          machine::SendTxn{++request_, std::move(*txn), now + machine::kRequestTimeout});
+      const Duration timeout = is_urgent() ? kUrgentTimeout : machine::kRequestTimeout;
+      actions_.emplace_back(machine::SendTxn{++request_, std::move(*txn), now + timeout});
     }
   }
   report();
+}
+
+bool RegistrationMachine::is_urgent() const {
+  if (problem_ || (!leaving_ && gets_requests(wanted_, decided_))) return false;
+  const std::optional<Instance> stored = stored_instance();
+  return stored && gets_requests(*stored, decided_);
 }
 
 std::optional<Txn> RegistrationMachine::announcement() {

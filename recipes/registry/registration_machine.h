@@ -67,6 +67,8 @@ class RegistrationMachine final
   void learn_own(const KeyValue* kv, std::int64_t revision);
 
   void act(Instant now);
+  // Whether the next transaction is the first attempt to stop the requests.
+  bool is_urgent() const;
   std::optional<Txn> announcement();
   std::optional<Txn> withdrawal();
   Txn write(const Instance& instance, LeaseId lease, std::vector<OtherForm> forms);

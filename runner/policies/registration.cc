@@ -54,10 +54,16 @@ class RegistrationPolicy {
           drained_at = BootClock::now();  // a second signal ends the draining
         } else {
           checks = {};
-          drained_at = drain();
+          begin_drain();
         }
       }
+      if (announces_until_ && (registration_.state() != RegistrationState::pending ||
+                               BootClock::now() >= *announces_until_)) {
+        drained_at = std::min(drained_at, BootClock::now() + drain_time_);
+        announces_until_.reset();
+      }
       if (BootClock::now() >= drained_at) {
+        announces_until_.reset();
         if (command == nullptr) return {};
         command->pass_signal(asked_to_end);
         drained_at = Instant::max();
@@ -95,15 +101,14 @@ class RegistrationPolicy {
     } while (sleep_for(pace_.interval, stop));
   }
 
-  // Announces that the instance is draining. Returns the time at which its last requests should
-  // have arrived.
-  Instant drain() {
+  // Clients send new requests until the store has the new status, so the drain time begins then.
+  // The wait for the store is long enough to get past a silent member, even the Raft leader.
+  void begin_drain() {
+    announces_until_ = BootClock::now() + (drain_time_.count() > 0 ? 4s : 1s);
     static_cast<void>(registration_.set_status(InstanceStatus::draining));
     if (drain_time_.count() > 0)
       tell(name_ + " drains for " + std::to_string(drain_time_.count()) + " ms");
-    // Clients send new requests until the store has the new status.
     static_cast<void>(registration_.wait({}, BootClock::now() + 1s));
-    return BootClock::now() + drain_time_;
   }
 
   // Reports each state once, and "pending" only if it lasts for 2 s.
@@ -135,6 +140,7 @@ class RegistrationPolicy {
   std::string name_;
   CheckOptions::Pace pace_;
   std::chrono::milliseconds drain_time_;
+  std::optional<Instant> announces_until_;  // set while the drain waits for the store
   RegistrationState told_ = RegistrationState::pending;
   std::optional<Instant> pending_since_;
   bool told_pending_ = false;
