@@ -27,6 +27,7 @@ inline DirectoryOptions directory_options(const Arguments& arguments) {
   options.open_timeout = arguments.duration("command-timeout");
   if (arguments.has("copy")) options.copy = arguments.text("copy");
   options.keep_for = arguments.duration("keep-missing");
+  options.is_for_gateway = true;
   return options;
 }
 

@@ -118,6 +118,7 @@ Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
   config.publish_interval = Timeout(options.publish_interval).length();
   config.keep = {options.keep_percent, options.keep_min, Timeout(options.keep_for).length()};
   config.selector = options.selector;
+  config.is_for_gateway = options.is_for_gateway;
   return config;
 }
 

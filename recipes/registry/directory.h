@@ -48,6 +48,12 @@ struct DirectoryOptions {
 
   // The views have only the instances that match. The rule above counts all of a service.
   InstanceSelector selector{};
+
+  // Set this in a process that routes many clients' requests, at some cost to the store. The
+  // directory then asks the store every second instead of every five, and so leaves a silent member
+  // sooner. If it follows one service, it also reads the others while instances are missing, and
+  // drops those whose address another service has got.
+  bool is_for_gateway = false;
 };
 
 struct DirectoryStatus {
@@ -67,7 +73,7 @@ struct DirectoryStatus {
 // service, as they announce it with a Registry (registry.h).
 //
 // Promises: each view is the store's registry at one revision, except for instances that are
-// `missing`, and views follow each other in the order of revisions. A lost connection costs nothing
+// `missing` and for those that a backup has brought back after they had left. Views follow each other in the order of revisions. A lost connection costs nothing
 // but time; what happened meanwhile comes later, or the registry is read again if the store has
 // compacted it, or was restored from a backup. While the store is away the last view stays, and
 // status() tells its age. Keys that cannot be read are left out and named in unreadable().

@@ -32,6 +32,10 @@ struct PlantedBugs {
   bool believe_restore = false;
   // A directory takes an instance out because a backup has it as starting or down.
   bool believe_backup = false;
+  // A directory keeps a missing instance whose address another service has got.
+  bool keep_reused_address = false;
+  // A directory takes an instance that only a backup has brought back for a living one.
+  bool revive_departed = false;
   // An instance goes on getting requests while a full store refuses its new status.
   bool stay_up_when_full = false;
   // Instances expire while a full store grants no new lease.

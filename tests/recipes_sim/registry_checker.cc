@@ -60,8 +60,17 @@ void RegistryChecker::changed(const std::vector<Event>& events) {
     if (is_instance(event.kv.key)) {
       if (event.type == Event::Type::put) {
         check_put(event, before);
+        const Instance instance =
+            registry::decode_instance(*parse_key(event.kv.key), event.kv).value();
+        Address& address = addresses_[instance.address];
+        address.services.insert(instance.service);
+        address.lowest_revision = std::min(address.lowest_revision, event.kv.mod_revision);
+        if (instance.status == InstanceStatus::up) {
+          address.last_up = {histories_.size() - 1, event.kv.mod_revision};
+        }
       } else if (before != nullptr) {
         check_erase(*before);
+        left_.emplace(announcer_of(*before).nonce, before->lease);
       }
     }
     if (event.type == Event::Type::put) {
@@ -75,6 +84,7 @@ void RegistryChecker::changed(const std::vector<Event>& events) {
 
 void RegistryChecker::restored() {
   simulation_.count("restored");
+  former_revision_ = std::max(former_revision_, histories_.back().rbegin()->first);
   keys_ = server_.store().keys();
   histories_.push_back({{0, keys_}});
 }
@@ -135,6 +145,14 @@ bool RegistryChecker::fits(const Shown& shown, const DirectoryView& view,
       }
     }
   }
+  // A view may leave out a key that a restore has brought back after its deletion.
+  std::erase_if(keys, [&](const auto& stored) {
+    const KeyValue& kv = stored.second;
+    if (cluster == 0 || !left_.contains({announcer_of(kv).nonce, kv.lease})) return false;
+    const EntryName name = parse_key(kv.key).value();
+    const InstancePointer known = view.service(name.service)->find(name.id);
+    return kv.mod_revision <= former_revision_ && (!known || known->missing);
+  });
   return instance_lines(keys, shown.service) == instance_lines(view);
 }
 
@@ -160,16 +178,64 @@ void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> v
     if (cluster == shown.cluster && keep_min == 1) check_not_emptied(shown, *view);
     check_not_dropped(shown, *view);
   }
+  if (!was_restored()) check_addresses(*view);
+  check_not_revived(shown, *view, cluster);
   shown.view = std::move(view);
   shown.at = now;
   shown.cluster = cluster;
+}
+
+void RegistryChecker::check_addresses(const DirectoryView& view) {
+  for (const InstancePointer& other : view.service("c")->instances()) {
+    for (const char* service : {"a", "b"}) {
+      for (const InstancePointer& known : view.service(service)->instances()) {
+        if (known->missing && !other->missing && known->revision < other->revision &&
+            known->instance.address == other->instance.address) {
+          fail("a directory keeps " + known->instance.id + " at the address of another service");
+        }
+      }
+    }
+  }
+}
+
+void RegistryChecker::check_not_revived(Shown& shown, const DirectoryView& view,
+                                        std::size_t cluster) {
+  if (!shown.view) shown.drained.clear();
+  for (const auto& [name, service] : view.services()) {
+    for (const InstancePointer& known : service->instances()) {
+      const Instance& instance = known->instance;
+      const Address& address = addresses_.at(instance.address);
+      const auto drained = shown.drained.find(instance.address);
+      const bool is_kept = known->missing && known->gets_requests() && !known->decided &&
+                           address.services.size() == 1;
+      if (is_kept && drained != shown.drained.end() && drained->second > address.last_up) {
+        fail("a directory keeps " + instance.id + ", which it has seen drain");
+      }
+      if (instance.status == InstanceStatus::draining && !known->decided && !was_restored()) {
+        shown.drained[instance.address] = {cluster, view.revision()};
+      }
+      const InstancePointer before =
+          shown.view ? shown.view->service(name)->find(instance.id) : nullptr;
+      const bool was_up = before && before->gets_requests() && !before->decided &&
+                          before->instance.address == instance.address;
+      if (!was_up && address.lowest_revision <= former_revision_) {
+        shown.maybe_revived.insert(instance.address);
+      }
+    }
+  }
+}
+
+bool RegistryChecker::is_to_be_kept(const Shown& shown, const KnownInstance& known) const {
+  const std::string& address = known.instance.address;
+  return !known.missing && addresses_.at(address).services.size() == 1 &&
+         !shown.maybe_revived.contains(address);
 }
 
 void RegistryChecker::check_not_emptied(const Shown& before, const DirectoryView& view) {
   for (const auto& [name, service] : before.view->services()) {
     if (!view.service(name)->instances().empty()) continue;
     for (const InstancePointer& known : service->available()) {
-      if (known->missing) continue;
+      if (!is_to_be_kept(before, *known)) continue;
       if (said_goodbye(known->instance, before.view->revision())) continue;
       fail("a directory shows " + name + " as empty, though " + known->instance.id +
            " never said that it leaves");
@@ -182,8 +248,10 @@ void RegistryChecker::check_not_dropped(const Shown& before, const DirectoryView
     for (const InstancePointer& known : service->available()) {
       const std::string& id = known->instance.id;
       const auto changed_at = changed_at_[registry::instance_prefix(name, id)];
-      if (known->missing || changed_at > std::pair(before.cluster, before.view->revision()))
+      if (!is_to_be_kept(before, *known) ||
+          changed_at > std::pair(before.cluster, before.view->revision())) {
         continue;
+      }
       const InstancePointer present = view.service(name)->find(id);
       // A restore also takes an operator's decisions back, and directories believe `draining`.
       if (known->decided || (present && present->decided)) continue;

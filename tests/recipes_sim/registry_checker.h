@@ -22,6 +22,10 @@ struct Shown {
   std::shared_ptr<const DirectoryView> view;
   Instant at{};
   std::size_t cluster = 0;  // 0: the first; each restored one has the next number
+  // The addresses that it has shown as draining, each with the cluster and the revision.
+  std::map<std::string, std::pair<std::size_t, std::int64_t>> drained;
+  // The addresses that came into its views at a revision that a former cluster had passed.
+  std::set<std::string> maybe_revived;
 };
 
 // Checks the store's history, and what directories show, against the promises.
@@ -33,6 +37,11 @@ struct Shown {
 // - A service does not become empty unless its instances said that they left.
 // - An instance gets requests for as long as nobody writes or deletes its keys, whatever becomes of
 //   the store.
+// - An instance is not missing at an address that another service has got since.
+// - A backup does not make an instance missing that a directory has seen drain.
+//
+// The promises to keep an instance hold neither for such an address, nor for an instance that a
+// directory may know only from a backup.
 class RegistryChecker {
  public:
   explicit RegistryChecker(Simulation& simulation);
@@ -71,6 +80,9 @@ class RegistryChecker {
   bool fits(const Shown& shown, const DirectoryView& view, std::size_t cluster) const;
   void check_not_emptied(const Shown& before, const DirectoryView& view);
   void check_not_dropped(const Shown& before, const DirectoryView& view);
+  void check_addresses(const DirectoryView& view);
+  void check_not_revived(Shown& shown, const DirectoryView& view, std::size_t cluster);
+  bool is_to_be_kept(const Shown& shown, const KnownInstance& known) const;
   bool was_restored_as_draining(const Instance& instance, std::size_t after) const;
   bool said_goodbye(const Instance& instance, std::int64_t after) const;
 
@@ -80,6 +92,15 @@ class RegistryChecker {
   std::vector<History> histories_;  // of each cluster
   // By the prefix of an instance's keys: the cluster and the revision of their last change.
   std::map<std::string, std::pair<std::size_t, std::int64_t>> changed_at_;
+  // What the store has had at each address.
+  struct Address {
+    std::set<std::string> services;
+    std::int64_t lowest_revision = INT64_MAX;
+    std::pair<std::size_t, std::int64_t> last_up;  // the cluster and the revision
+  };
+  std::map<std::string, Address> addresses_;
+  std::int64_t former_revision_ = 0;                  // the highest of the former clusters
+  std::set<std::pair<std::uint64_t, LeaseId>> left_;  // the process and lease of each deleted key
   std::set<std::uint64_t> leaving_;
   bool operator_acts_ = false;
 };

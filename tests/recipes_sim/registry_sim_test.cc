@@ -2,6 +2,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -48,6 +49,7 @@ class RegistrySimulation final : public Simulation {
 
   SimReport run() {
     repeat(100ms, 2500ms, [this] { fault(); });
+    if (!restores_) repeat(2s, 8s, [this] { reuse_address(); });
     advance(40s);
     heal();
     advance(30s);
@@ -161,6 +163,31 @@ class RegistrySimulation final : public Simulation {
     if (!world.chance(1, 2)) return apply(Delete{.key = key});
     const InstanceOverride decided{.status = static_cast<InstanceStatus>(below(4))};
     apply(Put{.key = key, .value = registry::encode(decided)});
+  }
+
+  // An instance of a third service comes to the address of an instance, dead or alive.
+  void reuse_address() {
+    const std::set<std::string> used = addresses_in_store();
+    if (used.empty()) return;
+    const auto lease = server.store().grant(1min, 0, world.now());
+    if (!lease) return;
+    const Instance instance{
+        .service = "c", .id = hex(world.random().next()), .address = any_of(used)};
+    apply(Put{.key = registry::instance_key("c", instance.id),
+              .value = registry::encode(instance, {}),
+              .lease = lease->id});
+    world.after(world.between(2s, 8s),
+                [this, id = lease->id] { static_cast<void>(server.store().revoke(id)); });
+    count("reused");
+  }
+
+  std::set<std::string> addresses_in_store() {
+    std::set<std::string> addresses;
+    for (const auto& [key, kv] : server.store().keys()) {
+      const auto instance = registry::decode_instance(*registry::parse_key(key), kv);
+      if (instance) addresses.insert(instance->address);
+    }
+    return addresses;
   }
 
   void erase_any() {
@@ -298,7 +325,7 @@ SimReport run_registry(std::uint64_t seed) {
 TEST(RegistrySimulation, HoldsUnderFaults) {
   expect_no_violation(1000, run_registry,
                       {"announced", "taken over", "withdrawn", "views", "kept", "resumed",
-                       "restored", "wiped", "filled"});
+                       "restored", "wiped", "filled", "reused"});
 }
 
 TEST(RegistrySimulation, FindsEachPlantedBug) {
@@ -315,6 +342,8 @@ TEST(RegistrySimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(registry, forget_override)},
                      {PLANTED_BUG(registry, believe_restore)},
                      {PLANTED_BUG(registry, believe_backup)},
+                     {PLANTED_BUG(registry, keep_reused_address)},
+                     {PLANTED_BUG(registry, revive_departed)},
                      {PLANTED_BUG(registry, stay_up_when_full)},
                      {PLANTED_BUG(registry, expire_when_full)}});
 }

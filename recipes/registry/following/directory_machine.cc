@@ -18,10 +18,15 @@ constexpr std::int64_t kSampledBytesPerSecond = 100;
 // The pause after a view for each part of DirectoryState::view_cost(), so that making views takes a
 // small share of the time, however large they are.
 constexpr Duration kPausePerCost = std::chrono::microseconds(1);
+// Only a probe finds out that the member with the watch has fallen silent, and a gateway has to
+// learn of a drain within the drain time.
+constexpr Duration kGatewayProbeInterval = std::chrono::seconds(1);
+constexpr Duration kOtherServicesInterval = std::chrono::seconds(2);
 
-machine::FollowOptions range_of(const std::string& service,
+machine::FollowOptions range_of(const DirectoryConfig& config,
                                 const std::optional<DirectoryCopy>& copy) {
-  auto options = machine::FollowOptions::of_prefix(followed_prefix(service));
+  auto options = machine::FollowOptions::of_prefix(followed_prefix(config.service));
+  if (config.is_for_gateway) options.probe_interval = kGatewayProbeInterval;
   options.retries_refusals = true;
   options.sampled_bytes_per_s = kSampledBytesPerSecond;
   options.page_size = kPageSize;
@@ -36,7 +41,7 @@ machine::FollowOptions range_of(const std::string& service,
 
 DirectoryMachine::DirectoryMachine(DirectoryConfig config, std::optional<DirectoryCopy> copy,
                                    bool recent)
-    : FollowingMachine(range_of(config.service, copy)),
+    : FollowingMachine(range_of(config, copy)),
       config_(std::move(config)),
       state_(config_.keep, config_.selector),
       begun_with_copy_(copy.has_value()),
@@ -78,6 +83,28 @@ void DirectoryMachine::take_updates(Instant now) {
   }
   FollowingMachine::take_updates(now);
   publish(now);
+  if (needs_other_services() && now >= reads_others_at_) read_other_services(now);
+}
+
+// A directory of all services sees for itself who gets the address of a missing instance.
+bool DirectoryMachine::needs_other_services() const {
+  return config_.is_for_gateway && state_.shows_missing(config_.service);
+}
+
+void DirectoryMachine::read_other_services(Instant now) {
+  reads_others_at_ = Instant::max();
+  const auto all = machine::FollowOptions::of_prefix(registry_prefix());
+  Txn txn;
+  txn.success.emplace_back(Get{.key = all.key, .range_end = all.range_end});
+  actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
+}
+
+void DirectoryMachine::on_txn(Instant now, std::uint64_t, const Result<TxnResult>& answer) {
+  // The user may have the right to read its own service only.
+  const bool is_refused = !answer && !machine::is_transient(answer.error().code);
+  reads_others_at_ = now + (is_refused ? config_.keep.keep_for : kOtherServicesInterval);
+  if (answer) state_.yield_to(answer->revision, std::get<GetResult>(answer->results.at(0)).kvs);
+  take_updates(now);
 }
 
 void DirectoryMachine::take(Instant now, const machine::Loaded& loaded) {
@@ -119,7 +146,8 @@ void DirectoryMachine::publish(Instant now) {
 }
 
 Instant DirectoryMachine::timer() const {
-  return std::min({follower_.timer(), publish_at_, state_.next_expiry()});
+  return std::min({follower_.timer(), publish_at_, state_.next_expiry(),
+                   needs_other_services() ? reads_others_at_ : Instant::max()});
 }
 
 DirectoryCopy DirectoryMachine::copy() const {

@@ -20,6 +20,7 @@ struct DirectoryConfig {
   Duration publish_interval{};
   KeepRule keep{};
   InstanceSelector selector{};
+  bool is_for_gateway = false;  // see DirectoryOptions
 };
 
 // The keys that a directory of `service` follows.
@@ -34,7 +35,7 @@ struct Published {
 
 // The machine of a directory: follows the range of its services and publishes a view of it, at once
 // after a quiet time, and then not more often than every publish_interval.
-class DirectoryMachine final : public machine::FollowingMachine<Published> {
+class DirectoryMachine final : public machine::FollowingMachine<machine::SendTxn, Published> {
  public:
   // The machine serves `copy` until the store responds. If `recent` is set, instances that are in
   // the copy but not in the store count as missing (directory_state.h).
@@ -45,6 +46,7 @@ class DirectoryMachine final : public machine::FollowingMachine<Published> {
   // To be called before each answer and notice, with the id of the cluster that gave it; 0: not
   // known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   Instant timer() const;
 
   // False: all that is known is from the copy.
@@ -62,6 +64,8 @@ class DirectoryMachine final : public machine::FollowingMachine<Published> {
   void take(Instant now, const machine::Advanced& advanced) override;
   void take(Instant, const machine::FollowFailed&) override {}  // problem() has it
   bool distrusts(Instant now, const machine::Loaded& loaded) const;
+  bool needs_other_services() const;
+  void read_other_services(Instant now);
   void publish(Instant now);
 
   DirectoryConfig config_;
@@ -75,6 +79,8 @@ class DirectoryMachine final : public machine::FollowingMachine<Published> {
 
   std::uint64_t reloads_ = 0;
   Instant heard_at_ = Instant::min();
+
+  Instant reads_others_at_ = Instant::min();  // Instant::max() while that read is unanswered
 
   Instant published_at_ = Instant::min();
   Instant publish_at_ = Instant::max();

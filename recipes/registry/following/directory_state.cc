@@ -7,6 +7,13 @@
 #include "conclave/registry/planted_bugs.h"
 
 namespace conclave::registry {
+namespace {
+
+// The key of a dead instance stays for its TTL. Two keys with one address that stand side by side
+// for much longer than the usual TTL both belong to living instances.
+constexpr Duration kSharingTime = std::chrono::minutes(1);
+
+}  // namespace
 
 InstancePointer DirectoryState::Service::known(const std::string& id) const {
   static const Entry none;
@@ -34,26 +41,50 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
     const auto old = keys_.find(kv.key);
-    if (old == keys_.end()) {
-      put(now, kv);
-    } else if (old->second != kv) {
-      put(now, kv, now < keeps_missing_until_ && kv.mod_revision < old->second.mod_revision);
+    if (old != keys_.end() && old->second == kv) continue;
+    const bool is_of_past = highest_revision_ > 0 && kv.mod_revision <= highest_revision_;
+    if (is_of_past && departures_.contains(kv) && !CONCLAVE_PLANTED(revive_departed)) {
+      if (old != keys_.end()) erase(now, kv.key);
+      keys_[kv.key] = kv;
+      ignored_.emplace_back(now + rule_.keep_for, kv);
+      continue;
     }
+    const bool is_rolled_back = old != keys_.end() && now < keeps_missing_until_ &&
+                                kv.mod_revision < old->second.mod_revision;
+    put(now, kv, {is_rolled_back, is_of_past});
   }
   revision_ = revision;
+  highest_revision_ = std::max(highest_revision_, revision);
   changed_ = true;
 }
 
 void DirectoryState::apply(Instant now, std::int64_t revision, const std::vector<Event>& events) {
   for (const Event& event : events) {
     if (event.type == Event::Type::put) {
-      put(now, event.kv);
-    } else {
-      erase(now, event.kv.key);
+      put(now, event.kv, {});
+      continue;
     }
+    if (const auto old = keys_.find(event.kv.key); old != keys_.end()) departures_.add(old->second);
+    erase(now, event.kv.key);
   }
   revision_ = revision;
+  highest_revision_ = std::max(highest_revision_, revision);
   changed_ = true;
+}
+
+void DirectoryState::yield_to(std::int64_t revision, const std::vector<KeyValue>& kvs) {
+  for (const KeyValue& kv : kvs) {
+    const std::optional<EntryName> name = parse_key(kv.key);
+    if (!name || name->kind != EntryName::Kind::instance) continue;
+    const Result<Instance> other = decode_instance(*name, kv);
+    if (!other) continue;
+    for (const auto& [service, id] : missing_at(other->address)) {
+      const std::int64_t written = services_.at(service).missing.find(id)->written;
+      // A store that has not reached that revision was wiped or restored since.
+      const bool is_newer = kv.mod_revision > written || revision < written;
+      if (service != name->service && is_newer) drop_missing(service, id);
+    }
+  }
 }
 
 std::vector<KeyValue> DirectoryState::sorted_keys() const {
@@ -68,13 +99,58 @@ void DirectoryState::forget_missing(Service& service, const std::string& id) {
   const MissingInstances::Missing* const one = service.missing.find(id);
   if (one == nullptr) return;
   missing_since_.erase({one->since, one->instance.service, id});
+  missing_at_.erase({one->instance.address, one->instance.service, id});
   service.stale.insert(id);
   service.missing.remove(id);
 }
 
+void DirectoryState::drop_missing(const std::string& name, const std::string& id) {
+  Service& service = services_.at(name);
+  forget_missing(service, id);
+  stale_services_.insert(name);
+  if (service.empty()) services_.erase(name);
+  changed_ = true;
+}
+
+std::vector<std::pair<std::string, std::string>> DirectoryState::missing_at(
+    const std::string& address) const {
+  std::vector<std::pair<std::string, std::string>> found;
+  for (auto at = missing_at_.lower_bound({address, "", ""});
+       at != missing_at_.end() && std::get<0>(*at) == address; ++at) {
+    found.emplace_back(std::get<1>(*at), std::get<2>(*at));
+  }
+  return found;
+}
+
+bool DirectoryState::may_be_alive(Instant now, const Entry& vanished) const {
+  if (vanished.may_be_revived && !CONCLAVE_PLANTED(revive_departed)) return false;
+  const Instance& instance = vanished.announced.value();
+  if (CONCLAVE_PLANTED(keep_reused_address)) return true;
+  const Address& address = addresses_.at(instance.address);
+  if (address.last_service == instance.service || address.last_revision <= vanished.written)
+    return true;
+  return now - kSharingTime >= (address.last_at == Instant::min() ? begun_at_ : address.last_at);
+}
+
+void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) {
+  const Instance& instance = entry.announced.value();
+  for (const auto& [service, id] : missing_at(instance.address)) {
+    const bool takes = is_new && !CONCLAVE_PLANTED(keep_reused_address);
+    if (service == instance.service || takes) drop_missing(service, id);
+  }
+  if (!is_new) return;
+  Address& address = addresses_.at(instance.address);
+  if (entry.written >= address.last_revision) {
+    address = {address.instances, instance.service, entry.written, now};
+  }
+}
+
+void DirectoryState::leave_address(const Instance& instance) {
+  if (--addresses_.at(instance.address).instances == 0) addresses_.erase(instance.address);
+}
+
 template <class Change>
-void DirectoryState::update(Instant now, const EntryName& name, bool is_rolled_back,
-                            Change change) {
+void DirectoryState::update(Instant now, const EntryName& name, Origin origin, Change change) {
   Service& service = services_[name.service];
   Entry& entry = service.entries[name.id];
   const Entry before = entry;
@@ -86,33 +162,40 @@ void DirectoryState::update(Instant now, const EntryName& name, bool is_rolled_b
   const bool got = before.gets_requests();
   const bool gets = entry.gets_requests();
   // Draining is believed: it lasts for seconds, so it is news rather than a part of the backup.
-  const bool is_outdated = is_instance && is_rolled_back && !gets && entry.announced &&
+  const bool is_outdated = is_instance && origin.is_rolled_back && !gets && entry.announced &&
                            entry.announced->status != InstanceStatus::draining &&
                            !CONCLAVE_PLANTED(believe_backup);
-  if (got && before.announced && (!entry.announced || is_outdated)) {
+  const bool stays =
+      before.announced && entry.announced && before.announced->address == entry.announced->address;
+  if (entry.announced && !stays) ++addresses_[entry.announced->address].instances;
+  if (got && before.announced && (!entry.announced || is_outdated) && may_be_alive(now, before)) {
     forget_missing(service, name.id);
-    service.missing.add({*before.announced, before.revision, now}, service.available);
+    service.missing.add({*before.announced, before.revision, now, before.written},
+                        service.available);
+    missing_at_.emplace(before.announced->address, name.service, name.id);
     missing_since_.emplace(now, name.service, name.id);
     if (now < keeps_missing_until_ && !CONCLAVE_PLANTED(believe_emptiness))
       service.missing.keep(name.id);
   } else if (got && !gets) {
     service.missing.one_has_left();
   }
+  if (before.announced && !stays) leave_address(*before.announced);
   service.available += static_cast<int>(gets) - static_cast<int>(got);
 
   if (entry.announced) {
     if (!is_instance || is_outdated) return;
+    const bool returns = missing_at_.contains({entry.announced->address, name.service, name.id});
+    const bool was_up = stays && !before.may_be_revived && gets_requests(*before.announced, {});
+    entry.may_be_revived = origin.is_of_past && !returns && !was_up;
     forget_missing(service, name.id);
-    for (const std::string& id : service.missing.ids_at(entry.announced->address)) {
-      forget_missing(service, id);
-    }
+    take_address(now, entry, !stays && !returns && !entry.may_be_revived);
   } else if (!entry.decided) {
     service.entries.erase(name.id);
     if (service.empty()) services_.erase(name.service);
   }
 }
 
-void DirectoryState::put(Instant now, const KeyValue& kv, bool is_rolled_back) {
+void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
   keys_[kv.key] = kv;
   if (unreadable_.erase(kv.key) > 0) shown_unreadable_.reset();
   const std::optional<EntryName> name = parse_key(kv.key);
@@ -130,9 +213,10 @@ void DirectoryState::put(Instant now, const KeyValue& kv, bool is_rolled_back) {
       shown_unreadable_.reset();
     }
   };
-  update(now, *name, is_rolled_back, [&](Entry& entry) {
+  update(now, *name, origin, [&](Entry& entry) {
     entry.revision = kv.mod_revision;
     if (name->kind == EntryName::Kind::instance) {
+      entry.written = kv.mod_revision;
       read(decode_instance(*name, kv), entry.announced);
       if (CONCLAVE_PLANTED(forget_override)) entry.decided.reset();
     } else {
@@ -146,7 +230,7 @@ void DirectoryState::erase(Instant now, const std::string& key) {
   if (unreadable_.erase(key) > 0) shown_unreadable_.reset();
   const std::optional<EntryName> name = parse_key(key);
   if (!name) return;
-  update(now, *name, /*is_rolled_back=*/false, [&](Entry& entry) {
+  update(now, *name, {}, [&](Entry& entry) {
     if (name->kind == EntryName::Kind::instance) {
       entry.announced.reset();
     } else {
@@ -156,19 +240,26 @@ void DirectoryState::erase(Instant now, const std::string& key) {
 }
 
 void DirectoryState::expire(Instant now) {
+  begun_at_ = std::min(begun_at_, now);
   while (next_expiry() != Instant::max() && now >= next_expiry()) {
-    const auto [since, name, id] = *missing_since_.begin();
-    Service& service = services_.at(name);
-    forget_missing(service, id);
-    stale_services_.insert(name);
-    if (service.empty()) services_.erase(name);
+    if (ignored_.empty() || now < ignored_.front().first) {
+      const auto [since, name, id] = *missing_since_.begin();
+      drop_missing(name, id);
+      continue;
+    }
+    const KeyValue kv = std::move(ignored_.front().second);
+    ignored_.pop_front();
+    const auto present = keys_.find(kv.key);
+    if (present == keys_.end() || present->second != kv) continue;
+    put(now, kv, {.is_of_past = true});
     changed_ = true;
   }
 }
 
 Instant DirectoryState::next_expiry() const {
-  if (missing_since_.empty() || CONCLAVE_PLANTED(keep_for_ever)) return Instant::max();
-  return std::get<Instant>(*missing_since_.begin()) + rule_.keep_for;
+  const Instant ignored_until = ignored_.empty() ? Instant::max() : ignored_.front().first;
+  if (missing_since_.empty() || CONCLAVE_PLANTED(keep_for_ever)) return ignored_until;
+  return std::min(ignored_until, std::get<Instant>(*missing_since_.begin()) + rule_.keep_for);
 }
 
 bool DirectoryState::keeps_missing(const Service& service) const {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -14,6 +15,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/following/departures.h"
 #include "conclave/registry/following/missing_instances.h"
 #include "conclave/registry/following/service_trie.h"
 #include "conclave/store/types.h"
@@ -36,6 +38,15 @@ struct KeepRule {
 // views if at least KeepRule::min are missing, and KeepRule::percent of those that got requests
 // before the first of them vanished. From then on each is kept for as long as it is missing, even
 // if others come back.
+//
+// Addresses are used again, and requests must not reach another service. So an instance is not
+// missing either if one of another service has come to its address since its last write. But one
+// process may serve two services. Such a neighbour takes nothing away if it has been there for a
+// minute, or if it only returns after it was missing itself.
+//
+// A backup may bring back an instance that has left since. If the directory has seen it leave, it
+// ignores the key for KeepRule::keep_for, in which the key's lease ends. If it cannot tell, it
+// shows the instance, but never as missing.
 class DirectoryState {
  public:
   // The views have only the instances that `selector` matches.
@@ -50,9 +61,17 @@ class DirectoryState {
   // Keeps every instance that goes missing before `end`. Live instances may lose their leases after
   // a store outage, and their keys in a restore.
   void keep_missing_until(Instant end) { keeps_missing_until_ = end; }
-  // Drops instances that have been missing for KeepRule::keep_for.
+  // For a directory of one service: `kvs` are keys of the whole registry at `revision`. The missing
+  // instances give way to those that have come to their addresses.
+  void yield_to(std::int64_t revision, const std::vector<KeyValue>& kvs);
+  // Whether the views show a missing instance of this service.
+  bool shows_missing(const std::string& name) const {
+    const auto found = services_.find(name);
+    return found != services_.end() && found->second.missing.keeps_any();
+  }
+  // Drops instances that have been missing for KeepRule::keep_for, and ends the ignoring of keys.
   void expire(Instant now);
-  Instant next_expiry() const;  // Instant::max(): nothing is missing
+  Instant next_expiry() const;  // Instant::max(): there is nothing to expire
 
   std::int64_t revision() const { return revision_; }
   std::vector<KeyValue> sorted_keys() const;
@@ -68,6 +87,8 @@ class DirectoryState {
     std::optional<Instance> announced{};
     std::optional<InstanceOverride> decided{};
     std::int64_t revision = 0;
+    std::int64_t written = 0;     // the revision of the instance's own key
+    bool may_be_revived = false;  // perhaps only a backup says that it gets requests
 
     bool gets_requests() const { return announced && registry::gets_requests(*announced, decided); }
   };
@@ -84,12 +105,31 @@ class DirectoryState {
     InstancePointer known(const std::string& id) const;  // nullptr: the views do not show it
   };
 
-  // `is_rolled_back`: the key had a newer value before.
-  void put(Instant now, const KeyValue& kv, bool is_rolled_back = false);
+  // How many instances have an address, and which came to it last.
+  struct Address {
+    std::int64_t instances = 0;
+    std::string last_service;
+    std::int64_t last_revision = 0;
+    Instant last_at;
+  };
+  // What load() knows about a value.
+  struct Origin {
+    bool is_rolled_back = false;  // the key had a newer value before
+    bool is_of_past = false;      // the directory has seen a later revision without this value
+  };
+
+  void put(Instant now, const KeyValue& kv, Origin origin);
   void erase(Instant now, const std::string& key);
   // Lets `change` edit the entry, and updates what depends on it.
   template <class Change>
-  void update(Instant now, const EntryName& name, bool is_rolled_back, Change change);
+  void update(Instant now, const EntryName& name, Origin origin, Change change);
+  bool may_be_alive(Instant now, const Entry& vanished) const;
+  // Called for each write of an instance's key.
+  void take_address(Instant now, const Entry& entry, bool is_new);
+  void leave_address(const Instance& instance);
+  // Their services and ids.
+  std::vector<std::pair<std::string, std::string>> missing_at(const std::string& address) const;
+  void drop_missing(const std::string& name, const std::string& id);
   void forget_missing(Service& service, const std::string& id);
   bool keeps_missing(const Service& service) const;
   void refresh(Service& service) const;
@@ -97,14 +137,20 @@ class DirectoryState {
   KeepRule rule_;
   InstanceSelector selector_;
   Instant keeps_missing_until_ = Instant::min();
+  Instant begun_at_ = Instant::max();  // the first expire(); a copy is loaded without a time
   std::int64_t revision_ = 0;
   std::unordered_map<std::string, KeyValue> keys_;
   std::map<std::string, std::string> unreadable_;  // the parse error of each key
   std::map<std::string, Service> services_;
-  std::set<std::tuple<Instant, std::string, std::string>> missing_since_;  // with service and id
-  ServiceTrie shown_;                      // the services of the last view
-  std::set<std::string> stale_services_;   // those for which `shown_` is out of date
-  DirectoryView::Texts shown_unreadable_;  // nullptr: out of date
+  std::set<std::tuple<Instant, std::string, std::string>> missing_since_;   // with service and id
+  std::set<std::tuple<std::string, std::string, std::string>> missing_at_;  // address, service, id
+  std::unordered_map<std::string, Address> addresses_;
+  Departures departures_;
+  std::deque<std::pair<Instant, KeyValue>> ignored_;  // each until that time
+  std::int64_t highest_revision_ = 0;                 // of any store that it has followed
+  ServiceTrie shown_;                                 // the services of the last view
+  std::set<std::string> stale_services_;              // those for which `shown_` is out of date
+  DirectoryView::Texts shown_unreadable_;             // nullptr: out of date
   std::size_t view_cost_ = 0;
   bool changed_ = true;
 };

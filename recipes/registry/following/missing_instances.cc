@@ -9,7 +9,6 @@ void MissingInstances::add(Missing missing, std::int64_t available) {
   missing.expected = available + count() + left_;
   expected_.insert(missing.expected);
   not_kept_.insert(id);
-  by_address_.emplace(missing.instance.address, id);
   by_id_.emplace(id, std::move(missing));
 }
 
@@ -17,7 +16,6 @@ void MissingInstances::remove(const std::string& id) {
   const Missing& missing = by_id_.at(id);
   expected_.erase(expected_.find(missing.expected));
   not_kept_.erase(id);
-  by_address_.erase({missing.instance.address, id});
   by_id_.erase(id);
 }
 
@@ -29,15 +27,6 @@ void MissingInstances::one_has_left() {
 const MissingInstances::Missing* MissingInstances::find(const std::string& id) const {
   const auto found = by_id_.find(id);
   return found == by_id_.end() ? nullptr : &found->second;
-}
-
-std::vector<std::string> MissingInstances::ids_at(const std::string& address) const {
-  std::vector<std::string> ids;
-  for (auto at = by_address_.lower_bound({address, ""});
-       at != by_address_.end() && at->first == address; ++at) {
-    ids.push_back(at->second);
-  }
-  return ids;
 }
 
 std::int64_t MissingInstances::expected() const {

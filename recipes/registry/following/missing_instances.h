@@ -5,7 +5,6 @@
 #include <set>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/registry/instance.h"
@@ -20,6 +19,7 @@ class MissingInstances {
     Instance instance;
     std::int64_t revision = 0;
     Instant since;
+    std::int64_t written = 0;   // the revision of its own key, whatever became of its override
     std::int64_t expected = 0;  // set by add(): expected() plus left_ at that time
   };
 
@@ -38,9 +38,9 @@ class MissingInstances {
   bool is_kept(const std::string& id) const {
     return by_id_.contains(id) && !not_kept_.contains(id);
   }
+  bool keeps_any() const { return by_id_.size() > not_kept_.size(); }
 
   const Missing* find(const std::string& id) const;  // nullptr: it is not missing
-  std::vector<std::string> ids_at(const std::string& address) const;
   std::int64_t count() const { return std::ssize(by_id_); }
   // The most instances that were available or missing just before one of these vanished, minus
   // those that have left since.
@@ -48,7 +48,6 @@ class MissingInstances {
 
  private:
   std::map<std::string, Missing> by_id_;
-  std::set<std::pair<std::string, std::string>> by_address_;  // address and id
   std::set<std::string> not_kept_;
   std::multiset<std::int64_t> expected_;  // Missing::expected of all
   std::int64_t left_ = 0;

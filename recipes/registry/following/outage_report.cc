@@ -15,6 +15,7 @@ namespace {
 // A directory asks the store every few seconds, so its age stays below this while the store
 // answers.
 constexpr std::chrono::seconds kLiveAgeMax(8);
+constexpr std::chrono::seconds kBridgeAgeMax(4);
 constexpr std::chrono::seconds kFirstReportInterval(30);
 constexpr std::chrono::hours kLongestReportInterval(1);
 
@@ -22,6 +23,10 @@ constexpr std::chrono::hours kLongestReportInterval(1);
 
 bool is_unreachable(const DirectoryStatus& status) {
   return !status.live || status.age > kLiveAgeMax;
+}
+
+bool is_cut_off(const DirectoryStatus& status) {
+  return !status.live || status.age > kBridgeAgeMax;
 }
 
 std::optional<std::string> OutageReport::update(Instant now, const DirectoryStatus& status) {

@@ -18,6 +18,9 @@ namespace conclave {
 // Whether the store seems unreachable: the directory has had no answer for longer than the usual
 // time between two answers.
 bool is_unreachable(const DirectoryStatus& status);
+// The same for a bridge, which asks the store more often, and should soon send its clients to
+// another bridge.
+bool is_cut_off(const DirectoryStatus& status);
 
 // Decides when to tell an operator that the store is unreachable: at once, then again at intervals
 // that grow from 30 s to 1 h, and when it answers again. Also reports, once each, that the

@@ -66,6 +66,26 @@ TEST(DirectoryMachine, ACopyOutlastsAnEmptyStoreIfThatMayBeAFault) {
   }
 }
 
+TEST(DirectoryMachine, AGatewayOfOneServiceLooksWhoHasTheAddressesOfTheMissing) {
+  DirectoryConfig config = defaults();
+  config.service = "web";
+  config.is_for_gateway = true;
+  DirectoryMachine machine(config);
+  machine.start(kStart);
+  serve(machine, kStart, 1, web_keys(3));
+  machine.on_cluster(kStart + 1s, 2);
+  EXPECT_EQ(serve(machine, kStart + 1s, 2, {})->service("web")->available().size(), 3U);
+  const KeyValue admin{
+      .key = instance_key("admin", "x"), .value = "address=h1:80", .mod_revision = 901};
+  TxnResult answer;
+  answer.revision = 901;
+  answer.results.emplace_back(GetResult{.kvs = {admin}});
+  machine.on_txn(kStart + 1500ms, 0, answer);
+  const auto web = serve(machine, kStart + 1500ms, 2, {})->service("web");
+  EXPECT_EQ(web->available().size(), 2U);
+  EXPECT_EQ(web->find("h1"), nullptr);
+}
+
 TEST(DirectoryMachine, ALargeRangeIsCountedLessOften) {
   DirectoryMachine machine(defaults());
   machine.start(kStart);

@@ -17,17 +17,26 @@ class Story {
   explicit Story(KeepRule rule = {.percent = 50, .keep_for = 60s}) : state_(rule) {}
 
   void says(const std::string& id, InstanceStatus status = InstanceStatus::up,
-            const std::string& address = "") {
+            const std::string& address = "", const std::string& service = "web") {
     Event event;
-    event.kv = {.key = instance_key("web", id), .mod_revision = ++revision_};
-    const Instance instance{.service = "web",
+    event.kv = {.key = instance_key(service, id), .mod_revision = ++revision_};
+    const Instance instance{.service = service,
                             .id = id,
                             .address = address.empty() ? id + ":80" : address,
                             .status = status};
-    event.kv.value = encode(instance, Announcer());
+    event.kv.value = encode(instance, {.nonce = std::hash<std::string>()(id)});
     apply(event);
   }
-  void vanishes(const std::string& id) { erase(instance_key("web", id)); }
+  void admin_says(const std::string& address) {
+    says(address, InstanceStatus::up, address, "admin");
+  }
+  void vanishes(const std::string& id, const std::string& service = "web") {
+    erase(instance_key(service, id));
+  }
+  void restores(const std::vector<KeyValue>& backup) {
+    state_.keep_missing_until(now_ + 10s);
+    state_.load(now_, revision_ += 1000, backup);
+  }
   void decides(const std::string& id, const std::string& value) {
     Event event;
     event.kv = {.key = override_key("web", id), .value = value, .mod_revision = ++revision_};
@@ -191,6 +200,58 @@ TEST(DirectoryState, ASuccessorTakesThePlaceOfTheMissing) {
   story.says("a");                              // the same id
   story.says("e", InstanceStatus::up, "b:80");  // the same address
   EXPECT_EQ(story.available(), "a (c) (d) e");
+}
+
+TEST(DirectoryState, AnotherServiceTakesTheAddressOfTheMissing) {
+  Story story;
+  for (const char* id : {"a", "b", "c", "d"}) story.says(id);
+  story.admin_says("a:80");  // while the dead instance's lease lasts
+  for (const char* id : {"a", "b", "c", "d"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(b) (c) (d)");
+  story.admin_says("b:80");
+  EXPECT_EQ(story.available(), "(c) (d)");
+}
+
+TEST(DirectoryState, AProcessMayServeTwoServices) {
+  Story story;
+  story.admin_says("a:80");
+  for (const char* id : {"a", "b"}) story.says(id);
+  story.admin_says("b:80");
+  story.pass(1min);
+  story.says("c");
+  for (const char* id : {"a", "b"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(a) (b) c");
+  story.admin_says("c:80");
+  story.pass(1min);
+  story.restores({});
+  story.admin_says("c:80");
+  EXPECT_EQ(story.available(), "(c)") << "both return after a wipe";
+}
+
+TEST(DirectoryState, ABackupDoesNotReviveWhoHasLeft) {
+  Story story;
+  for (const char* id : {"a", "b"}) story.says(id);
+  const std::vector<KeyValue> backup = story.state().sorted_keys();
+  story.says("b", InstanceStatus::draining);
+  story.vanishes("b");
+  story.restores(backup);
+  EXPECT_EQ(story.available(), "a");
+  EXPECT_EQ(story.state().sorted_keys(), backup);
+  story.vanishes("b");
+  EXPECT_EQ(story.available(), "a");
+  story.pass(1min);
+  EXPECT_EQ(story.available(), "a");
+}
+
+TEST(DirectoryState, WhoIsKnownOnlyFromABackupEndsWithItsLease) {
+  Story earlier;
+  for (const char* id : {"a", "b"}) earlier.says(id);
+  Story story;
+  for (int i = 0; i < 3; ++i) story.says("a");
+  story.restores(earlier.state().sorted_keys());
+  EXPECT_EQ(story.available(), "a b");
+  for (const char* id : {"a", "b"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(a)");
 }
 
 TEST(DirectoryState, AnOperatorsWordComesFirst) {
