@@ -15,7 +15,12 @@
 namespace conclave::catalog {
 namespace {
 
+constexpr Duration kCutOffWait = std::chrono::seconds(2);
+
 // Serves a Catalog over HTTP, and keeps the blocking queries until their answer changes.
+//
+// While the bridge is cut off from the store, a query waits only briefly, and each answer closes
+// its connection. A client that has several bridges behind one address then ends up at another one.
 //
 // Threads: every call on the server's thread. Stop the server before destroying this.
 class Bridge {
@@ -32,7 +37,7 @@ class Bridge {
     if (!catalog_.is_current(*query)) return answer(*query, reply);
     const Key key{query->service, ++last_waiter_};
     reply.on_gone([this, key] { waiters_.erase(key); });
-    reply.after(query->wait, [this, key] {
+    reply.after(is_cut_off_ ? std::min(query->wait, kCutOffWait) : query->wait, [this, key] {
       if (const auto due = waiters_.extract(key)) answer(due.mapped().query, due.mapped().reply);
     });
     // From now on any change counts, also if the client's index is a higher one of another bridge.
@@ -46,6 +51,8 @@ class Bridge {
     const std::vector<std::string> changed = catalog_.show(std::move(view));
     for (const std::string& service : changed) wake(service);
     if (!changed.empty()) wake(std::nullopt);
+    if (std::exchange(is_cut_off_, is_cut_off(status)) || !is_cut_off_) return;
+    for (const auto& [key, one] : std::exchange(waiters_, {})) answer(one.query, one.reply);
   }
 
  private:
@@ -77,8 +84,10 @@ class Bridge {
   }
 
   void answer(const Query& query, const http::Reply& reply) {
+    http::Response response = catalog_.answer(query);
+    response.closes_connection = is_cut_off_;
     reply.send(
-        catalog_.answer(query)
+        std::move(response)
             .with_header("X-Consul-KnownLeader", outage_ ? "false" : "true")
             .with_header("X-Consul-LastContact", std::to_string(outage_ ? outage_->count() : 0)));
   }
@@ -86,6 +95,7 @@ class Bridge {
   Catalog catalog_;
   std::map<Key, Waiter> waiters_;
   std::uint64_t last_waiter_ = 0;
+  bool is_cut_off_ = false;
   std::optional<std::chrono::milliseconds> outage_;  // for how long the store has not answered
 };
 

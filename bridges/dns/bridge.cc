@@ -34,7 +34,8 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     zone.show(reader.view(), BootClock::now());
     return zone.answer(query, over_udp, client);
   };
-  server->serve(answer, StopEvent(stop).fd());
+  server->serve(answer, StopEvent(stop).fd(),
+                [&source] { return is_cut_off(source.directory().status()); });
   return {};
 }
 

@@ -26,6 +26,9 @@ constexpr std::size_t kMessageMax = 65'535;
 constexpr int kDatagramsInARow = 100;
 // Far below kConnectionsMax, so that the server reads a new connection before newer ones evict it.
 constexpr int kAcceptsInARow = 10;
+// Longer than another bridge takes, and shorter than any client waits.
+constexpr auto kCutOffDelay = std::chrono::milliseconds(50);
+constexpr std::size_t kDelayedMax = 1000;
 
 Error cannot_listen(const HostPort& at, const std::string& why) {
   return {Errc::io,
@@ -141,8 +144,9 @@ std::vector<std::string> DnsServer::addresses() const {
   return found;
 }
 
-void DnsServer::serve(const Answer& answer, int stop_fd) {
+void DnsServer::serve(const Answer& answer, int stop_fd, const std::function<bool()>& is_cut_off) {
   for (;;) {
+    int wait_ms = send_delayed();
     std::vector<pollfd> sources{{stop_fd, POLLIN, 0}, {udp_->fd(), POLLIN, 0}};
     const bool accepts = BootClock::now() >= accepts_from_;
     sources.push_back({accepts ? tcp_->fd() : -1, POLLIN, 0});
@@ -150,9 +154,10 @@ void DnsServer::serve(const Answer& answer, int stop_fd) {
       const bool sends = !connection.to_send.empty() || whole_message(connection.received) > 0;
       sources.push_back({connection.socket->fd(), static_cast<short>(sends ? POLLOUT : POLLIN), 0});
     }
-    ::poll(sources.data(), sources.size(), connections_.empty() && accepts ? -1 : 1000);
+    if (wait_ms < 0 && (!connections_.empty() || !accepts)) wait_ms = 1000;
+    ::poll(sources.data(), sources.size(), wait_ms);
     if (sources[0].revents != 0) return;
-    if (sources[1].revents != 0) answer_datagrams(answer);
+    if (sources[1].revents != 0) answer_datagrams(answer, is_cut_off && is_cut_off());
     const Instant now = BootClock::now();
     std::size_t i = 3;
     std::erase_if(connections_, [&](Connection& connection) {
@@ -164,7 +169,7 @@ void DnsServer::serve(const Answer& answer, int stop_fd) {
   }
 }
 
-void DnsServer::answer_datagrams(const Answer& answer) const {
+void DnsServer::answer_datagrams(const Answer& answer, bool delays) {
   char query[kMessageMax];
   for (int i = 0; i < kDatagramsInARow; ++i) {
     sockaddr_storage from{};
@@ -182,11 +187,40 @@ void DnsServer::answer_datagrams(const Answer& answer) const {
     std::string reply = reply_to(answer, {query, static_cast<std::size_t>(size)}, /*over_udp=*/true,
                                  address_of(from));
     if (reply.empty()) continue;
-    bytes = {reply.data(), reply.size()};
     forget_interface(message);
-    // If the reply is lost, the client asks again.
-    ::sendmsg(udp_->fd(), &message, 0);
+    Datagram datagram{
+        std::move(reply), from, message.msg_namelen, {control, message.msg_controllen}};
+    if (delays && delayed_.size() < kDelayedMax) {
+      datagram.due = BootClock::now() + kCutOffDelay;
+      delayed_.push_back(std::move(datagram));
+    } else {
+      send(datagram);
+    }
   }
+}
+
+void DnsServer::send(Datagram& datagram) const {
+  iovec bytes{datagram.bytes.data(), datagram.bytes.size()};
+  msghdr message{};
+  message.msg_name = &datagram.to;
+  message.msg_namelen = datagram.to_size;
+  message.msg_iov = &bytes;
+  message.msg_iovlen = 1;
+  message.msg_control = datagram.control.data();
+  message.msg_controllen = datagram.control.size();
+  // If the reply is lost, the client asks again.
+  ::sendmsg(udp_->fd(), &message, 0);
+}
+
+int DnsServer::send_delayed() {
+  for (; !delayed_.empty(); delayed_.pop_front()) {
+    const Duration left = delayed_.front().due - BootClock::now();
+    if (left > Duration(0)) {
+      return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count());
+    }
+    send(delayed_.front());
+  }
+  return -1;
 }
 
 void DnsServer::accept_connections() {

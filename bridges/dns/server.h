@@ -1,12 +1,15 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <list>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include <sys/socket.h>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/os/socket.h"
@@ -30,8 +33,9 @@ class DnsServer {
   // The addresses at which other machines reach it, 4 or 16 bytes each: on a wildcard, those of the
   // machine's interfaces.
   std::vector<std::string> addresses() const;
-  // Blocks until `stop_fd` is readable.
-  void serve(const Answer& answer, int stop_fd);
+  // Blocks until `stop_fd` is readable. While `is_cut_off` returns true, replies over UDP are a
+  // little late. A client that asks several servers then takes the reply of another one.
+  void serve(const Answer& answer, int stop_fd, const std::function<bool()>& is_cut_off = {});
 
  private:
   // Over TCP, each message is preceded by its length in two bytes.
@@ -42,11 +46,21 @@ class DnsServer {
     std::string to_send{};
     Instant idle_since{};
   };
+  struct Datagram {
+    std::string bytes{};
+    sockaddr_storage to{};
+    socklen_t to_size = 0;
+    std::string control{};  // names the address that it comes from
+    Instant due{};
+  };
 
   DnsServer(std::unique_ptr<Socket> udp, std::unique_ptr<Socket> tcp, std::uint16_t port)
       : udp_(std::move(udp)), tcp_(std::move(tcp)), port_(port) {}
 
-  void answer_datagrams(const Answer& answer) const;
+  void answer_datagrams(const Answer& answer, bool delays);
+  void send(Datagram& datagram) const;
+  // Sends the delayed replies that are due. Returns how long poll() may wait for the next.
+  int send_delayed();
   void accept_connections();
   // False: the connection is to be closed.
   static bool carry_on(Connection& connection, const Answer& answer);
@@ -55,6 +69,7 @@ class DnsServer {
   std::unique_ptr<Socket> tcp_;
   std::uint16_t port_;
   std::list<Connection> connections_;
+  std::deque<Datagram> delayed_;
   Instant accepts_from_{};  // later than now after the process had no free descriptor
 };
 

@@ -346,11 +346,12 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
 bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
                           std::string_view client) {
   // Some resolvers ask for one label after another, and apply "no such name" to everything below.
-  // So _tcp exists, but has no records.
-  if (relative.size() == 1 && relative[0] == "_tcp") return true;
-  // The form of RFC 2782: "_web._tcp".
-  const bool underlined =
-      relative.size() == 2 && relative[0].starts_with('_') && relative[1] == "_tcp";
+  // So _tcp and the tags beside it exist, but have no records.
+  const std::string& last = relative.back();
+  const bool is_protocol = last == "_tcp" || (last.starts_with('_') && !services_.contains(last));
+  if (relative.size() == 1 && is_protocol) return true;
+  // The form of RFC 2782: "_web._tcp". As in Consul, a tag may stand in place of the protocol.
+  const bool underlined = relative.size() == 2 && relative[0].starts_with('_') && is_protocol;
   const std::string service = underlined ? relative[0].substr(1) : relative.back();
   ServiceRecords* const records = find(service);
   const auto take = [&](const Record& record) { return reply.add_answer(record, service); };
@@ -362,6 +363,12 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
       if (reply.asks_for(record.type) && !take(record)) break;
     }
     return true;
+  }
+  if (underlined && last != "_tcp") {
+    const RecordRing* const tagged = records->tagged(last.substr(1));
+    if (tagged == nullptr) return false;
+    add_service_records(reply, *tagged, service, /*may_be_alias=*/false, client);
+    return !tagged->empty();
   }
   if (relative.size() == 1 || underlined) {
     add_service_records(reply, records->available(), service, !underlined, client);

@@ -44,6 +44,7 @@ struct DnsOptions {
 //   _<service>._tcp.<domain>        the same; "no such name" if no instance gets requests
 //   <id>.<service>.<domain>         the same for one instance; its address also while it drains
 //   <tag>.<service>.<domain>        the same for the instances with a tag, unless that is an id
+//   _<service>._<tag>.<domain>      the same, for clients that want "_" in the name of SRV records
 //   <domain>                        SOA, NS
 //   ns.<domain>                     A, AAAA: this server, unless a service has that name
 //

@@ -36,8 +36,9 @@ Health DirectorySource::health() const {
   const Directory* const directory = ready_;
   if (directory == nullptr) return {false, "the registry has not been read yet"};
   const DirectoryStatus status = directory->status();
-  if (status.problem) return {true, "serves the last view: " + status.problem->message};
-  return {true, status.live ? "" : "serves the copy: the store has not answered yet"};
+  const bool is_current = !is_cut_off(status);
+  if (status.problem) return {true, "serves the last view: " + status.problem->message, is_current};
+  return {true, status.live ? "" : "serves the copy: the store has not answered yet", is_current};
 }
 
 void DirectorySource::add_metrics(MetricsText& text) const {

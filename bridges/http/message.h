@@ -53,6 +53,7 @@ struct Response {
   // The server adds Content-Length and Connection. Control characters become blanks.
   Fields headers{};
   std::shared_ptr<const Body> body{};  // nullptr: empty
+  bool closes_connection = false;
 
   Response with_header(std::string name, std::string value) && {
     headers.emplace_back(std::move(name), std::move(value));

@@ -24,7 +24,8 @@ Handler with_monitoring(const Server& server, Monitor monitor, Handler rest) {
           text_response(405, request.path + " takes GET").with_header("Allow", "GET, HEAD"));
     }
     if (request.path == "/metrics") return reply.send(metrics_page(server, monitor));
-    const auto [serves, reason] = monitor.health ? monitor.health() : Health{};
+    const auto [is_up, reason, is_current] = monitor.health ? monitor.health() : Health{};
+    const bool serves = is_up && (is_current || !request.parameter("current"));
     reply.send(json_object_response(serves ? 200 : 503,
                                     {{"health", serves ? "true" : "false"}, {"reason", reason}}));
   };

@@ -303,6 +303,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
     ++by_status_[static_cast<std::size_t>(response.status) % by_status_.size()];
     connection.state = State::writing;
     connection.progress_at = Steady::now();
+    if (response.closes_connection) connection.framing.keeps_alive = false;
     connection.unsent = head_of(response, connection.framing);
     connection.piece = connection.piece_offset = 0;
     if (response.body && !connection.framing.is_head) {

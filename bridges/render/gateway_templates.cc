@@ -21,6 +21,7 @@ http {
     server 127.0.0.1:1 down;
 {{/available}}
     keepalive 32;
+    keepalive_timeout 1s;
   }
 {{/services}}
   map $http_host $client_host {
@@ -51,10 +52,12 @@ defaults
   timeout server 60s
   retries 3
   option redispatch 1
-  default-server init-addr last,libc,none
+  default-server init-addr last,libc,none pool-purge-delay 250ms
+  retry-on conn-failure empty-response
 
 frontend services
   bind :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}}
+  http-request disable-l7-retry unless METH_GET
 {{#services}}
   use_backend {{label}} if { path_beg /{{label}}/ }
 {{/services}}
@@ -79,7 +82,13 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 {{/shares}}
       lb_policy random
       lb_try_duration 2s
-      fail_duration 2s
+      fail_duration 2s{{#set.timeout}}
+      lb_retries 20
+      transport http {
+        dial_timeout 1s
+        response_header_timeout {{set.timeout}}
+        keepalive 1s
+      }{{/set.timeout}}
     }
   }
 {{/services}}
@@ -96,7 +105,8 @@ upstream {{caseless_label}} {
 {{/available}}{{^available}}
   server 127.0.0.1:1 down;
 {{/available}}
-  keepalive 32;
+  keepalive 32;{{#set.idle}}
+  keepalive_timeout {{set.idle}};{{/set.idle}}
 }
 {{/services}}
 )";

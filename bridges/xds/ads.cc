@@ -16,6 +16,8 @@ namespace {
 constexpr Duration kStartingTime = std::chrono::seconds(10);
 // A client that is up to date has repeated its request with the last nonce by then.
 constexpr Duration kAcknowledgingTime = std::chrono::seconds(2);
+// How long a bridge that is cut off keeps a proxy. A proxy that starts has all it needs by then.
+constexpr Duration kCutOffStreamTime = std::chrono::seconds(2);
 // More assignments go into further responses: gRPC's clients take 4 MiB at most.
 constexpr std::size_t kResponseBytesEnough = std::size_t{1} << 20;
 // Such a response never waits, so that a change of a large service does not delay the others.
@@ -98,7 +100,30 @@ void Ads::on_lookup(Instant now, const std::string& host, const Result<std::stri
   for (std::string& line : assignments_.take_warnings()) warn(std::move(line));
 }
 
+void Ads::set_cut_off(bool is_cut_off) {
+  if (!std::exchange(is_cut_off_, is_cut_off) || is_cut_off) return;
+  for (auto& [id, stream] : streams_) {
+    for (Subscription& subscription : stream.subscriptions) subscription.kept_version.clear();
+    due_.insert(id);
+  }
+}
+
+void Ads::send_proxies_away(Instant now) {
+  std::vector<StreamId> leaving;
+  for (const auto& [id, stream] : streams_) {
+    const bool is_served = stream.has_asked && stream.unread_bytes == 0 && !stream.is_waiting;
+    if (!stream.is_grpc && is_served && now >= stream.opened_at + kCutOffStreamTime) {
+      leaving.push_back(id);
+    }
+  }
+  for (const StreamId id : leaving) {
+    close(id);
+    ended_.emplace_back(id, Error{Errc::unavailable, "this bridge cannot reach the cluster"});
+  }
+}
+
 void Ads::on_timer(Instant now) {
+  if (is_cut_off_) send_proxies_away(now);
   const bool has_started = starting_until_ && now >= *starting_until_;
   if (has_started) starting_until_.reset();
   std::vector<StreamId> late;
@@ -127,7 +152,7 @@ void Ads::on_timer(Instant now) {
 }
 
 void Ads::open(Instant now, StreamId id, std::string peer) {
-  streams_.emplace(id, Stream{.peer = std::move(peer), .waits_since = now});
+  streams_.emplace(id, Stream{.peer = std::move(peer), .opened_at = now, .waits_since = now});
   if (streams_.size() <= limits_.streams) return;
   // Streams that ask for nothing must not keep out those that do.
   const auto idle = std::ranges::min_element(
@@ -198,6 +223,9 @@ Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryReque
   subscribe(id, stream, *type, {names.begin(), names.end()});
   if (is_first && *type == Type::assignment && !request.version_info().empty() && !stream.is_grpc) {
     for (const std::string& name : subscription.names) stream.held[name] = nullptr;
+  }
+  if (is_first && is_cut_off_ && !stream.is_grpc) {
+    subscription.kept_version = request.version_info().substr(0, kNodeBytesMax);
   }
   if (is_first && starting_until_ && count_in(request.version_info()) > 0) {
     if (*type == Type::assignment) stream.earlier_assignments = subscription.names;
@@ -286,7 +314,13 @@ std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
     if (auto names = std::exchange(subscription.deferred, std::nullopt)) {
       subscribe(id, stream, type, std::move(*names));
     }
-    const auto body = is_sent_whole(type) ? whole_body(stream, type) : partial_body(stream, type);
+    // Envoy pauses ever longer between streams that bring no response, for up to 30 s. A response
+    // without assignments or routes changes nothing, but keeps those pauses short.
+    const bool is_kept = !subscription.kept_version.empty();
+    if (is_kept && (is_sent_whole(type) || stream.responses > 0)) continue;
+    const auto body = is_kept               ? Body{}
+                      : is_sent_whole(type) ? whole_body(stream, type)
+                                            : partial_body(stream, type);
     if (stream.is_waiting) {
       waiting_.push_back(id);
       break;
@@ -295,8 +329,9 @@ std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
     subscription.is_due = false;
     subscription.nonce = std::to_string(++stream.responses);
     ++counts_.responses.at(static_cast<std::size_t>(type));
-    response = encode_head(type, version_of(body->count, body->digest), subscription.nonce) +
-               body->resources;
+    const std::string version =
+        is_kept ? subscription.kept_version : version_of(body->count, body->digest);
+    response = encode_head(type, version, subscription.nonce) + body->resources;
     stream.unread_bytes = response->size();
     stream.waits_since = now;
     unread_bytes_ += stream.unread_bytes;

@@ -71,6 +71,11 @@ struct AdsCounts {
 // themselves again. So for its first ten seconds it sends a client that comes with an earlier
 // version neither an empty assignment nor fewer clusters than it has.
 //
+// A bridge that is cut off from the store does not know whether the others are, too. It ends the
+// streams of proxies every few seconds, so that they try their next bridge. A proxy that comes with
+// a configuration keeps it, because it may be newer than the bridge's. One that has none gets the
+// bridge's. gRPC's clients stay, because they turn to another bridge only if they lack something.
+//
 // Pure. Not thread-safe.
 class Ads {
  public:
@@ -78,6 +83,7 @@ class Ads {
 
   // Costs nothing for services that have not changed, and little for those that nobody follows.
   void show(std::shared_ptr<const DirectoryView> view);
+  void set_cut_off(bool is_cut_off);
   // To be called about once a second.
   void on_timer(Instant now);
   // See Assignments.
@@ -100,7 +106,8 @@ class Ads {
   // The streams for which take_response() may have something new. Call take_response() for each,
   // and then this again, until it returns none.
   std::set<StreamId> take_due();
-  // The streams that have to be ended. Errors: invalid_argument, resource_exhausted, timed_out.
+  // The streams that have to be ended. Errors: invalid_argument, resource_exhausted, timed_out;
+  // unavailable: the bridge is cut off.
   std::vector<std::pair<StreamId, Error>> take_ended() { return std::exchange(ended_, {}); }
   // For the operator: one line each, and at most a hundred between two calls.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
@@ -118,7 +125,8 @@ class Ads {
     bool is_due = false;
     Names unsent{};  // of assignments and routes, whose responses have only what has changed
     std::string nonce{};
-    std::string rejection{};  // the last one that was logged
+    std::string kept_version{};  // of what the client keeps while the bridge is cut off
+    std::string rejection{};     // the last one that was logged
   };
   struct Stream {
     std::string peer{};
@@ -131,6 +139,7 @@ class Ads {
     bool has_turn = false;
     bool has_asked = false;
     bool has_asked_unknown = false;
+    Instant opened_at{};
     Instant waits_since{};         // for the first request, or for the end of a write
     std::size_t unread_bytes = 0;  // of the response under way
     std::size_t memory_bytes = 0;  // of the subscriptions
@@ -155,6 +164,7 @@ class Ads {
   bool may_send(const Stream& stream, std::size_t bytes) const;
   void count_memory(Stream& stream);
   void keep_within_memory();
+  void send_proxies_away(Instant now);
   std::optional<Body> whole_body(Stream& stream, Type type);
   std::optional<Body> partial_body(Stream& stream, Type type);
   const Encoded* assignment_with_leaving(const Stream& stream, const std::string& service);
@@ -165,6 +175,7 @@ class Ads {
   AdsLimits limits_;
   std::shared_ptr<const DirectoryView> view_;
   std::optional<Instant> starting_until_;
+  bool is_cut_off_ = false;
   Assignments assignments_;
   std::unordered_map<StreamId, Stream> streams_;
   std::unordered_map<std::string, std::set<StreamId>> subscribers_;  // of each assignment

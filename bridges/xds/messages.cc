@@ -27,7 +27,17 @@ constexpr std::uint32_t kHealthy = 1;
 constexpr std::uint32_t kUnhealthy = 2;
 constexpr std::uint32_t kAnyEndpoint = 1;
 
-constexpr std::uint32_t kConnectTimeoutSeconds = 2;
+constexpr std::uint32_t kConnectTimeoutSeconds = 1;
+// Shorter than the time after which common servers close an idle connection. A request that
+// crossed such a close on the wire would fail.
+constexpr std::uint32_t kIdleTimeoutSeconds = 1;
+// A machine that loses power resets no connection. So Envoy's kernel probes a quiet connection, and
+// closes one on which neither data nor probes are acknowledged.
+constexpr std::uint32_t kKeepaliveSeconds = 5;
+constexpr std::uint32_t kUnacknowledgedMs = 20'000;
+// Linux's numbers for the socket option TCP_USER_TIMEOUT.
+constexpr std::uint32_t kTcpLevel = 6;
+constexpr std::uint32_t kTcpUserTimeout = 18;
 // As many as the requests that Envoy lets wait for a cluster. By default it retries three at a
 // time, and fails the others that have met a dead instance.
 constexpr std::uint32_t kRetriesAtOnce = 1024;
@@ -235,14 +245,25 @@ std::string encode_envoy_cluster(const std::string& service, bool is_http2) {
   subsets.set_fallback_policy(kAnyEndpoint);
   subsets.set_list_as_any(true);
   for (const char* key : {"version", "tags"}) subsets.add_subset_selectors()->add_keys(key);
+  auto& keepalive = *cluster.mutable_upstream_connection_options()->mutable_tcp_keepalive();
+  keepalive.mutable_keepalive_time()->set_value(kKeepaliveSeconds);
+  keepalive.mutable_keepalive_interval()->set_value(kKeepaliveSeconds);
+  auto& user_timeout = *cluster.mutable_upstream_bind_config()->add_socket_options();
+  user_timeout.set_level(kTcpLevel);
+  user_timeout.set_name(kTcpUserTimeout);
+  user_timeout.set_int_value(kUnacknowledgedMs);
+  wire::HttpProtocolOptions options;
   if (is_http2) {
-    const std::string type = "upstreams.http.v3.HttpProtocolOptions";
-    wire::HttpProtocolOptions options;
     options.mutable_explicit_http_config()->set_http2_protocol_options("");
-    auto& entry = *cluster.add_typed_extension_protocol_options();
-    entry.set_key("envoy.extensions." + type);
-    pack_extension(*entry.mutable_value(), type, options.SerializeAsString());
+  } else {
+    options.mutable_explicit_http_config()->set_http_protocol_options("");
+    auto& common = *options.mutable_common_http_protocol_options();
+    common.mutable_idle_timeout()->set_value(kIdleTimeoutSeconds);
   }
+  const std::string type = "upstreams.http.v3.HttpProtocolOptions";
+  auto& entry = *cluster.add_typed_extension_protocol_options();
+  entry.set_key("envoy.extensions." + type);
+  pack_extension(*entry.mutable_value(), type, options.SerializeAsString());
   return as_resource(Type::cluster, cluster);
 }
 

@@ -33,6 +33,7 @@ constexpr int kRequestBytesMax = 4 << 20;
 // Left for the store's connection, the copy, the name servers and /health.
 constexpr int kReservedDescriptors = 64;
 constexpr Duration kTimerInterval = 1s;
+constexpr Duration kStatusInterval = 250ms;
 constexpr Duration kUnfinishedInterval = 100ms;
 constexpr Duration kLookupPollInterval = 10ms;
 
@@ -76,6 +77,7 @@ void set_limits(grpc::ServerBuilder& builder) {
 
 grpc::Status status_of(const Error& error) {
   if (error.code == Errc::invalid_argument) return {grpc::INVALID_ARGUMENT, error.message};
+  if (error.code == Errc::unavailable) return {grpc::UNAVAILABLE, error.message};
   if (error.code == Errc::timed_out) return {grpc::DEADLINE_EXCEEDED, error.message};
   return {grpc::RESOURCE_EXHAUSTED, error.message};
 }
@@ -209,10 +211,10 @@ class XdsServer {
 
   Url url() const { return ports_->urls().front(); }
 
-  Result<void> start(std::shared_ptr<const DirectoryView> view) {
+  Result<void> start(std::shared_ptr<const DirectoryView> view, bool is_cut_off) {
     {
       const std::lock_guard lock(mutex_);
-      ads_.emplace(BootClock::now(), std::move(view), AdsLimits());
+      ads_.emplace(BootClock::now(), std::move(view), AdsLimits()).set_cut_off(is_cut_off);
     }
     return ports_->start([this](int socket, const std::function<void(int)>& pass_on) {
       sockets_.add(socket);
@@ -220,9 +222,10 @@ class XdsServer {
     });
   }
 
-  void show(std::shared_ptr<const DirectoryView> view) {
+  void show(std::shared_ptr<const DirectoryView> view, bool is_cut_off) {
     const std::lock_guard lock(mutex_);
     ads().show(std::move(view));
+    ads().set_cut_off(is_cut_off);
     carry_out();
   }
 
@@ -419,7 +422,9 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   if (Result<void> good = source.open(store, options.directory, stop); !good) return good;
   const Directory& directory = source.directory();
   std::shared_ptr<const DirectoryView> view = directory.view();
-  if (Result<void> started = server.start(view); !started) return started;
+  if (Result<void> started = server.start(view, is_cut_off(directory.status())); !started) {
+    return started;
+  }
   source.set_ready();
   // On a thread of its own, so that a full stderr holds up no client.
   const std::jthread logger([&](const std::stop_token& end) {
@@ -430,10 +435,9 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   });
   options.log.inform("serves xDS on " + server.url().address());
   while (!stop.stop_requested()) {
-    auto next = directory.next(view, stop);
-    if (!next) break;
-    view = *std::move(next);
-    server.show(view);
+    auto next = directory.next(view, stop, BootClock::now() + kStatusInterval);
+    if (next) view = *std::move(next);
+    server.show(view, is_cut_off(directory.status()));
   }
   return {};
 }

@@ -88,6 +88,7 @@ constexpr std::string_view kDnsDetails =
     "have their ports and weights.\n"
     "  web.conclave.internal         all instances of the service web\n"
     "  _web._tcp.conclave.internal   the same; NXDOMAIN if none gets requests\n"
+    "  _web._TAG.conclave.internal   the same for those with a tag\n"
     "  TAG.web.conclave.internal     the instances with this tag\n"
     "  ID.web.conclave.internal      one instance, even while it drains; an id outranks a tag\n"
     "\n"

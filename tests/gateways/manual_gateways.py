@@ -4,6 +4,7 @@ import pathlib
 import re
 import shlex
 import unittest.mock
+from collections.abc import Callable
 
 from rig import PEERS, Process, Rig, get
 
@@ -78,9 +79,10 @@ class ManualGateways(Rig):
         self.bridge("render nginx-upstreams")
         return port
 
-    def haproxy_by_dns(self) -> int:
+    def haproxy_by_dns(self, edit: Callable[[str], str] = str) -> int:
         self.bridge("dns")
         port = self.configure("haproxy.cfg")
+        (self.folder / "haproxy.cfg").write_text(edit((self.folder / "haproxy.cfg").read_text()))
         self.start(DEBIAN / "haproxy", "-db", "-f", "haproxy.cfg")
         return self.listening(port)
 

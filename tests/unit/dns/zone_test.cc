@@ -337,6 +337,20 @@ TEST_F(DnsZoneTest, SelectsByTag) {
   EXPECT_THAT(ask("canary.web.example.internal", LDNS_RR_TYPE_SRV), ElementsAre("no such name"));
 }
 
+TEST_F(DnsZoneTest, ATagMayStandInPlaceOfTheProtocol) {
+  using enum InstanceStatus;
+  serve({changed(web_instance(1), up, {"canary", "v1.2", "h10002"}), web_instance(2)});
+  for (const std::string tag : {"_canary", "_v1-2", "_h10002"}) {
+    EXPECT_THAT(ask("_web." + tag + ".example.internal", LDNS_RR_TYPE_SRV),
+                ElementsAre("SRV 1 25600 80 h10001.web.example.internal."));
+    EXPECT_THAT(ask(tag + ".example.internal", LDNS_RR_TYPE_A), IsEmpty());
+  }
+  show({changed(web_instance(1), draining, {"canary"}), web_instance(2)});
+  for (const std::string name : {"_web._canary", "_web._other", "_db._canary"}) {
+    EXPECT_THAT(ask(name + ".example.internal", LDNS_RR_TYPE_SRV), ElementsAre("no such name"));
+  }
+}
+
 TEST_F(DnsZoneTest, ATagMayKeepItsDots) {
   using enum InstanceStatus;
   const std::vector<std::string> tags{"V1.2.3", "eu.h10002"};

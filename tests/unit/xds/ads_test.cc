@@ -83,6 +83,41 @@ TEST_F(AdsTest, AStartBesideAWipedStoreEmptiesNobodyAtOnce) {
   EXPECT_TRUE(responds());
 }
 
+TEST_F(AdsTest, ABridgeThatIsCutOffServesANewProxyAndSendsItOn) {
+  ads_.set_cut_off(true);
+  ask({.names = {"web"}});
+  EXPECT_TRUE(responds());
+  ads_.on_written(1);
+  ads_.on_timer(now_ + 1s);
+  EXPECT_TRUE(ads_.take_ended().empty());
+  ads_.on_timer(now_ + 2s);
+  EXPECT_EQ(ads_.take_ended().at(0).second.code, Errc::unavailable);
+  EXPECT_TRUE(ads_.take_warnings().empty());
+}
+
+TEST_F(AdsTest, ABridgeThatIsCutOffLeavesAProxyWhatItHas) {
+  ads_.set_cut_off(true);
+  ask({.names = {"web"}, .version = "other"});
+  wire::DiscoveryResponse response;
+  ASSERT_TRUE(response.ParseFromString(ads_.take_response(now_, 1).value()));
+  EXPECT_EQ(response.resources_size(), 0);
+  EXPECT_EQ(response.version_info(), "other");
+  ads_.on_written(1);
+  EXPECT_FALSE(responds());
+  ads_.set_cut_off(false);
+  ASSERT_TRUE(response.ParseFromString(ads_.take_response(now_, 1).value()));
+  EXPECT_EQ(response.resources_size(), 1);
+}
+
+TEST_F(AdsTest, ABridgeThatIsCutOffKeepsGrpcClients) {
+  ads_.set_cut_off(true);
+  ask({.names = {"web"}, .version = "other", .user_agent = "gRPC Go"});
+  EXPECT_TRUE(responds());
+  ads_.on_written(1);
+  ads_.on_timer(now_ + 1min);
+  EXPECT_TRUE(ads_.take_ended().empty());
+}
+
 std::shared_ptr<const DirectoryView> view_of(const std::vector<Instance>& instances) {
   std::map<std::string, std::vector<InstancePointer>> by_service;
   for (const Instance& instance : instances) {
