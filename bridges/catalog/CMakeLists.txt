@@ -1,4 +1,5 @@
 conclave_room(catalog
   SOURCES bridge.cc catalog.cc entries.cc query.cc
-  DEPENDS base http registry
-  LIBRARIES nlohmann_json::nlohmann_json)
+          agent/agent.cc agent/definitions.cc agent/driver.cc agent/front.cc agent/routes.cc
+  DEPENDS base store machine session http registry runner
+  LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json)

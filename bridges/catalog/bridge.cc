@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <tuple>
 #include <utility>
 #include <vector>
 
+#include "conclave/catalog/agent/front.h"
 #include "conclave/catalog/catalog.h"
 #include "conclave/http/directory_source.h"
 
@@ -103,19 +104,39 @@ class Bridge {
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   Bridge bridge(options.catalog);
-  http::DirectorySource source(options.log);
-  // Declared last, so that it stops before what its handlers use is destroyed.
+  std::unique_ptr<AgentDriver> agent;
+  std::optional<AgentFront> front;
+  http::DirectorySource source(options.log, [&agent](MetricsText& text) {
+    if (agent) agent->add_metrics(text);
+  });
   const auto bound = http::Server::bind(options.listener);
   if (!bound) return bound.error();
   http::Server& server = **bound;
-  const Result<void> started = server.start(
-      http::with_monitoring(server, source.monitor(), std::bind_front(&Bridge::handle, &bridge)));
+  // The server's handlers use all of the above, and the agent's tasks use the server.
+  const std::shared_ptr<void> stopper(nullptr, [&](void*) {
+    server.stop();
+    agent.reset();
+  });
+  if (options.agent) {
+    auto running = AgentDriver::start(store, *options.agent, options.log);
+    if (!running) return running.error();
+    agent = *std::move(running);
+    front.emplace(*agent, server, *options.agent);
+  }
+  const auto handle = [&](const http::Request& request, const http::Reply& reply) {
+    if (!front || !front->handle(request, reply)) bridge.handle(request, reply);
+  };
+  const Result<void> started =
+      server.start(http::with_monitoring(server, source.monitor(), handle));
   if (!started) return started.error();
   if (Result<void> good = source.open(store, options.directory, stop); !good) return good;
   const Directory& directory = source.directory();
   std::shared_ptr<const DirectoryView> view = directory.view();
   const auto show = [&] {
-    server.post([&bridge, view, status = directory.status()] { bridge.show(view, status); });
+    server.post([&bridge, &front, view, status = directory.status()] {
+      bridge.show(view, status);
+      if (front) front->show(view, is_cut_off(status));
+    });
   };
   show();
   source.set_ready();

@@ -10,8 +10,7 @@ namespace {
 constexpr std::size_t kKeptBodiesMax = 8;
 
 bool is_selected(const KnownInstance& known, const Query& query) {
-  const State state = is_passing(known) ? State::passing : State::critical;
-  return (query.state == State::any || query.state == state) &&
+  return (query.state == State::any || query.state == state_of(known)) &&
          query.selector.matches(known.instance);
 }
 

@@ -10,6 +10,7 @@
 
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
+#include "conclave/catalog/agent/marks.h"
 #include "conclave/registry/host_match.h"
 
 namespace conclave::catalog {
@@ -70,6 +71,13 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
   }
 }
 
+// Anybody who may register an instance can write the mark, so only its expected shape is passed on.
+Json tagged_addresses_in(const std::string& text) {
+  const auto limit_depth = [](int depth, Json::parse_event_t, Json&) { return depth <= 2; };
+  Json parsed = Json::parse(text, limit_depth, /*allow_exceptions=*/false);
+  return parsed.is_object() ? parsed : Json::object();
+}
+
 // What the forms of one instance have in common.
 struct InstanceFields {
   InstanceFields(const KnownInstance& of, std::uint64_t changed_at, const CatalogOptions& options)
@@ -78,17 +86,35 @@ struct InstanceFields {
     if (options.traefik_weights) add_traefik_weights(instance, tags);
   }
 
+  // nullptr: the instance has no such mark.
+  const std::string* mark(const char* name) const {
+    const auto found = instance.metadata.find(name);
+    return found == instance.metadata.end() ? nullptr : &found->second;
+  }
+  const std::string& id() const {
+    return mark(marks::kId) != nullptr ? *mark(marks::kId) : instance.id;
+  }
+  Json with_tagged_addresses(Json fields, const char* name) const {
+    if (const auto* text = mark(marks::kTaggedAddresses)) fields[name] = tagged_addresses_in(*text);
+    return fields;
+  }
   Json node_meta() const {
     return instance.zone.empty() ? Json::object() : Json{{"zone", instance.zone}};
   }
   Json meta() const {
     Json all = Json::object();
-    for (const auto& [name, value] : instance.metadata) all[as_utf8(name)] = value;
+    const bool has_marks = mark(marks::kId) != nullptr;
+    for (const auto& [name, value] : instance.metadata) {
+      if (!has_marks || !name.starts_with(marks::kPrefix)) all[as_utf8(name)] = value;
+    }
     if (!instance.zone.empty()) all.emplace("zone", instance.zone);
     if (!instance.version.empty()) all.emplace("version", instance.version);
     return all;
   }
-  Json weights() const { return {{"Passing", instance.weight}, {"Warning", 0}}; }
+  Json weights() const {
+    return {{"Passing", instance.weight},
+            {"Warning", mark(marks::kWarning) != nullptr ? instance.weight : 0}};
+  }
 
   const KnownInstance& known;
   const Instance& instance;
@@ -101,21 +127,35 @@ struct InstanceFields {
 // Traefik reads a service again only if the checks differ from the last ones. ModifyIndex makes
 // them differ after any change, also of a port or a weight.
 Json check_json(const InstanceFields& it) {
+  const State state = state_of(it.known);
+  const char* const harmless = state == State::warning ? "warning" : "passing";
   std::string output(name_of(it.instance.status));
-  if (it.instance.status == InstanceStatus::up && !is_passing(it.known)) {
+  if (it.instance.status == InstanceStatus::up && state == State::critical) {
     output = it.instance.weight == 0 ? "weight 0" : "its address has no valid host name";
   }
   if (it.known.missing) output += ", but missing from the store";
   return {{"Node", it.at.host},
-          {"CheckID", "service:" + it.instance.id},
+          {"CheckID", "service:" + it.id()},
           {"Name", "conclave"},
-          {"Status", is_passing(it.known) ? "passing" : "critical"},
+          {"Status", state == State::critical ? "critical" : harmless},
           {"Notes", it.known.decided ? it.known.decided->reason : ""},
           {"Output", output},
-          {"ServiceID", it.instance.id},
+          {"ServiceID", it.id()},
           {"ServiceName", it.instance.service},
           {"ServiceTags", it.tags},
           {"ModifyIndex", it.index}};
+}
+
+Json checks_json(const InstanceFields& it) {
+  Json checks = Json::array({check_json(it)});
+  const std::string* const reason = it.mark(marks::kMaintenance);
+  if (reason == nullptr || state_of(it.known) != State::critical) return checks;
+  Json maintenance = checks.front();
+  maintenance["CheckID"] = marks::kMaintenancePrefix + it.id();
+  maintenance["Name"] = marks::kMaintenanceName;
+  maintenance["Notes"] = *reason;
+  checks.push_back(std::move(maintenance));
+  return checks;
 }
 
 Json health_json(const InstanceFields& it) {
@@ -124,13 +164,13 @@ Json health_json(const InstanceFields& it) {
                {"Address", it.at.host},
                {"Datacenter", it.datacenter},
                {"Meta", it.node_meta()}};
-  Json service = {{"ID", it.instance.id},    {"Service", it.instance.service},
+  Json service = {{"ID", it.id()},           {"Service", it.instance.service},
                   {"Tags", it.tags},         {"Address", it.at.host},
                   {"Port", it.at.port},      {"Meta", it.meta()},
                   {"Weights", it.weights()}, {"ModifyIndex", it.index}};
   return {{"Node", std::move(node)},
-          {"Service", std::move(service)},
-          {"Checks", Json::array({check_json(it)})}};
+          {"Service", it.with_tagged_addresses(std::move(service), "TaggedAddresses")},
+          {"Checks", checks_json(it)}};
 }
 
 Json catalog_json(const InstanceFields& it) {
@@ -139,7 +179,7 @@ Json catalog_json(const InstanceFields& it) {
           {"Address", it.at.host},
           {"Datacenter", it.datacenter},
           {"NodeMeta", it.node_meta()},
-          {"ServiceID", it.instance.id},
+          {"ServiceID", it.id()},
           {"ServiceName", it.instance.service},
           {"ServiceTags", it.tags},
           {"ServiceAddress", it.at.host},
@@ -172,8 +212,11 @@ Json target_json(const Instance& instance) {
 
 }  // namespace
 
-bool is_passing(const KnownInstance& known) {
-  return known.gets_requests() && !registry::has_impossible_host(known.instance.address);
+State state_of(const KnownInstance& known) {
+  if (!known.gets_requests() || registry::has_impossible_host(known.instance.address)) {
+    return State::critical;
+  }
+  return known.instance.metadata.contains(marks::kWarning) ? State::warning : State::passing;
 }
 
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
@@ -181,7 +224,11 @@ std::string instance_entry(Route route, const KnownInstance& known, std::uint64_
   if (route == Route::targets) return dumped(target_json(known.instance));
   const InstanceFields fields(known, index, options);
   if (route == Route::health) return dumped(health_json(fields));
-  return dumped(route == Route::checks ? check_json(fields) : catalog_json(fields));
+  if (route == Route::instances) {
+    return dumped(fields.with_tagged_addresses(catalog_json(fields), "ServiceTaggedAddresses"));
+  }
+  const std::string list = dumped(checks_json(fields));
+  return list.substr(1, list.size() - 2);
 }
 
 std::string service_entry(std::string_view name, const std::set<std::string_view>& tags) {

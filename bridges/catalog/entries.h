@@ -14,6 +14,7 @@ namespace conclave::catalog {
 //
 // An instance is a service on a node that is named after its host. It has one check, which passes
 // while it gets requests and is critical otherwise: gateways go on sending to a "warning".
+// An instance of an agent can also have a warning, and a second check for its maintenance.
 
 struct CatalogOptions {
   std::string datacenter = "dc1";
@@ -21,10 +22,10 @@ struct CatalogOptions {
   bool traefik_weights = false;
 };
 
-// Traefik drops a whole service for one address that it cannot parse, so such a one never passes.
-bool is_passing(const KnownInstance& known);
+// Traefik drops a whole service for one address that it cannot parse, so such a one is critical.
+State state_of(const KnownInstance& known);
 
-// One element of a list; `index` is the catalog's at the instance's last change.
+// The instance's part of a list; `index` is the catalog's at the instance's last change.
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
                            const CatalogOptions& options);
 // One member of the object /v1/catalog/services: "web":["a","b"]

@@ -22,7 +22,7 @@ constexpr KnownPath kKnownPaths[] = {
     {"/v1/health/checks/", Route::checks},
     {"/v1/health/state/any", Route::checks},
     {"/v1/health/state/passing", Route::checks, State::passing},
-    {"/v1/health/state/warning", Route::checks, State::none},
+    {"/v1/health/state/warning", Route::checks, State::warning},
     {"/v1/health/state/critical", Route::checks, State::critical},
     {"/http_sd", Route::targets},
     {"/http_sd/", Route::targets},
@@ -48,27 +48,6 @@ Result<Query, http::Response> query_at(const std::string& path) {
     text.append("\n  ").append(known.path).append(known.path.ends_with('/') ? "SERVICE" : "");
   }
   return http::text_response(path.starts_with("/v1/") ? 501 : 404, text);
-}
-
-// Go's form, such as "120000ms" or "1m30s"; a number alone is seconds.
-std::optional<double> seconds_in(std::string_view text) {
-  constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"ns", 1e-9}, {"us", 1e-6}, {"µs", 1e-6}, {"ms", 1e-3},
-      {"s", 1},     {"", 1},      {"m", 60},    {"h", 3600}};
-  constexpr std::string_view kDigits = "0123456789.";
-  double seconds = 0;
-  while (!text.empty()) {
-    const std::string_view digits = text.substr(0, text.find_first_not_of(kDigits));
-    text.remove_prefix(digits.size());
-    const std::string_view name = text.substr(0, text.find_first_of(kDigits));
-    text.remove_prefix(name.size());
-    double number = 0;
-    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number);
-    const auto* unit = std::ranges::find_if(kUnits, [&](auto each) { return each.first == name; });
-    if (error != std::errc() || end != digits.end() || unit == std::end(kUnits)) return {};
-    seconds += number * unit->second;
-  }
-  return seconds;
 }
 
 // Returns what is wrong with it; empty: nothing.
@@ -114,11 +93,32 @@ std::string take_parameter(Query& query, const std::string& name, const std::str
 
 }  // namespace
 
+std::optional<double> seconds_in(std::string_view text) {
+  constexpr std::pair<std::string_view, double> kUnits[] = {
+      {"ns", 1e-9}, {"us", 1e-6}, {"µs", 1e-6}, {"ms", 1e-3},
+      {"s", 1},     {"", 1},      {"m", 60},    {"h", 3600}};
+  constexpr std::string_view kDigits = "0123456789.";
+  double seconds = 0;
+  while (!text.empty()) {
+    const std::string_view digits = text.substr(0, text.find_first_not_of(kDigits));
+    text.remove_prefix(digits.size());
+    const std::string_view name = text.substr(0, text.find_first_of(kDigits));
+    text.remove_prefix(name.size());
+    double number = 0;
+    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number);
+    const auto* unit = std::ranges::find_if(kUnits, [&](auto each) { return each.first == name; });
+    if (error != std::errc() || end != digits.end() || unit == std::end(kUnits)) return {};
+    seconds += number * unit->second;
+  }
+  return seconds;
+}
+
 Result<Query, http::Response> read_query(const http::Request& request,
                                          std::string_view datacenter) {
   if (request.method != "GET") {
-    return http::text_response(
-               405, "conclave catalog is read-only; instances are announced by conclave register")
+    return http::text_response(405,
+                               "conclave catalog is read-only, except that with --agent "
+                               "applications can register themselves below /v1/agent/")
         .with_header("Allow", "GET, HEAD");
   }
   Result<Query, http::Response> query = query_at(request.path);

@@ -28,8 +28,8 @@ enum class Route : std::uint8_t {
 };
 inline constexpr std::size_t kInstanceRoutes = 4;
 
-// Which instances a list has, by the status of their one check. None is ever "warning".
-enum class State : std::uint8_t { any, passing, critical, none };
+// Which instances a list has, by the status of their checks.
+enum class State : std::uint8_t { any, passing, critical, warning };
 
 // What a request asks for.
 struct Query {
@@ -43,6 +43,9 @@ struct Query {
 
   bool lists_instances() const { return static_cast<std::size_t>(route) < kInstanceRoutes; }
 };
+
+// A time in Go's form, such as "120000ms" or "1m30s"; a number alone is seconds.
+std::optional<double> seconds_in(std::string_view text);
 
 // The error is the answer to a request for what is not served. A parameter that would narrow the
 // answer is never ignored: the gateway would get instances that were not meant for it.

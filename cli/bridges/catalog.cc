@@ -1,12 +1,48 @@
+#include <algorithm>
+#include <string>
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/text/text.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/catalog/bridge.h"
+#include "conclave/cli/args/secrets.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"
+#include "conclave/registry/host_match.h"
 
 namespace conclave::cli {
 namespace {
+
+bool is_only_local(const std::string& host) {
+  return host == "localhost" || host == "::1" ||
+         (host.starts_with("127.") && is_bindable_host(host));
+}
+
+Result<catalog::AgentOptions> agent_flags(const Arguments& arguments, const Url& listen) {
+  catalog::AgentOptions options{.directory = arguments.text("agent"),
+                                .ttl = arguments.duration("ttl"),
+                                .drain = arguments.duration("drain")};
+  if (options.directory.empty()) return usage_error("--agent names no directory");
+  if (arguments.has("advertise")) {
+    const Result<std::string> host = registry::checked_host(arguments.text("advertise"));
+    if (!host) return usage_error("--advertise: " + host.error().message);
+    if (is_wildcard_host(*host)) return usage_error("--advertise: clients cannot reach " + *host);
+    options.host = *host;
+  }
+  if (!arguments.has("agent-token-file")) {
+    if (is_only_local(listen.host)) return options;
+    return usage_error("--agent needs --agent-token-file to listen on " + listen.host +
+                       ", because whoever reaches the port could register a backend");
+  }
+  const Result<std::string> token = read_password_file(arguments.text("agent-token-file"));
+  if (!token) return token.error();
+  options.token = trimmed(*token);
+  if (options.token.empty() || std::ranges::any_of(options.token, is_ascii_control)) {
+    return usage_error("--agent-token-file must have one line, which is the token");
+  }
+  return options;
+}
 
 Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
   if (arguments.text("datacenter").empty()) {
@@ -14,10 +50,16 @@ Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
   }
   Result<http::ServerOptions> listener = listener_options(arguments);
   if (!listener) return listener.error();
-  return catalog::ServeOptions{{arguments.text("datacenter"), arguments.is_set("traefik-weights")},
-                               *std::move(listener),
-                               directory_options(arguments),
-                               operator_log(arguments)};
+  catalog::ServeOptions options{{arguments.text("datacenter"), arguments.is_set("traefik-weights")},
+                                *std::move(listener),
+                                directory_options(arguments),
+                                operator_log(arguments)};
+  if (!arguments.has("agent")) return options;
+  const Result<catalog::AgentOptions> agent = agent_flags(arguments, options.listener.url);
+  if (!agent) return agent.error();
+  options.agent = *agent;
+  if (options.directory.copy.empty()) options.directory.copy = agent->directory / "registry";
+  return options;
 }
 
 int run_catalog(const Arguments& arguments) {
@@ -32,6 +74,30 @@ constexpr Flag kCatalogFlags[] = {
      .help = "the datacenter name to report"},
     {.name = "traefik-weights",
      .help = "pass the weights to Traefik as tags; old versions of Traefik refuse these tags"},
+    {.name = "agent",
+     .kind = ValueKind::path,
+     .help = "let applications register themselves, as with Consul's agent, and keep their "
+             "registrations in this directory"},
+    {.name = "agent-token-file",
+     .kind = ValueKind::path,
+     .help = "file with the token that applications must send; needed unless --listen is loopback",
+     .needs = "agent"},
+    {.name = "advertise",
+     .kind = ValueKind::word,
+     .help = "the host of an application that names no address (default: this machine's IPv4 "
+             "address, if it has only one)",
+     .needs = "agent"},
+    {.name = "drain",
+     .kind = ValueKind::duration,
+     .fallback = "0s",
+     .help = "how long an application that deregisters or enters maintenance waits for the answer, "
+             "so that it finishes its requests",
+     .needs = "agent"},
+    {.name = "ttl",
+     .kind = ValueKind::duration,
+     .fallback = "10",
+     .help = "if the agent stops, its instances are removed after this time",
+     .needs = "agent"},
     kCopyFlag,
     kKeepMissingFlag,
     kCertFileFlag,
@@ -42,7 +108,8 @@ constexpr Flag kCatalogFlags[] = {
 
 constexpr std::string_view kCatalogDetails =
     "Shows the services to programs that follow Consul's catalog, such as Traefik, APISIX, "
-    "Fabio and Prometheus. The API is read-only, and has neither Consul's keys nor its mesh. "
+    "Fabio and Prometheus. Without --agent, the API is read-only. It has neither Consul's keys nor "
+    "its mesh. "
     "It serves:\n"
     "  /v1/health/service/SERVICE    the instances with their check\n"
     "  /v1/catalog/service/SERVICE   the instances, healthy or not\n"
@@ -59,6 +126,12 @@ constexpr std::string_view kCatalogDetails =
     "An instance's check is reported as passing while the instance gets requests, and "
     "otherwise as critical. The field Node has the instance's host. The field Meta has its "
     "zone, version and metadata.\n"
+    "\n"
+    "With --agent, it also serves these paths below /v1/agent/, and runs the HTTP, TCP, gRPC and "
+    "TTL checks that applications register:\n"
+    "  service/register, service/deregister/ID, service/maintenance/ID\n"
+    "  check/register, check/deregister/ID, check/{pass,warn,fail,update}/ID\n"
+    "  services, service/ID, checks\n"
     "\n"
     "Until the registry has been read, the answer is 503. While the cluster is unreachable, "
     "the last answers stay, and a line on stderr says how old they are.";

@@ -96,6 +96,12 @@ void RegistryCore::announce(const std::shared_ptr<RegistrationCore>& registratio
       lease_, if_alive(*this, [this, number = announced_] { registrations_.erase(number); }));
 }
 
+void RegistryCore::abandon() {
+  closed_ = true;
+  for (const auto& [number, one] : std::exchange(registrations_, {})) one->end();
+  if (const auto session = std::exchange(session_, nullptr)) session->dismiss(shared_from_this());
+}
+
 void RegistryCore::close(Done done) {
   if (std::exchange(closed_, true)) return done({});
   for (const auto& [number, one] : std::exchange(registrations_, {})) one->end();

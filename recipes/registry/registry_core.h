@@ -36,6 +36,8 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   std::shared_ptr<RegistrationCore> make_registration(Instance instance, std::uint64_t nonce) const;
   // Revokes the lease, which deletes all its keys.
   void close(Done done);
+  // Stops without a word to the store. The instances stay until the lease expires.
+  void abandon();
   void on_session_lost(const Error& reason) override;
 
  private:

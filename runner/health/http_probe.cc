@@ -20,13 +20,18 @@ constexpr std::uint32_t kAnswerHeadBytesMax = 60'000;
 constexpr char kClosedWithinAnswer[] = "the connection was closed within the answer";
 
 std::string probe_request(const ProbeTarget& target) {
-  std::string request = "GET " + target.path + " HTTP/1.1\r\nHost: " + target.authority() + "\r\n";
+  std::string request =
+      target.method + " " + target.path + " HTTP/1.1\r\nHost: " + target.authority() + "\r\n";
   bool names_agent = false;
   for (const auto& [name, value] : target.headers) {
     names_agent = names_agent || name == "user-agent";
     if (name != "host") request.append(name).append(": ").append(value).append("\r\n");
   }
-  return request + (names_agent ? "" : "User-Agent: conclave\r\n") + "Connection: close\r\n\r\n";
+  if (!names_agent) request += "User-Agent: conclave\r\n";
+  if (!target.body.empty() || (target.method != "GET" && target.method != "HEAD")) {
+    request += "Content-Length: " + std::to_string(target.body.size()) + "\r\n";
+  }
+  return request + "Connection: close\r\n\r\n" + target.body;
 }
 
 // What a check needs of the head of an answer. Health pages are often shell scripts, which end
@@ -120,6 +125,7 @@ Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target)
     const Result<AnswerHead> head = take_answer_head(connection, target.has_tls, input);
     if (!head) return head.error();
     AnswerParser parser;
+    parser.skip(target.method == "HEAD");
     parser.header_limit(2 * kAnswerHeadBytesMax);
     parser.body_limit(std::numeric_limits<std::uint64_t>::max());
     boost::beast::error_code error;

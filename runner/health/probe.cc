@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <mutex>
 
 #include <netdb.h>
 #include <openssl/ssl.h>
@@ -144,8 +145,15 @@ std::string ProbeTarget::authority() const {
 Probe::Probe(ProbeTarget target)
     : target_(std::move(target)), lookups_(std::make_shared<HostLookups>(target_.port)) {
   if (!target_.has_tls || !target_.trusted_ca.empty() || target_.trusts_any) return;
+  // A process may have thousands of probes, which share one copy.
+  static std::mutex mutex;
+  static std::weak_ptr<X509_STORE> shared;
+  const std::lock_guard lock(mutex);
+  system_cas_ = shared.lock();
+  if (system_cas_) return;
   system_cas_.reset(X509_STORE_new(), X509_STORE_free);
   X509_STORE_set_default_paths(system_cas_.get());
+  shared = system_cas_;
 }
 
 Result<Probe> Probe::make(ProbeTarget target) {

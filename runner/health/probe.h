@@ -34,6 +34,8 @@ struct ProbeTarget {
   // Names in lower case. "host" replaces the URL's, but not for TLS: see `server_name`.
   std::vector<std::pair<std::string, std::string>> headers{};
   Statuses statuses = Statuses(1, {200, 399});  // redirections are not followed
+  std::string method = "GET";
+  std::string body{};
 
   // For TLS. The files are read for each check, so they may be renewed.
   std::string server_name{};  // that the certificate must have; empty: `host`

@@ -11,3 +11,15 @@ target_compile_definitions(bridges_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 add_test(NAME bridges_sim_long COMMAND bridges_sim_test --gtest_filter=*HoldsUnderFaults)
 set_tests_properties(bridges_sim_long PROPERTIES TIMEOUT 1200 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=3000")
+
+set(catalog ${CMAKE_SOURCE_DIR}/bridges/catalog)
+conclave_test(agent_sim_test
+  SOURCES agent_sim_test.cc ${catalog}/query.cc ${catalog}/agent/agent.cc ${catalog}/agent/definitions.cc
+          ${catalog}/agent/routes.cc
+  LINKS conclave_http conclave_runner recipe_process OpenSSL::Crypto nlohmann_json::nlohmann_json
+  LABELS sim)
+target_compile_definitions(agent_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
+
+add_test(NAME agent_sim_long COMMAND agent_sim_test --gtest_filter=*HoldsUnderFaults)
+set_tests_properties(agent_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")

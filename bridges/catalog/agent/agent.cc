@@ -1,0 +1,452 @@
+#include "conclave/catalog/agent/agent.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/url.h"
+#include "conclave/base/text/utf8.h"
+#include "conclave/catalog/agent/marks.h"
+#include "conclave/catalog/agent/planted_bugs.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave::catalog {
+namespace {
+
+constexpr std::string_view kFileSuffix = ".service.json";
+constexpr Duration kSavePause = std::chrono::seconds(5);
+// Between the first probes after a restart, so that they do not all need a thread at once.
+constexpr Duration kProbeSpacing = std::chrono::microseconds(500);
+constexpr std::size_t kOutputBytesMax = 4096;
+constexpr std::size_t kReasonBytesMax = 256;
+
+Error wrong_field(std::string_view field, const std::string& why) {
+  return {Errc::invalid_argument, std::string(field) + ": " + why};
+}
+
+Error unknown_id(std::string_view kind, const std::string& id) {
+  return {Errc::not_found, "this agent has no " + std::string(kind) + " with the id " + id};
+}
+
+const std::string& id_of_check(const Agent::Check& check) {
+  return check.definition.id;
+}
+
+const Agent::Check* first_with(const Agent::Service& service, CheckStatus status) {
+  const auto found = std::ranges::find_if(service.checks, [status](const Agent::Check& check) {
+    return check.is_known && check.definition.status == status;
+  });
+  return found == service.checks.end() ? nullptr : &*found;
+}
+
+// The value of this name in Meta, if it can be an instance's zone or version.
+std::string label_in(const ServiceDefinition& service, const std::string& name) {
+  const auto found = service.meta.find(name);
+  return found != service.meta.end() && session::check_part(name, found->second) ? found->second
+                                                                                 : "";
+}
+
+}  // namespace
+
+Result<void> Agent::start(Instant now) {
+  const Result<std::vector<std::string>> names = disk_.list();
+  if (!names) return names.error();
+  std::map<std::uint64_t, std::string> files;
+  for (const std::string& name : *names) {
+    const auto number = leading_integer<std::uint64_t>(name);
+    if (name == std::to_string(number).append(kFileSuffix)) files[number] = name;
+  }
+  // The newest first: an older file with the same id is one whose removal has failed.
+  for (auto at = files.rbegin(); at != files.rend(); ++at) {
+    const auto& [number, file] = *at;
+    last_file_ = std::max(last_file_, number);
+    const Result<std::optional<std::string>> text = disk_.read(file);
+    if (!text) return text.error();
+    Result<ServiceRecord> record = decode_record(text->value_or(""));
+    if (record) {
+      restore(now, file, *std::move(record));
+    } else {
+      ports_.warn(disk_.path_of(file).string() + " is damaged: " + record.error().message);
+    }
+  }
+  return {};
+}
+
+void Agent::restore(Instant now, const std::string& file, ServiceRecord record) {
+  Service service{.definition = std::move(record.registration.service),
+                  .maintenance = std::move(record.maintenance),
+                  .file = file,
+                  .host = config_.host.empty() ? record.host : config_.host};
+  if (services_.contains(service.definition.id)) {
+    static_cast<void>(save(now, file, service.definition.id));
+    return;
+  }
+  const bool has_rebooted =
+      record.boot_id != config_.boot_id && !CONCLAVE_PLANTED(trust_former_boot);
+  for (CheckDefinition& definition : record.registration.checks) {
+    if (definition.target || has_rebooted) definition.status = CheckStatus::critical;
+    Check& check = service.checks.emplace_back(new_check(now, std::move(definition)));
+    if (!check.definition.target) continue;
+    check.is_known = CONCLAVE_PLANTED(announce_before_probe);
+    check.due += kProbeSpacing * static_cast<Duration::rep>(last_probe_);
+  }
+  if (const Result<void> good = validate(service); !good) {
+    return ports_.warn(disk_.path_of(file).string() + " is left out: " + good.error().message);
+  }
+  install(now, std::move(service));
+}
+
+Agent::Check Agent::new_check(Instant now, CheckDefinition definition) {
+  Check check{.definition = std::move(definition), .critical_since = now};
+  check.probe = {check.definition.id, ++last_probe_};
+  check.count = HealthCount(check.definition.rise, check.definition.fall);
+  check.due = check.definition.target ? now : now + check.definition.period;
+  return check;
+}
+
+// As in Consul, a check that is registered again keeps its status.
+void Agent::put_check(Instant now, Service& service, CheckDefinition definition) {
+  const auto old = std::ranges::find(service.checks, definition.id, id_of_check);
+  if (old == service.checks.end()) {
+    service.checks.push_back(new_check(now, std::move(definition)));
+  } else if (old->definition.json != definition.json) {
+    Check check = new_check(now, std::move(definition));
+    check.definition.status = old->definition.status;
+    check.output = old->output;
+    check.is_known = old->is_known || !check.definition.target;
+    *old = std::move(check);
+  }
+}
+
+Result<Agent::Change> Agent::register_service(Instant now, ServiceRegistration registration,
+                                              bool replaces_checks) {
+  const auto old = services_.find(registration.service.id);
+  Service service = old == services_.end() ? Service() : old->second;
+  service.definition = std::move(registration.service);
+  if (!config_.host.empty()) service.host = config_.host;
+  if (replaces_checks) {
+    std::erase_if(service.checks, [&](const Check& check) {
+      return std::ranges::count(registration.checks, check.definition.id, &CheckDefinition::id) ==
+             0;
+    });
+  }
+  for (CheckDefinition& check : registration.checks) put_check(now, service, std::move(check));
+  const bool lacks_port = service.definition.port == 0 && old == services_.end();
+  const std::string id = service.definition.id;
+  Result<Change> change = accept(now, std::move(service));
+  if (change && lacks_port) ports_.warn(id + " has no Port, so the registry does not list it");
+  return change;
+}
+
+Result<Agent::Change> Agent::register_check(Instant now, CheckRegistration registration) {
+  const auto found = services_.find(registration.service_id);
+  if (found == services_.end()) {
+    return wrong_field("ServiceID", unknown_id("service", registration.service_id).message);
+  }
+  Service service = found->second;
+  put_check(now, service, std::move(registration.check));
+  return accept(now, std::move(service));
+}
+
+Result<void> Agent::validate(const Service& service) const {
+  const ServiceDefinition& definition = service.definition;
+  const auto old = services_.find(definition.id);
+  const auto at_most = [](std::string_view field, std::size_t count, const char* what) {
+    return wrong_field(field, "the limit is " + std::to_string(count) + what);
+  };
+  if (old == services_.end() && services_.size() >= config_.services_max) {
+    return at_most("ID", config_.services_max, " services for one agent");
+  }
+  if (service.checks.size() > config_.checks_of_service_max) {
+    return at_most("Checks", config_.checks_of_service_max, " checks for one service");
+  }
+  const std::size_t others =
+      owners_.size() - (old == services_.end() ? 0 : old->second.checks.size());
+  if (others + service.checks.size() > config_.checks_max) {
+    return at_most("Checks", config_.checks_max, " checks for one agent");
+  }
+  for (const Check& check : service.checks) {
+    const auto owner = owners_.find(check.definition.id);
+    if (owner != owners_.end() && owner->second != definition.id) {
+      return wrong_field("CheckID", owner->first + " belongs to the service " + owner->second);
+    }
+  }
+  for (const auto& [name, value] : definition.meta) {
+    if (name.starts_with(marks::kPrefix)) return wrong_field("Meta", name + " is a reserved name");
+  }
+  if (definition.port == 0) return {};
+  if (definition.address.empty() && service.host.empty()) {
+    return wrong_field("Address", "the service has none, and the agent has no --advertise");
+  }
+  // With all marks, so that no later change can make the instance invalid.
+  Instance instance = instance_of(service);
+  instance.metadata[marks::kMaintenance] = std::string(kReasonBytesMax, ' ');
+  instance.metadata[marks::kWarning] = "true";
+  const Result<HostPort> at = parse_host_port(instance.address);
+  if (!at) return wrong_field("Address", at.error().message);
+  if (is_wildcard_host(at->host)) return wrong_field("Address", "clients cannot reach " + at->host);
+  if (const Result<void> good = session::check_part("with the address, it", instance.id); !good) {
+    return wrong_field("ID", good.error().message);
+  }
+  const std::vector<std::string> tags = std::exchange(instance.tags, {});
+  if (const Result<void> good = instance.check(); !good)
+    return wrong_field("Meta", good.error().message);
+  instance.tags = tags;
+  if (const Result<void> good = instance.check(); !good)
+    return wrong_field("Tags", good.error().message);
+  return {};
+}
+
+Result<Agent::Change> Agent::accept(Instant now, Service service) {
+  if (const Result<void> good = validate(service); !good) return good.error();
+  const std::string id = service.definition.id;
+  const auto old = services_.find(id);
+  if (old == services_.end()) service.file = std::to_string(++last_file_).append(kFileSuffix);
+  // Some clients register again every few seconds.
+  const std::string record = record_of(service);
+  if (old == services_.end() || record != record_of(old->second) ||
+      unsaved_.contains(service.file)) {
+    const Result<void> written = disk_.write(service.file, record);
+    if (!written && !CONCLAVE_PLANTED(acknowledge_unsaved)) {
+      // The file may have been replaced all the same.
+      static_cast<void>(save(now, service.file, id));
+      return written.error();
+    }
+  }
+  return install(now, std::move(service));
+}
+
+Agent::Change Agent::install(Instant now, Service service) {
+  Service& place = services_[service.definition.id];
+  unlist_checks(place, service);
+  place = std::move(service);
+  for (const Check& check : place.checks) {
+    owners_[check.definition.id] = place.definition.id;
+    due_.emplace(check.due, check.definition.id);
+  }
+  return publish(now, place);
+}
+
+void Agent::unlist_checks(const Service& service, const Service& successor) {
+  for (const Check& check : service.checks) {
+    owners_.erase(check.definition.id);
+    due_.erase({check.due, check.definition.id});
+    const bool stays = std::ranges::any_of(successor.checks, [&](const Check& other) {
+      return other.probe.number == check.probe.number;
+    });
+    if (!stays) ports_.forget_probe(check.probe);
+  }
+}
+
+Result<Agent::Change> Agent::deregister_service(Instant now, const std::string& id) {
+  const auto removed = services_.extract(id);
+  if (!removed) return unknown_id("service", id);
+  const Service& service = removed.mapped();
+  unlist_checks(service, {});
+  // If the service is not announced yet, the key of the agent's former process may stand.
+  const Change change = service.definition.port == 0 ? Change() : retire(now, instance_of(service));
+  if (const Result<void> saved = save(now, service.file, id); !saved) return saved.error();
+  return change;
+}
+
+Result<Agent::Change> Agent::deregister_check(Instant now, const std::string& id) {
+  const Service* const owner = find_check(id).first;
+  if (owner == nullptr) return unknown_id("check", id);
+  Service service = *owner;
+  service.checks.erase(std::ranges::find(service.checks, id, id_of_check));
+  const Change change = install(now, std::move(service));
+  if (const Result<void> saved = save(now, owner->file, owner->definition.id); !saved) {
+    return saved.error();
+  }
+  return change;
+}
+
+Result<Agent::Change> Agent::set_maintenance(Instant now, const std::string& id,
+                                             std::optional<std::string> reason) {
+  const auto found = services_.find(id);
+  if (found == services_.end()) return unknown_id("service", id);
+  if (reason) reason = as_utf8(*reason).substr(0, kReasonBytesMax);
+  while (reason && !is_utf8(*reason)) reason->pop_back();
+  found->second.maintenance = std::move(reason);
+  const Change change = publish(now, found->second);
+  if (CONCLAVE_PLANTED(forget_maintenance)) return change;
+  if (const Result<void> saved = save(now, found->second.file, id); !saved) return saved.error();
+  return change;
+}
+
+Result<Agent::Change> Agent::update_check(Instant now, const std::string& id,
+                                          const CheckUpdate& update) {
+  const auto [service, check] = find_check(id);
+  if (check == nullptr) return unknown_id("check", id);
+  if (check->definition.target) return wrong_field("CheckID", id + " has no TTL");
+  schedule(*check, now + check->definition.period);
+  Change change = set_status(now, *service, *check, update);
+  deregister_if_overdue(now, *service, *check);
+  return change;
+}
+
+std::pair<Agent::Service*, Agent::Check*> Agent::find_check(const std::string& id) {
+  const auto owner = owners_.find(id);
+  if (owner == owners_.end()) return {};
+  Service& service = services_.at(owner->second);
+  return {&service, &*std::ranges::find(service.checks, id, id_of_check)};
+}
+
+void Agent::schedule(Check& check, Instant due) {
+  due_.erase({check.due, check.definition.id});
+  check.due = due;
+  due_.emplace(due, check.definition.id);
+}
+
+Agent::Change Agent::set_status(Instant now, Service& service, Check& check,
+                                const CheckUpdate& update) {
+  check.output = update.output.substr(0, kOutputBytesMax);
+  const bool was_known = std::exchange(check.is_known, true);
+  if (std::exchange(check.definition.status, update.status) == update.status && was_known)
+    return {};
+  check.critical_since = now;
+  Change change = publish(now, service);
+  // A heartbeat must not fail because the disk is full, and a probe runs again after a restart.
+  if (!check.definition.target) static_cast<void>(save(now, service.file, service.definition.id));
+  return change;
+}
+
+void Agent::deregister_if_overdue(Instant now, const Service& service, const Check& check) {
+  const std::optional<Duration>& after = check.definition.deregisters_after;
+  if (check.definition.status != CheckStatus::critical || !after) return;
+  if (now < check.critical_since + *after) return;
+  const std::string id = service.definition.id;
+  ports_.warn(id + " is deregistered, because " + check.definition.id +
+              " has been critical too long");
+  static_cast<void>(deregister_service(now, id));
+}
+
+void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result) {
+  const auto [service, check] = find_check(id.check_id);
+  if (check == nullptr ||
+      (check->probe.number != id.number && !CONCLAVE_PLANTED(take_late_result))) {
+    return;
+  }
+  schedule(*check, now + check->definition.period);
+  check->count.add(result.has_value());
+  const auto agreeing = result ? HealthCount::State::healthy : HealthCount::State::ill;
+  if (check->count.state() == agreeing || !check->is_known) {
+    set_status(now, *service, *check,
+               result ? CheckUpdate{CheckStatus::passing}
+                      : CheckUpdate{CheckStatus::critical, result.error().message});
+  }
+  deregister_if_overdue(now, *service, *check);
+}
+
+void Agent::on_timer(Instant now) {
+  while (!due_.empty() && now >= due_.begin()->first) {
+    const auto [service, check] = find_check(due_.begin()->second);
+    const CheckDefinition& definition = check->definition;
+    if (definition.target) {
+      schedule(*check, Instant::max());
+      ports_.probe(check->probe, *definition.target, definition.timeout);
+      continue;
+    }
+    set_status(now, *service, *check, {CheckStatus::critical, "its TTL has run out"});
+    const std::optional<Duration>& after = definition.deregisters_after;
+    schedule(*check, after ? check->critical_since + *after : Instant::max());
+    deregister_if_overdue(now, *service, *check);
+  }
+  if (now >= withdraws_at_) {
+    withdraws_at_ = Instant::max();
+    std::erase_if(draining_, [&](const auto& one) {
+      const auto& [name, until] = one;
+      if (now >= until) ports_.withdraw(name.first, name.second);
+      if (now < until) withdraws_at_ = std::min(withdraws_at_, until);
+      return now >= until;
+    });
+  }
+  if (now >= saves_at_) {
+    saves_at_ = Instant::max();
+    for (const auto& [file, id] : std::map(unsaved_)) static_cast<void>(save(now, file, id));
+  }
+}
+
+Instant Agent::timer() const {
+  return std::min({due_.empty() ? Instant::max() : due_.begin()->first, withdraws_at_, saves_at_});
+}
+
+Instance Agent::instance_of(const Service& service) const {
+  const ServiceDefinition& definition = service.definition;
+  std::string host = definition.address.empty() ? service.host : definition.address;
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const std::string address = Url{"", host, definition.port}.address();
+  Instance instance{.service = definition.name,
+                    .id = definition.id + "@" + address,
+                    .address = address,
+                    .zone = label_in(definition, "zone"),
+                    .version = label_in(definition, "version"),
+                    .metadata = definition.meta,
+                    .tags = definition.tags};
+  std::erase(instance.tags, "");
+  instance.metadata[marks::kId] = definition.id;
+  if (!definition.tagged_addresses.empty()) {
+    instance.metadata[marks::kTaggedAddresses] = definition.tagged_addresses;
+  }
+  const bool warns = first_with(service, CheckStatus::warning) != nullptr;
+  if (warns) instance.metadata[marks::kWarning] = "true";
+  if (const auto& weights = definition.weights) {
+    instance.weight = warns ? weights->warning : weights->passing;
+  }
+  if (service.maintenance) {
+    instance.status = InstanceStatus::draining;
+    instance.metadata[marks::kMaintenance] = *service.maintenance;
+  } else if (const Check* const failing = first_with(service, CheckStatus::critical)) {
+    instance.status = service.was_up ? InstanceStatus::down : InstanceStatus::starting;
+    static_cast<void>(failing);
+  }
+  return instance;
+}
+
+Agent::Change Agent::publish(Instant now, Service& service) {
+  const Instance instance = instance_of(service);
+  const std::optional<Instance>& before = service.announced;
+  Change change;
+  if (before && (before->service != instance.service || before->id != instance.id)) {
+    if (!CONCLAVE_PLANTED(keep_old_address)) change = retire(now, *before);
+    service.announced.reset();
+  }
+  const bool is_up = instance.status == InstanceStatus::up;
+  const bool is_unknown = is_up && !std::ranges::all_of(service.checks, &Check::is_known);
+  if (service.definition.port == 0 || is_unknown || before == instance) return change;
+  service.was_up = service.was_up || is_up;
+  service.announced = instance;
+  draining_.erase({instance.service, instance.id});
+  ports_.announce(instance);
+  return instance;
+}
+
+Agent::Change Agent::retire(Instant now, Instance instance) {
+  instance.status = InstanceStatus::draining;
+  if (!CONCLAVE_PLANTED(skip_drain)) ports_.announce(instance);
+  draining_[{instance.service, instance.id}] = now + config_.draining_time;
+  withdraws_at_ = std::min(withdraws_at_, now + config_.draining_time);
+  return instance;
+}
+
+std::string Agent::record_of(const Service& service) const {
+  ServiceRecord record{{service.definition}, service.maintenance, config_.boot_id, service.host};
+  for (const Check& check : service.checks) record.registration.checks.push_back(check.definition);
+  return encode_record(record);
+}
+
+Result<void> Agent::save(Instant now, const std::string& file, const std::string& id) {
+  const auto found = services_.find(id);
+  const bool is_in_use = found != services_.end() && found->second.file == file;
+  Result<void> saved = is_in_use ? disk_.write(file, record_of(found->second)) : disk_.remove(file);
+  if (saved) {
+    unsaved_.erase(file);
+    return saved;
+  }
+  if (unsaved_.empty()) ports_.warn("a restart would lose changes: " + saved.error().message);
+  unsaved_[file] = id;
+  saves_at_ = std::min(saves_at_, now + kSavePause);
+  return saved;
+}
+
+}  // namespace conclave::catalog

@@ -1,0 +1,216 @@
+#include "conclave/catalog/agent/driver.h"
+
+#include <algorithm>
+#include <atomic>
+#include <condition_variable>
+#include <exception>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <stop_token>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <arpa/inet.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resolver.h"
+#include "conclave/base/text/text.h"
+#include "conclave/http/thread_pool.h"
+#include "conclave/registry/registry_core.h"
+#include "conclave/runner/permit/state_directory.h"
+
+namespace conclave::catalog {
+namespace {
+
+// A probe holds a thread while it waits. Threads are started as they are needed.
+constexpr std::size_t kProbeThreadsMax = 1024;
+constexpr std::size_t kQueuedProbesMax = 8192;
+constexpr Duration kReviewInterval = std::chrono::seconds(2);
+
+// Empty unless the machine has exactly one IPv4 address apart from loopback.
+std::string only_own_address() {
+  const auto all = interface_addresses();
+  if (!all) return {};
+  std::set<std::string> found;
+  for (const InterfaceAddress& one : *all) {
+    if (!one.is_up || one.address.family() != AF_INET) continue;
+    char text[INET_ADDRSTRLEN];
+    const auto& address = reinterpret_cast<const sockaddr_in&>(one.address.storage);
+    const std::string ip = ::inet_ntop(AF_INET, &address.sin_addr, text, sizeof(text));
+    if (!ip.starts_with("127.")) found.insert(ip);
+  }
+  return found.size() == 1 ? *found.begin() : "";
+}
+
+class RunningAgent final : public AgentDriver, private AgentPorts {
+ public:
+  RunningAgent(Store& store, const session::SessionConfig& session, AgentConfig config,
+               runner::StateDirectory directory, const http::OperatorLog& log)
+      : executor_(store.executor()),
+        log_(log),
+        directory_(std::move(directory)),
+        agent_(std::move(config), directory_, *this),
+        registry_(std::make_shared<registry::RegistryCore>(store, session, OtherForms{},
+                                                           random_seed())) {}
+  RunningAgent(const RunningAgent&) = delete;
+  RunningAgent& operator=(const RunningAgent&) = delete;
+
+  ~RunningAgent() override {
+    thread_ = {};
+    probes_stop_.request_stop();
+    // Otherwise the end of the client would revoke the lease.
+    executor_.post([registry = std::move(registry_)] { registry->abandon(); });
+  }
+
+  Result<void> begin() {
+    executor_.post([registry = registry_] { registry->start(); });
+    if (Result<void> started = agent_.start(BootClock::now()); !started) return started;
+    thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+    return {};
+  }
+
+  void post(std::function<void(Agent&, Instant)> task) override {
+    {
+      const std::lock_guard lock(mutex_);
+      tasks_.push_back(std::move(task));
+    }
+    has_task_.notify_one();
+  }
+
+  void add_metrics(MetricsText& text) const override {
+    text.gauge("conclave_agent_services", "Services that applications have registered here.",
+               static_cast<double>(service_count_));
+    text.gauge("conclave_agent_unpublished_instances",
+               "Their instances that the store does not have as they are.",
+               static_cast<double>(unpublished_count_));
+  }
+
+ private:
+  void run(const std::stop_token& stop) {
+    for (Instant review_at{}; !stop.stop_requested();) {
+      const Instant now = BootClock::now();
+      agent_.on_timer(now);
+      if (now >= review_at) {
+        review();
+        review_at = now + kReviewInterval;
+      }
+      std::unique_lock lock(mutex_);
+      has_task_.wait_for(lock, stop, std::min(agent_.timer(), review_at) - BootClock::now(),
+                         [this] { return !tasks_.empty(); });
+      const auto tasks = std::exchange(tasks_, {});
+      lock.unlock();
+      for (const auto& task : tasks) task(agent_, BootClock::now());
+    }
+  }
+
+  // Applications get 200 whatever the store says, so only the operator can be told of a refusal.
+  void review() {
+    std::size_t unpublished = 0;
+    std::string problem;
+    for (const auto& [name, registration] : registrations_) {
+      const registry::RegistrationStatus standing = registration->standing();
+      if (standing.state == RegistrationState::registered) continue;
+      ++unpublished;
+      if (standing.problem && !machine::is_transient(standing.problem->code)) {
+        problem = "the store refuses " + name.first + "/" + name.second + ": " +
+                  standing.problem->message;
+      }
+    }
+    service_count_ = agent_.services().size();
+    unpublished_count_ = unpublished;
+    if (!problem.empty() && !std::exchange(has_told_refusal_, true)) warn(problem);
+    if (unpublished == 0) has_told_refusal_ = false;
+  }
+
+  void announce(const Instance& instance) override {
+    auto& registration = registrations_[{instance.service, instance.id}];
+    if (registration) {
+      if (const auto changed = registration->change(instance); !changed)
+        warn(changed.error().message);
+      return;
+    }
+    registration = registry_->make_registration(instance, random_seed());
+    executor_.post([registry = registry_, registration] { registry->announce(registration); });
+  }
+
+  void withdraw(const std::string& service, const std::string& id) override {
+    auto found = registrations_.extract({service, id});
+    if (found)
+      executor_.post([registration = std::move(found.mapped())] { registration->withdraw(); });
+  }
+
+  void probe(const ProbeId& id, const ProbeTarget& target, Duration timeout) override {
+    const auto report = [this, id](Result<void> result) {
+      post([id, result = std::move(result)](Agent& agent, Instant now) {
+        agent.on_probed(now, id, result);
+      });
+    };
+    std::shared_ptr<const Probe>& kept = probes_[id.number];
+    if (!kept) {
+      Result<Probe> made = Probe::make(target);
+      if (!made) return report(made.error());
+      kept = std::make_shared<const Probe>(*std::move(made));
+    }
+    const bool is_taken =
+        pool_.run([report, probe = kept, timeout, stop = probes_stop_.get_token()] {
+          try {
+            report(probe->run(timeout, stop));
+          } catch (const std::exception& thrown) {
+            report(Error{Errc::io, thrown.what()});
+          }
+        });
+    if (!is_taken) report(Error{Errc::io, "too many checks are running"});
+  }
+
+  void forget_probe(const ProbeId& id) override { probes_.erase(id.number); }
+  void warn(const std::string& line) override { log_.warn(line); }
+
+  Executor& executor_;
+  const http::OperatorLog& log_;
+  // For the agent's thread.
+  runner::StateDirectory directory_;
+  Agent agent_;
+  std::shared_ptr<registry::RegistryCore> registry_;
+  std::map<std::pair<std::string, std::string>, std::shared_ptr<registry::RegistrationCore>>
+      registrations_;  // by service and id
+  std::map<std::uint64_t, std::shared_ptr<const Probe>> probes_;
+  bool has_told_refusal_ = false;
+
+  std::atomic<std::size_t> service_count_ = 0;
+  std::atomic<std::size_t> unpublished_count_ = 0;
+  std::mutex mutex_;
+  std::condition_variable_any has_task_;
+  std::vector<std::function<void(Agent&, Instant)>> tasks_;  // under mutex_
+  std::stop_source probes_stop_;
+  http::ThreadPool pool_{kProbeThreadsMax, kQueuedProbesMax};  // after what its jobs use
+  std::jthread thread_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<AgentDriver>> AgentDriver::start(Store& store, const AgentOptions& options,
+                                                        const http::OperatorLog& log) {
+  SessionOptions session_options;
+  session_options.ttl = std::chrono::ceil<std::chrono::seconds>(options.ttl);
+  const Result<session::SessionConfig> session = session::config_of(session_options);
+  if (!session) return session.error();
+  Result<runner::StateDirectory> directory = runner::StateDirectory::open(options.directory);
+  if (!directory) return directory.error();
+  const Result<bool> is_locked = directory->try_lock("agent");
+  if (!is_locked) return is_locked.error();
+  if (!*is_locked) return Error{Errc::io, "another agent uses " + options.directory.string()};
+  const Result<std::string> boot_id = read_file("/proc/sys/kernel/random/boot_id");
+  AgentConfig config{.host = options.host.empty() ? only_own_address() : options.host,
+                     .boot_id = boot_id ? std::string(trimmed(*boot_id)) : ""};
+  config.draining_time += options.drain;
+  auto agent = std::make_unique<RunningAgent>(store, *session, std::move(config),
+                                              *std::move(directory), log);
+  if (Result<void> begun = agent->begin(); !begun) return begun.error();
+  return std::unique_ptr<AgentDriver>(std::move(agent));
+}
+
+}  // namespace conclave::catalog

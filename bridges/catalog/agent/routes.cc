@@ -1,0 +1,212 @@
+#include "conclave/catalog/agent/routes.h"
+
+#include <string>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+#include <openssl/crypto.h>
+
+#include "conclave/base/text/letter_case.h"
+#include "conclave/catalog/agent/marks.h"
+
+namespace conclave::catalog {
+namespace {
+
+constexpr std::string_view kAgentRoot = "/v1/agent/";
+
+// One request, with the rest of its path after the route's.
+struct AgentCall {
+  Agent& agent;
+  Instant now;
+  const http::Request& request;
+  std::string id;
+};
+
+AgentAnswer json_answer(const nlohmann::json& json) {
+  return {http::json_response(
+      200, http::Body::of(json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)))};
+}
+
+AgentAnswer answer_of(Result<Agent::Change> change) {
+  if (change) return {{}, *std::move(change)};
+  const Errc code = change.error().code;
+  const int status = code == Errc::invalid_argument ? 400 : code == Errc::not_found ? 404 : 500;
+  return {http::text_response(status, change.error().message)};
+}
+
+Result<bool> boolean_parameter(const http::Request& request, const std::string& name,
+                               bool is_needed) {
+  const std::optional<std::string_view> sent = request.parameter(name);
+  const std::string value = lower_cased(sent.value_or(""));
+  if (value == "true" || value == "1") return true;
+  if (value == "false" || value == "0") return false;
+  if (value.empty() && !is_needed) return sent.has_value();
+  return Error{Errc::invalid_argument, name + ": this parameter must be true or false"};
+}
+
+AgentAnswer put_service(const AgentCall& call) {
+  Result<ServiceRegistration> read = read_service_registration(call.request.body);
+  if (!read) return answer_of(read.error());
+  const auto replaces = boolean_parameter(call.request, "replace-existing-checks", false);
+  if (!replaces) return answer_of(replaces.error());
+  return answer_of(call.agent.register_service(call.now, *std::move(read), *replaces));
+}
+
+AgentAnswer remove_service(const AgentCall& call) {
+  // Clients deregister at their end, whatever has become of the service.
+  if (!call.agent.services().contains(call.id)) return {};
+  return answer_of(call.agent.deregister_service(call.now, call.id));
+}
+
+AgentAnswer put_maintenance(const AgentCall& call) {
+  const Result<bool> enables = boolean_parameter(call.request, "enable", true);
+  if (!enables) return answer_of(enables.error());
+  std::optional<std::string> reason;
+  if (*enables) reason = call.request.parameter("reason").value_or("");
+  return answer_of(call.agent.set_maintenance(call.now, call.id, std::move(reason)));
+}
+
+AgentAnswer put_agent_check(const AgentCall& call) {
+  Result<CheckRegistration> read = read_check_registration(call.request.body);
+  if (!read) return answer_of(read.error());
+  return answer_of(call.agent.register_check(call.now, *std::move(read)));
+}
+
+AgentAnswer remove_check(const AgentCall& call) {
+  return answer_of(call.agent.deregister_check(call.now, call.id));
+}
+
+template <CheckStatus kStatus>
+AgentAnswer put_status(const AgentCall& call) {
+  const std::string note(call.request.parameter("note").value_or(""));
+  return answer_of(call.agent.update_check(call.now, call.id, {kStatus, note}));
+}
+
+AgentAnswer put_update(const AgentCall& call) {
+  const Result<CheckUpdate> read = read_check_update(call.request.body);
+  if (!read) return answer_of(read.error());
+  return answer_of(call.agent.update_check(call.now, call.id, *read));
+}
+
+AgentAnswer get_service(const AgentCall& call) {
+  const auto found = call.agent.services().find(call.id);
+  if (found == call.agent.services().end()) {
+    return {http::text_response(404, "this agent has no service with the id " + call.id)};
+  }
+  return {http::json_response(200, http::Body::of(service_json(found->second.definition)))};
+}
+
+AgentAnswer get_services(const AgentCall& call) {
+  auto all = nlohmann::json::object();
+  for (const auto& [id, service] : call.agent.services()) {
+    all[id] = nlohmann::json::parse(service_json(service.definition));
+  }
+  return json_answer(all);
+}
+
+AgentAnswer get_checks(const AgentCall& call) {
+  auto all = nlohmann::json::object();
+  const auto add = [&all](const ServiceDefinition& service, const CheckDefinition& check,
+                          const std::string& output) {
+    all[check.id] = {{"Node", "conclave"},      {"CheckID", check.id},
+                     {"Name", check.name},      {"Status", name_of(check.status)},
+                     {"Notes", check.notes},    {"Output", output},
+                     {"ServiceID", service.id}, {"ServiceName", service.name},
+                     {"Type", check.type},      {"ServiceTags", service.tags}};
+  };
+  for (const auto& [id, service] : call.agent.services()) {
+    for (const Agent::Check& check : service.checks) {
+      add(service.definition, check.definition, check.output);
+    }
+    if (!service.maintenance) continue;
+    add(service.definition,
+        {.id = marks::kMaintenancePrefix + id,
+         .name = marks::kMaintenanceName,
+         .notes = *service.maintenance,
+         .type = "maintenance"},
+        "");
+  }
+  return json_answer(all);
+}
+
+struct AgentRoute {
+  std::string_view method;
+  std::string_view path;  // below kAgentRoot; if it ends in "/", an id follows
+  AgentAnswer (*answer)(const AgentCall& call);
+};
+constexpr AgentRoute kAgentRoutes[] = {
+    {"PUT", "service/register", put_service},
+    {"PUT", "service/deregister/", remove_service},
+    {"PUT", "service/maintenance/", put_maintenance},
+    {"PUT", "check/register", put_agent_check},
+    {"PUT", "check/deregister/", remove_check},
+    {"PUT", "check/pass/", put_status<CheckStatus::passing>},
+    {"PUT", "check/warn/", put_status<CheckStatus::warning>},
+    {"PUT", "check/fail/", put_status<CheckStatus::critical>},
+    {"PUT", "check/update/", put_update},
+    {"GET", "services", get_services},
+    {"GET", "checks", get_checks},
+    {"GET", "service/", get_service},
+};
+
+const AgentRoute* route_of(std::string_view path) {
+  if (!path.starts_with(kAgentRoot)) return nullptr;
+  path.remove_prefix(kAgentRoot.size());
+  for (const AgentRoute& route : kAgentRoutes) {
+    if (route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path)
+      return &route;
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+bool is_agent_path(std::string_view path) {
+  return route_of(path) != nullptr;
+}
+
+std::optional<http::Response> refuse_stranger(const http::Request& request,
+                                              std::string_view token) {
+  if (token.empty()) {
+    // A page can reach loopback through a name of its own, but the browser then sends this header.
+    if (!request.header("origin")) return std::nullopt;
+    return http::text_response(403, "the agent takes no requests from web pages");
+  }
+  constexpr std::string_view kBearer = "Bearer ";
+  std::string_view bearer = request.header("authorization").value_or("");
+  bearer = bearer.starts_with(kBearer) ? bearer.substr(kBearer.size()) : "";
+  for (const std::string_view sent : {request.header("x-consul-token").value_or(""),
+                                      request.parameter("token").value_or(""), bearer}) {
+    if (sent.size() == token.size() && CRYPTO_memcmp(sent.data(), token.data(), sent.size()) == 0) {
+      return std::nullopt;
+    }
+  }
+  return http::text_response(403, "the agent needs its token in the header X-Consul-Token");
+}
+
+AgentAnswer answer_agent(Agent& agent, Instant now, const http::Request& request) {
+  const AgentRoute* const route = route_of(request.path);
+  if (route == nullptr) return {http::text_response(404, "the agent has no such path")};
+  if (request.method != route->method) {
+    const std::string method(route->method);
+    return {http::text_response(405, "this path takes " + method).with_header("Allow", method)};
+  }
+  if (!request.parameter("filter").value_or("").empty()) {
+    return {http::text_response(400, "filter: expressions are not served")};
+  }
+  const std::string id = request.path.substr(kAgentRoot.size() + route->path.size());
+  if (id.empty() && route->path.ends_with('/')) {
+    return {http::text_response(400, "ID: it must follow " + request.path)};
+  }
+  return route->answer({agent, now, request, id});
+}
+
+http::Response own_catalog(const Agent& agent) {
+  auto names = nlohmann::json::object();
+  for (const auto& [id, service] : agent.services()) {
+    names[service.definition.name] = nlohmann::json::array();
+  }
+  return json_answer(names).response;
+}
+
+}  // namespace conclave::catalog
