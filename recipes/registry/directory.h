@@ -73,10 +73,11 @@ struct DirectoryStatus {
 // service, as they announce it with a Registry (registry.h).
 //
 // Promises: each view is the store's registry at one revision, except for instances that are
-// `missing` and for those that a backup has brought back after they had left. Views follow each other in the order of revisions. A lost connection costs nothing
-// but time; what happened meanwhile comes later, or the registry is read again if the store has
-// compacted it, or was restored from a backup. While the store is away the last view stays, and
-// status() tells its age. Keys that cannot be read are left out and named in unreadable().
+// `missing` and for those that a backup has brought back after they had left. Views follow each
+// other in the order of revisions. A lost connection costs nothing but time; what happened
+// meanwhile comes later, or the registry is read again if the store has compacted it, or was
+// restored from a backup. While the store is away the last view stays, and status() tells its age.
+// Keys that cannot be read are left out and named in unreadable().
 //
 // Caveat: a directory always lags a little, so an instance that it shows may be gone. Retry a
 // failed request on another instance.

@@ -329,7 +329,7 @@ TEST(RegistrySimulation, HoldsUnderFaults) {
 }
 
 TEST(RegistrySimulation, FindsEachPlantedBug) {
-  expect_bugs_found(600, run_registry,
+  expect_bugs_found(1500, run_registry,
                     {{PLANTED_BUG(registry, take_back)},
                      {PLANTED_BUG(registry, withdraw_anybody)},
                      {PLANTED_BUG(registry, forget_late_requests)},

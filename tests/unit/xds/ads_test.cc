@@ -247,7 +247,10 @@ TEST(EnvoyTest, MostInstancesChooseTheProtocol) {
     clusters.show("web", *view_of(instances)->service("web"));
     const auto cluster = first_resource<wire::Cluster>(clusters.all().bytes);
     EXPECT_GE(cluster.circuit_breakers().thresholds(0).max_retries().value(), 1024U);
-    return cluster.typed_extension_protocol_options_size() == 1;
+    wire::HttpProtocolOptions options;
+    EXPECT_TRUE(
+        options.ParseFromString(cluster.typed_extension_protocol_options(0).value().value()));
+    return options.explicit_http_config().has_http2_protocol_options();
   };
   EXPECT_TRUE(is_http2({grpc, web_at(2, InstanceStatus::down)}));
   EXPECT_TRUE(clusters.take_warnings().empty());
