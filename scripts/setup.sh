@@ -12,7 +12,7 @@
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
 #   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7
-#   scripts/setup.sh long     also, for the long tests, Envoy, xDS clients in Go and, with micromamba, more gateways
+#   scripts/setup.sh long     also, for the long tests, Envoy, clients of xDS and Consul and, with micromamba, more gateways
 #                             and more versions of PostgreSQL and Redis
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -230,4 +230,4 @@ fi
 if [ "$what" = long ]; then get_gateways; get_postgresql; get_redis_versions; get_other_arping; get_envoy; fi
 if $wants_current_etcd; then build_current_etcd; fi
 if [ "$what" = bench ]; then scripts/build_lock_peers.sh "$programs" "$current_etcd"; fi
-if [ "$what" = long ]; then scripts/build_xds_go.sh "$programs"; fi
+if [ "$what" = long ]; then scripts/build_xds_go.sh "$programs"; scripts/build_consul_clients.sh "$programs"; fi

@@ -398,7 +398,9 @@ Instance Agent::instance_of(const Service& service) const {
     instance.metadata[marks::kMaintenance] = *service.maintenance;
   } else if (const Check* const failing = first_with(service, CheckStatus::critical)) {
     instance.status = service.was_up ? InstanceStatus::down : InstanceStatus::starting;
-    static_cast<void>(failing);
+    if (!failing->output.empty()) {
+      instance.check_failure = failing->definition.id + ": " + failing->output;
+    }
   }
   return instance;
 }
