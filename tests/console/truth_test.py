@@ -105,7 +105,7 @@ class Roles(StatusRig):
 class Rollouts(StatusRig):
     def setUp(self) -> None:
         super().setUp()
-        self.start_store(self.program)
+        (self.member,) = self.start_store(self.program).values()
 
     def register(self, name: str, *flags: object) -> Process:
         instance = self.conclave("register", "web", f"{name}:80", "--id", name, *flags)
@@ -140,6 +140,24 @@ class Rollouts(StatusRig):
         self.console_shows("service&name=web", f'"check_failure":"{reason}"')
         (self.folder / "code").write_text("0")
         self.until("no reason", lambda: "check" not in self.output("discover", "web"))
+
+    def test_a_watch_says_when_it_cannot_see(self) -> None:
+        self.do("rollout", "start", "os")
+        self.conclave("rollout", "watch", "os")
+        self.until("the watch", lambda: "watching os" in self.recent())
+        self.member.kill()
+        self.member.wait()
+        self.until("the outage", lambda: "waiting for the store" in self.recent())
+        self.start(*self.member.args)
+        self.until("its end", lambda: "watching os again" in (self.folder / "log").read_text())
+
+    def test_a_doubtful_list_is_refused_only_under_a_zone_limit(self) -> None:
+        (self.folder / "hosts").write_text("host,zone\na,rack-1\nb,\nc,\n")
+        for line, code in [("start os --version 1 --hosts hosts --zone-limit 1", 123), ("start os --version 1 --hosts hosts", 0)]:
+            ended = self.run_conclave("rollout", *line.split())
+            self.assertEqual((ended.returncode, "hosts: line 3: 'b' has no zone" in ended.stderr), (code, True))
+        self.do("rollout", "set", "os", "--zone-limit", 1)
+        self.assertEqual(self.run_conclave("rollout", "set", "os", "--hosts", "hosts").returncode, 123)
 
     def test_a_watch_that_may_only_read_reports_a_canary_that_dies_in_the_soak(self) -> None:
         for line in ["rollout start os --version 1 --fleet 2 --canary a --soak 3s --recheck --deadline 5s", "user add root:secret",
