@@ -341,7 +341,7 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a rollout that failures have stopped, or that --keep-up blocks\n"
     "  - a holder, host, recheck or job that is overdue or has failed\n"
     "  - a service in which no instance can take requests\n"
-    "  - an instance that a rollout has left drained\n"
+    "  - an instance or a candidate that a rollout has left drained\n"
     "\n"
     "A state that an operator asked for, such as a paused rollout, is only a notice. Whatever "
     "you may not read is shown as unknown, with the right that you lack.\n"

@@ -85,7 +85,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
     if (missing.empty()) continue;
     add(Section::services, name, {true, "missing", "has " + registry::missing_text(missing)});
   }
-  for (const auto& [name, finding] : state.left_drains) add(Section::services, name, finding);
+  for (const Finding& finding : state.left_drains) add(finding.section, finding.name, finding);
   // Only notices: the history has no times, so these may have been given up long ago.
   for (const std::string& name : state.vanished.elections) {
     add(Section::elections, name, {false, "no_leader", "has no candidate any more"});

@@ -1,6 +1,7 @@
 #include "conclave/console/reading/left_drains.h"
 
 #include <cstdint>
+#include <string>
 
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/draining/drains.h"
@@ -8,64 +9,76 @@
 namespace conclave::console {
 namespace {
 
-// The first of some drained instances, and their number.
-struct DrainedInstances {
-  std::string id{};
-  rollout::Drain drain{};
-  std::int64_t count = 0;
+// The drains of one service or election whose permits are gone, or cannot be seen.
+class UnattendedDrains {
+ public:
+  explicit UnattendedDrains(const KeyCache& keys) : keys_(keys) {}
 
-  void add(const std::string& instance, const rollout::Drain& its_drain) {
-    if (count++ > 0) return;
-    id = instance;
-    drain = its_drain;
-  }
-};
-
-void add_left_drains(std::vector<std::pair<std::string, summary::Finding>>& found,
-                     const KeyCache& keys, const std::string& name, const ServiceView& service) {
-  DrainedInstances left;
-  DrainedInstances unknown;
-  for (const InstancePointer& one : service.instances()) {
-    if (!one->decided || one->gets_requests()) continue;
-    const std::string& id = one->instance.id;
-    const auto drains = rollout::drains_in(keys.entry(registry::override_key(name, id)));
-    for (const rollout::Drain& drain : drains) {
+  // `kv` has the drains of `subject`, which is for people.
+  void add(const std::string& subject, const KeyValue& kv) {
+    for (const rollout::Drain& drain : rollout::drains_in(kv)) {
       const std::string permit = drain.permit_key();
-      if (drain.is_attended(keys.entry(permit))) continue;
-      (keys.visibility.shows(permit) ? left : unknown).add(id, drain);
-      break;
+      if (drain.is_attended(keys_.entry(permit))) continue;
+      Group& group = keys_.visibility.shows(permit) ? left_ : unknown_;
+      if (group.count++ == 0) group = {subject, drain, 1};
+      return;
     }
   }
-  if (left.count > 0) {
-    found.emplace_back(
-        name, summary::Finding{true, "left_drained",
-                               "lacks an instance: " +
-                                   summary::first_and_more(left.id, left.count, "was", "were") +
-                                   " left drained by the rollout " + left.drain.rollout +
-                                   "; let the host run again, or use conclave "
-                                   "override --host " +
-                                   left.drain.host + " --clear"});
+
+  // `left_text` begins the text of the problem.
+  void report(Section section, const std::string& name, const std::string& left_text,
+              std::vector<Finding>& found) const {
+    if (left_.count > 0) {
+      const std::string text = left_text +
+                               summary::first_and_more(left_.subject, left_.count, "was", "were") +
+                               " left drained by the rollout " + left_.drain.rollout +
+                               "; let the host run again, or use conclave override --host " +
+                               left_.drain.host + " --clear";
+      found.push_back({{true, "left_drained", text}, section, name});
+    }
+    if (unknown_.count > 0) {
+      const std::string text =
+          "has " + unknown_.subject +
+          " drained by a rollout; whether that is still at work is unknown, because " +
+          keys_.visibility.why_hidden(rollout::Keys(unknown_.drain.rollout).root);
+      found.push_back({{false, "unknown", text}, section, name});
+    }
   }
-  if (unknown.count > 0) {
-    const std::string root = rollout::Keys(unknown.drain.rollout).root;
-    found.emplace_back(name, summary::Finding{false, "unknown",
-                                              "has " + unknown.id +
-                                                  " drained by a rollout; whether that is still "
-                                                  "at work is unknown, because " +
-                                                  keys.visibility.why_hidden(root)});
-  }
-}
+
+ private:
+  struct Group {
+    std::string subject{};  // of the first drain
+    rollout::Drain drain{};
+    std::int64_t count = 0;
+  };
+
+  const KeyCache& keys_;
+  Group left_{};
+  Group unknown_{};
+};
 
 }  // namespace
 
-std::vector<std::pair<std::string, summary::Finding>> find_left_drains(const KeyCache& keys,
-                                                                       const Items& services) {
-  std::vector<std::pair<std::string, summary::Finding>> found;
-  for (const auto& [name, item] : services) {
+std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& state) {
+  std::vector<Finding> found;
+  for (const auto& [name, item] : state[Section::services]) {
     const ServiceView& service = *item.as<ServiceRecord>().view;
-    if (service.available().size() < service.instances().size()) {
-      add_left_drains(found, keys, name, service);
+    if (service.available().size() == service.instances().size()) continue;
+    UnattendedDrains drains(keys);
+    for (const InstancePointer& one : service.instances()) {
+      if (!one->decided || one->gets_requests()) continue;
+      drains.add(one->instance.id, keys.entry(registry::override_key(name, one->instance.id)));
     }
+    drains.report(Section::services, name, "lacks an instance: ", found);
+  }
+  for (const auto& [name, item] : state[Section::elections]) {
+    const std::string prefix = election::Keys(name).drains;
+    UnattendedDrains drains(keys);
+    for (auto each = keys.values.lower_bound(prefix);
+         each != keys.values.end() && each->first.starts_with(prefix); ++each) {
+      drains.add("the candidate on " + registry::host_mark_of(each->second).host, each->second);
+    }
+    drains.report(Section::elections, name, "avoids a candidate: ", found);
   }
   return found;
 }

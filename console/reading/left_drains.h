@@ -1,7 +1,5 @@
 #pragma once
 
-#include <string>
-#include <utility>
 #include <vector>
 
 #include "conclave/console/reading/key_cache.h"
@@ -9,9 +7,8 @@
 
 namespace conclave::console {
 
-// Finds the instances that a rollout has drained, although no upgrade is at work on their machine
-// any more. Returns findings with the names of their services. Pure.
-std::vector<std::pair<std::string, summary::Finding>> find_left_drains(const KeyCache& keys,
-                                                                       const Items& services);
+// Finds the instances and the candidates that a rollout has drained, although no upgrade is at work
+// on their machine any more. Pure.
+std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& state);
 
 }  // namespace conclave::console

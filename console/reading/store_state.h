@@ -72,6 +72,12 @@ using LostInstances = std::map<std::string, std::vector<std::string>>;
 // The items of one recipe, by name.
 using Items = std::map<std::string, summary::Summary>;
 
+// A finding with the item that it is about.
+struct Finding : summary::Finding {
+  Section section = Section::cluster;
+  std::string name{};  // of the member, the rollout and so on; empty: the whole section
+};
+
 struct StoreState {
   ClusterState cluster{};
   std::array<Items, kSections> sections{};
@@ -79,8 +85,8 @@ struct StoreState {
   std::map<std::pair<Section, std::string>, std::string> unreadable{};
   // The items that exist or are expected, but whose keys are not all visible.
   std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
-  // The drains of rollouts under which no upgrade is at work, by service.
-  std::vector<std::pair<std::string, summary::Finding>> left_drains{};
+  // The drains of rollouts under which no upgrade is at work.
+  std::vector<Finding> left_drains{};
   Names vanished{};                      // that only the store's history has
   registry::MissingByService missing{};  // instances that are gone, but that bridges still hand out
   // Why the store cannot be read. Everything else is then the last known state.
@@ -97,12 +103,6 @@ struct StoreState {
     const auto found = (*this)[section].find(name);
     return found == (*this)[section].end() ? nullptr : &found->second.as<Record>();
   }
-};
-
-// A finding with the item that it is about.
-struct Finding : summary::Finding {
-  Section section = Section::cluster;
-  std::string name{};  // of the member, the rollout and so on; empty: the whole section
 };
 
 // Problems first, then by section and name. Pure.

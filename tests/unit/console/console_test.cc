@@ -165,6 +165,10 @@ TEST(StateCache, ADrainWithoutAPermitIsAProblemIfThePermitIsVisible) {
   cache.apply({erase_at(6, permit)}, 2);
   cache.refresh(2);
   EXPECT_THAT(briefly(cache.findings()), ElementsAre("!web left_drained"));
+  cache.apply(
+      {put_at(7, "db/a", "A", 10), put_at(8, "+elect/db/s/drain/1", drained.back().kv.value)}, 3);
+  cache.refresh(3);
+  EXPECT_THAT(briefly(cache.findings()), ElementsAre("!db left_drained", "!web left_drained"));
 
   StateCache limited;
   limited.load({.visibility = {.reads = {KeyRange::of_prefix("+svc/")}}});
