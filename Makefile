@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a Debian 12 machine; see scripts/setup.sh.
-.PHONY: help build demo dist package docs test sim mutants bench check-long asan tsan lint tidy format clean
+.PHONY: help build demo dist package docs test sim chaos mutants bench check-long asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -16,6 +16,7 @@ help:
 	@echo "make package     Debian packages of the server, the command and the library, in $(BUILD)/packages"
 	@echo "make docs        write docs/commands.md and docs/server-flags.md from the tables behind --help"
 	@echo "make sim         seeds of a whole simulated cluster (200; make sim SEEDS=n for more)"
+	@echo "make chaos       real databases, gateways and rollouts under random faults (three seeds, ten minutes; needs root)"
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
 	@echo "make bench       build, then measure against etcd (three quarters of an hour on a quiet machine)"
 	@echo "make check-long  the tests that take longer: many seeds, sanitizers"
@@ -61,11 +62,17 @@ test: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS)
 	@cd $(BUILD) && $(CTEST) -LE long -j $(TEST_JOBS)
 
-SEEDS ?= 200
 sim: $(BUILD)/build.ninja
 	@cmake $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS) --quiet bin/sim
-	@$(BUILD)/bin/sim --seeds $(SEEDS)
+	@$(BUILD)/bin/sim --seeds $(or $(SEEDS),200)
+
+# Other flags: make chaos CHAOS='--event power_off:primary --ttl 30'
+chaos: build
+	@scripts/setup.sh chaos
+	@$(if $(filter 0,$(shell id -u)),,sudo) tests/chaos/chaos --build $(BUILD) $(if $(SEED),--seed $(SEED)) \
+	  $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RELEASE),--release $(RELEASE)) \
+	  $(if $(STORE),--store $(STORE)) $(CHAOS)
 
 mutants: $(BUILD)/build.ninja
 	@cmake $(BUILD) > $(BUILD)/configure.log

@@ -6,6 +6,7 @@
 #   scripts/setup.sh build    packages for the build
 #   scripts/setup.sh demo     also nginx and Redis
 #   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
+#   scripts/setup.sh chaos    what the tests need, and Envoy
 #   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd and, with Java and Maven, ZooKeeper
 #   scripts/setup.sh lint     packages for the build and `make lint`
@@ -34,7 +35,7 @@ case "$what" in
     peers=(nginx:sbin/nginx "${redis[@]}")
     packages+=("${redis_libraries[@]}")
     ;;
-  test)
+  test | chaos)
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
     packages+=("${redis_libraries[@]}")
     packages+=(liblua5.3-0 libopentracing-c-wrapper0 libwrap0) # for haproxy and socat
@@ -42,6 +43,8 @@ case "$what" in
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format mold)
     packages+=(postgresql-15 iputils-arping) # for the hooks that we ship
+    packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
+    if [ "$what" = chaos ]; then packages+=(python3-pip); fi
     packages+=(python3-etcd3gw) # for the manual
     packages+=(chromium chromium-driver fonts-inter) # for the console
     ;;
@@ -72,7 +75,7 @@ case "$what" in
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, demo, test, bench, package, lint, tidy, fuzz, peers nor long" >&2
+    echo "setup: '$what' is neither build, demo, test, chaos, bench, package, lint, tidy, fuzz, peers nor long" >&2
     exit 2
     ;;
 esac
@@ -228,6 +231,7 @@ if [ "$what" = lint ] && [ ! -x build/node/node_modules/.bin/tsc ]; then
   npm install --prefix build/node --no-audit --no-fund --ignore-scripts eslint@9 @eslint/js@9 globals@15 typescript@5
 fi
 if [ "$what" = long ]; then get_gateways; get_postgresql; get_redis_versions; get_other_arping; get_envoy; fi
+if [ "$what" = chaos ]; then get_envoy; fi
 if $wants_current_etcd; then build_current_etcd; fi
 if [ "$what" = bench ]; then scripts/build_lock_peers.sh "$programs" "$current_etcd"; fi
 if [ "$what" = long ]; then scripts/build_xds_go.sh "$programs"; scripts/build_consul_clients.sh "$programs"; fi

@@ -1,5 +1,5 @@
 # The hooks that we ship, with real PostgreSQL servers and real network interfaces.
-conclave_python_test(failover_postgresql processes postgresql_test.Short hooks_test.Refusals)
+conclave_python_test(failover_postgresql processes hooks_test.Refusals)
 conclave_python_test(failover_virtual_ip processes virtual_ip_test.VirtualIp)
 conclave_python_test(failover_other_arping long virtual_ip_test.OtherArping)
 conclave_python_test(failover_redis_election long redis_election_test.Election virtual_ip_test.WithRedis)
@@ -23,7 +23,7 @@ conclave_python_test(failover_hooks_debian long hooks_test.Debian)
 conclave_python_test(failover_hooks_failover_slots_newest long settings_test.FailoverSlots)
 set_property(TEST failover_hooks_failover_slots_newest APPEND PROPERTY ENVIRONMENT
              CONCLAVE_POSTGRESQL_BIN=${CONCLAVE_PEERS_DIR}/../../postgresql/bin)
-foreach(group IN ITEMS Crashes Partitions Restarts VirtualAddress Etcd)
+foreach(group IN ITEMS Partitions Restarts VirtualAddress Etcd)
   string(TOLOWER ${group} name)
   conclave_python_test(failover_${name} long postgresql_test.${group})
   set_tests_properties(failover_${name} PROPERTIES TIMEOUT 1800)

@@ -1,6 +1,6 @@
-"""Three PostgreSQL servers under `conclave elect` and a writer, while servers, machines and links fail.
+"""Three PostgreSQL servers under `conclave elect` and a writer, in situations that need an exact order of events.
 
-Each event prints a line with what it has cost.
+tests/chaos has the crashes, partitions and restarts in general. Each event prints a line with what it has cost.
 """
 import contextlib
 import os
@@ -25,15 +25,13 @@ class Cluster(Rig):
     ttl_s = 10
     max_lag = 1048576
 
-    def begin(self, *settings: str, has_network: bool = True) -> None:
+    def begin(self, *settings: str) -> None:
         """Only the first machine has a database. Its conclave starts last."""
-        if has_network:
-            self.network = Network(self, 3)
-        self.hub = self.network.hub.enter if has_network else []
-        self.endpoints = f"{self.network.hub.address if has_network else '127.0.0.1'}:{self.port()}"
+        self.network = Network(self, 3)
+        self.hub = self.network.hub.enter
+        self.endpoints = f"{self.network.hub.address}:{self.port()}"
         self.peer = f"http://127.0.0.1:{self.port()}"
-        self.servers = [Server(self, name, self.network.hosts[index] if has_network else None)
-                        for index, name in enumerate("abc")]
+        self.servers = [Server(self, name, host) for name, host in zip("abc", self.network.hosts)]
         self.candidates: dict[Server, Process] = {}
         self.boot_store()
         self.servers[0].create(*settings)
@@ -106,7 +104,7 @@ class Cluster(Rig):
         self.until("the last write", lambda: all(replica.answers(query, "1") for replica in self.replicas))
 
     @contextlib.contextmanager
-    def event(self, name: str, may_lose: bool = False, may_overlap: bool = False) -> Iterator[Server]:
+    def event(self, name: str) -> Iterator[Server]:
         """Yields the leader. Afterwards all servers must have their roles again, and the leader all writes."""
         self.writer.writes = self.writer.writes[-WRITES_PER_S:]
         former = self.leader
@@ -114,15 +112,14 @@ class Cluster(Rig):
         start = time.monotonic()
         yield former
         self.settle()
-        self.lost, overlap_s = self.writer.lost(self.leader), self.writer.overlap_s()
+        lost, overlap_s = self.writer.lost(self.leader), self.writer.overlap_s()
         times = [write.acknowledged_at for write in self.writer.writes]
         taken_over = [write.acknowledged_at for write in self.writer.since(start) if write.server is not former]
-        print(f"\n| {name} | {self.store_program.name} | {len(times)} acknowledged | {len(self.lost)} lost"
+        print(f"\n| {name} | {self.store_program.name} | {len(times)} acknowledged | {len(lost)} lost"
               f" | two writable for {overlap_s:.1f} s | {f'failover {taken_over[0] - start:.1f} s' if taken_over else 'no failover'}"
               f" | longest pause {max(later - earlier for earlier, later in zip(times, times[1:])):.1f} s |", file=sys.stderr)
-        self.assertEqual([write for write in self.lost if not may_lose or write.server is not former], [], self.recent())
-        if not may_overlap:
-            self.assertEqual(overlap_s, 0, self.recent())
+        self.assertEqual(lost, [], self.recent())
+        self.assertEqual(overlap_s, 0, self.recent())
 
     def cut(self, server: Server, *others: Server, from_store: bool = False) -> None:
         hosts = dict(zip(self.servers, self.network.hosts))
@@ -134,120 +131,12 @@ class Cluster(Rig):
         self.cut(replica, self.leader)
         self.work(3 * WRITES_PER_S)
 
-    def assert_lost_only_unreplicated(self, former: Server, replicated: set[str]) -> None:
-        self.assertEqual({str(write.number) for write in self.lost} & replicated, set())
-        if self.lost:
-            self.assertTrue(former.saved(), "the lost writes must be kept")
-
-    def replicated(self) -> set[str]:
-        return {row for replica in self.replicas for row in replica.sql("SELECT id FROM writes")}
-
     def stop_candidate(self, server: Server, number: signal.Signals = signal.SIGTERM) -> None:
         self.candidates[server].send_signal(number)
         self.until("the end of conclave", lambda: self.candidates[server].poll() is not None)
 
 
-class Short(Cluster):
-    ttl_s = 30
-
-    def test_clone_hand_over_and_crash(self) -> None:
-        self.begin(SYNCHRONOUS, has_network=False)
-        with self.event("hand-over, synchronous"):
-            self.do("elect", "db", "--hand-over", self.servers[2].value)
-        self.assertIs(self.leader, self.servers[2])
-        with self.event("PostgreSQL killed, synchronous") as former:
-            former.signal(signal.SIGKILL, "postgres")
-            self.until("the end of the server", lambda: not former.is_primary())
-
-
-class Crashes(Cluster):
-    def test_hand_overs(self) -> None:
-        self.begin()
-        for successor in self.servers[1], self.servers[2], self.servers[0]:
-            with self.event("hand-over"):
-                self.do("elect", "db", "--hand-over", successor.value)
-            self.assertIs(self.leader, successor)
-        self.assertEqual([saved for server in self.servers for saved in server.saved()], [])
-
-    def test_postgresql_killed_frozen_or_restarted(self) -> None:
-        self.begin()
-        for name, number in ("killed", signal.SIGKILL), ("frozen", signal.SIGSTOP):
-            with self.event(f"PostgreSQL {name}", may_lose=True) as former:
-                former.signal(number, "postgres")
-                replicated = self.replicated()
-                self.work()
-            self.assert_lost_only_unreplicated(former, replicated)
-        with self.event("PostgreSQL restarted") as former:
-            former.stop()
-            former.start()
-        with self.event("a replica's PostgreSQL killed") as former:
-            self.replicas[0].signal(signal.SIGKILL, "postgres")
-        self.assertIs(self.leader, former)
-
-    def test_machine_off(self) -> None:
-        self.begin()
-        with self.event("machine off", may_lose=True) as former:
-            former.power_off()
-            replicated = self.replicated()
-            self.work(instead_of=former)
-            # The database runs for a while before conclave does.
-            former.start()
-            self.work()
-            self.assertFalse(former.is_primary())
-            self.campaign(former)
-        self.assert_lost_only_unreplicated(former, replicated)
-
-    def test_conclave_killed_stopped_or_restarted(self) -> None:
-        self.begin()
-        for name, number in ("killed", signal.SIGKILL), ("restarted", signal.SIGTERM):
-            with self.event(f"conclave {name}") as former:
-                self.stop_candidate(former, number)
-                self.work(instead_of=former)
-                self.campaign(former)
-        with self.event("conclave stopped") as former:
-            self.candidates[former].send_signal(signal.SIGSTOP)
-            self.work(instead_of=former)
-            self.candidates[former].send_signal(signal.SIGCONT)
-
-    def pause_machine(self, name: str, is_asynchronous: bool) -> None:
-        with self.event(name, may_lose=is_asynchronous, may_overlap=is_asynchronous) as former:
-            former.signal(signal.SIGSTOP)
-            self.work(instead_of=former)
-            former.signal(signal.SIGCONT)
-
-    def test_machine_paused(self) -> None:
-        self.begin()
-        self.pause_machine("machine paused", is_asynchronous=True)
-
-    def test_machine_paused_with_synchronous_replication(self) -> None:
-        self.begin(SYNCHRONOUS)
-        self.pause_machine("machine paused, synchronous", is_asynchronous=False)
-
-
 class Partitions(Cluster):
-    def test_master_cut_from_the_store(self) -> None:
-        self.begin()
-        with self.event("master cut from the store") as former:
-            self.cut(former, from_store=True)
-            self.work(instead_of=former)
-            self.network.heal()
-
-    def isolate_master(self, name: str, may_lose: bool) -> None:
-        with self.event(name, may_lose) as former:
-            self.cut(former, *self.replicas, from_store=True)
-            replicated = self.replicated()
-            self.work(instead_of=former)
-            self.network.heal()
-        self.assert_lost_only_unreplicated(former, replicated)
-
-    def test_master_cut_from_everything(self) -> None:
-        self.begin()
-        self.isolate_master("master cut from store and replicas", may_lose=True)
-
-    def test_master_cut_from_everything_with_synchronous_replication(self) -> None:
-        self.begin(SYNCHRONOUS)
-        self.isolate_master("master cut from store and replicas, synchronous", may_lose=False)
-
     def test_all_cut_from_the_store_and_a_stale_replica_reconnects_first(self) -> None:
         self.begin()
         stale = self.replicas[0]
@@ -297,10 +186,6 @@ class Restarts(Cluster):
                 if server is not stale:
                     self.boot(server)
 
-    def test_cold_start(self) -> None:
-        self.begin(SYNCHRONOUS)
-        self.cold_start("cold start, stale node 8 s ahead, synchronous", 8)
-
     def test_cold_start_without_any_lag_allowed(self) -> None:
         self.max_lag = 0
         self.begin(SYNCHRONOUS)
@@ -328,34 +213,13 @@ class Restarts(Cluster):
                 for server in others if restarts_others else []:
                     self.boot(server)
 
-    def test_an_old_master_without_its_signal_file(self) -> None:
+    def test_an_old_master_without_its_guard(self) -> None:
         self.begin(SYNCHRONOUS)
         with self.event("the old master boots as a primary, synchronous") as former:
             former.power_off()
             self.work(instead_of=former)
-            (former.data / "standby.signal").unlink()
+            (former.data / "postmaster.opts").unlink()
             self.boot(former)
-
-    def test_a_pause_in_which_everything_restarts(self) -> None:
-        self.begin()
-        with self.event("pause, all processes restarted") as former:
-            self.do("elect", "db", "--pause")
-            for server, number in zip(self.servers, (signal.SIGTERM, signal.SIGKILL, signal.SIGTERM)):
-                self.stop_candidate(server, number)
-            self.store.terminate()
-            self.store.wait()
-            self.work()
-            self.boot_store()
-            # Every ordinary lease expires.
-            time.sleep(self.ttl_s + 2)
-            self.work()
-            for server in self.servers:
-                server.stop()
-                self.boot(server)
-            # The leader's new process may not have reported yet.
-            self.until("the end of the pause", lambda: self.conclave("elect", "db", "--resume").wait() == 0)
-        self.assertIs(self.leader, former)
-        self.assertEqual({write.server for write in self.writer.writes}, {former})
 
     def test_a_promotion_by_hand_in_a_pause(self) -> None:
         self.begin()
@@ -400,10 +264,4 @@ class VirtualAddress(Cluster):
 
 class Etcd(Cluster):
     store_program = PEERS / "etcd"
-    isolate_master = Partitions.isolate_master
-    cold_start = Restarts.cold_start
-    test_hand_overs = Crashes.test_hand_overs
-    test_isolated_master = Partitions.test_master_cut_from_everything_with_synchronous_replication
     test_outage = Partitions.test_all_cut_from_the_store_and_a_stale_replica_reconnects_first
-    test_cold_start = Restarts.test_cold_start
-    test_pause = Restarts.test_a_pause_in_which_everything_restarts

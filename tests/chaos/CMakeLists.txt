@@ -1,0 +1,13 @@
+# The whole site under random faults; see README.md.
+add_test(NAME chaos_checks COMMAND python3 -B -m unittest tests.chaos.checks_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+
+function(chaos_test name label timeout_s)
+  add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chaos --build ${PROJECT_BINARY_DIR} ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} SKIP_RETURN_CODE 77)
+endfunction()
+
+# Other tests run meanwhile, so this one has a long TTL.
+chaos_test(chaos_short processes 600 --ttl 18 --set replication=synchronous,gateway=haproxy
+  --event deploy:web::0,hand_over:replica::1,kill_service:primary::20)
+chaos_test(chaos_seeds long 9000 --seed 101 --seeds 16)
+chaos_test(chaos_seeds_on_etcd long 2400 --seed 201 --seeds 4 --store etcd)

@@ -1,0 +1,167 @@
+"""The chaos test: real databases, gateways and rollouts under random faults. README.md describes it."""
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+
+from . import checks, plan, timeline
+from .events import EVENTS
+from .host import SetUpError
+from .manual import NotInManual, Release
+from .run import Run
+from .site import Programs, Site
+
+TREE = pathlib.Path(__file__).resolve().parents[2]
+# A run is the first process of its own namespaces. When it ends for any reason, the kernel removes all that it has made.
+ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+FAILED, BROKEN, SKIPPED = 1, 2, 77
+
+
+def parser() -> argparse.ArgumentParser:
+    result = argparse.ArgumentParser("tests/chaos/chaos", description=__doc__, allow_abbrev=False)
+    add = result.add_argument
+    add("--seed", type=int, help="the first seed (default: 1)")
+    add("--seeds", type=int, help="how many seeds to run (default: 3, or 1 with --seed)")
+    add("--minutes", type=float, default=2, help="for how long new events begin (default: 2)")
+    add("--only", metavar="N,N", help="play only the seed's events with these numbers")
+    add("--event", metavar="NAME[:TARGET[:SECONDS[:START]]],...", help="play these events instead of a seed's")
+    add("--set", metavar="NAME=VALUE,...", default="", help="settings to use instead of the seed's")
+    add("--ttl", type=int, default=8, help="the TTL of all sessions, in seconds (default: 8)")
+    add("--store", choices=("conclaved", "etcd"), default="conclaved")
+    add("--release", metavar="COMMIT", help="take the programs, hooks and manual of this commit, which is built once")
+    add("--upgrade", action="store_true", help="with --release, let the event upgrade_conclave install this checkout")
+    add("--build", type=pathlib.Path, default=TREE / "build", help="the build folder; results go to its folder chaos")
+    add("--jobs", type=int, default=1, help="how many seeds run at once (default: 1)")
+    add("--list", action="store_true", help="list the events and settings, or with --seed that seed's")
+    return result
+
+
+def other_release(commit: str, build: pathlib.Path) -> Release:
+    folder = build / "releases" / commit
+    subprocess.run([TREE / "tests/releases/build_release.sh", commit, folder], check=True)
+    if not (folder / "tree/packaging").exists():
+        (folder / "tree").mkdir(exist_ok=True)
+        files = subprocess.run(["git", "archive", commit, "docs", "packaging"], cwd=TREE, stdout=subprocess.PIPE, check=True).stdout
+        subprocess.run(["tar", "-x", "-C", folder / "tree"], input=files, check=True)
+    return Release(folder, folder / "tree")
+
+
+def find_programs(flags: argparse.Namespace) -> Programs:
+    build, peers = flags.build.resolve(), flags.build.resolve() / "peers/usr"
+    ours = Release(build / "bin", TREE)
+    release = other_release(flags.release, build) if flags.release else ours
+    etcd = peers / "bin" / ("etcd-3.7" if (peers / "bin/etcd-3.7").exists() else "etcd")
+    return Programs(release, ours if flags.upgrade else release, peers, etcd if flags.store == "etcd" else None)
+
+
+def make_plan(flags: argparse.Namespace, release: Release) -> tuple[dict[str, str], list[plan.Step]]:
+    given = {name: value for name, _, value in (item.partition("=") for item in flags.set.split(",") if item)}
+    settings = plan.pick_settings(flags.seed, given, release.manual)
+    if flags.event:
+        return settings, plan.named_steps(flags.event, settings, flags.ttl)
+    steps = plan.pick_steps(flags.seed, settings, flags.ttl, 60 * flags.minutes)
+    if flags.only:
+        if not set(numbers := flags.only.split(",")) <= {str(step.number) for step in steps}:
+            raise ValueError(f"--only takes numbers from 1 to {len(steps)}")
+        steps = [step for step in steps if str(step.number) in numbers]
+    return settings, steps
+
+
+def words_for(flags: argparse.Namespace, seed: int | None) -> list[str]:
+    """The flags that repeat one run."""
+    values = {**vars(flags), "seed": seed, "seeds": None, "jobs": 1}
+    return [word for name, value in values.items() if value != parser().get_default(name)
+            for word in ([f"--{name}"] if value is True else [f"--{name}", str(value)])]
+
+
+def run_here(flags: argparse.Namespace, programs: Programs) -> int:
+    settings, steps = make_plan(flags, programs.release)
+    name = "-".join(filter(None, [f"seed-{flags.seed}" * (flags.seed is not None), flags.event and steps[0].name, flags.release,
+                                  "etcd" * (flags.store == "etcd"), flags.only and "part", flags.set and settings["database"]]))
+    output = flags.build.resolve() / "chaos" / name
+    shutil.rmtree(output, ignore_errors=True)
+    output.mkdir(parents=True)
+    details = [", ".join(f"{name}={value}" for name, value in settings.items()),
+               "To repeat it: " + shlex.join(["tests/chaos/chaos", *words_for(flags, flags.seed)])]
+    print(f"{name}: {details[0]}", flush=True)
+    site = None
+    try:
+        site = Site(programs, settings, flags.ttl, output)
+        Run(site, lambda text: print(f"{name} {site.history.now():4.0f} s: {text}", flush=True)).play_all(steps)
+    except (SetUpError, NotInManual) as error:
+        print(f"{name}: the set-up has failed: {error}\nThe logs are in {output}\n{details[1]}")
+        return BROKEN
+    finally:
+        if site:
+            site.keep_logs()
+    history, verdicts = site.history, checks.judge(site.history, site.rules)
+    requests = checks.between(history.requests, history.began, history.ended)
+    lost = "an unknown number" if history.stored is None else len(checks.lost_writes(history))
+    details.insert(1, f"{checks.longest_pause_s(history):.1f} s without writes at most; {lost} of {len(history.writes)} acknowledged "
+                      f"writes lost; {sum(bool(each.error) for each in requests)} of {len(requests)} web requests failed")
+    (output / "timeline.html").write_text(timeline.page(name, details, history, site.rules, verdicts))
+    lines = [f"{name}: {details[1]}"]
+    for number, (title, found) in enumerate(verdicts.items(), 1):
+        lines.append(f"  {'FAILED' if found else 'ok    '} {number}. {title}")
+        lines += [f"           {timeline.describe(each)}" for each in found]
+    lines += [f"  The test itself has failed:\n{error}" for error in site.errors] + [f"  Timeline: {output}/timeline.html"]
+    status = BROKEN if site.errors else FAILED if any(verdicts.values()) else 0
+    if status:
+        lines.append(f"  {details[2]}" + "\n  To play only some of its events, add for example --only 1,3" * (not flags.event))
+    print("\n".join(lines), flush=True)
+    return status
+
+
+def list_choices(flags: argparse.Namespace, release: Release) -> None:
+    if flags.seed is not None:
+        settings, steps = make_plan(flags, release)
+        print(", ".join(f"{name}={value}" for name, value in settings.items()))
+        print("\n".join(f"{step.number:3}  at {step.start_s:5.1f} s  {step}, lasting {step.duration_s:.1f} s" for step in steps))
+        return
+    for name, event in EVENTS.items():
+        print(f"{event.kind.value:8} {name}: {', '.join(event.targets)}" + "".join(f" (only with {key}={value})" for key, value in event.needs.items()))
+    for database, settings in plan.SETTINGS.items():
+        for name, values in settings.items():
+            print(f"setting  {name}: {', '.join(dict.fromkeys(values))}" + f" (only {database})" * bool(database))
+
+
+def main() -> int:
+    flags = parser().parse_args()
+    programs = find_programs(flags)
+    if os.getpid() == 1 and os.environ.get("CHAOS_IS_ISOLATED"):
+        return run_here(flags, programs)
+    first = 1 if flags.seed is None else flags.seed
+    seeds = [flags.seed] if flags.event else list(range(first, first + (flags.seeds or (3 if flags.seed is None else 1))))
+    try:
+        if flags.list:
+            list_choices(flags, programs.release)
+            return 0
+        for seed in seeds:
+            make_plan(argparse.Namespace(**{**vars(flags), "seed": seed}), programs.release)
+    except ValueError as error:
+        parser().error(str(error))
+    if os.geteuid() != 0 or subprocess.run([*ISOLATED, "nft", "add table bridge probe"]).returncode != 0:
+        print("skipped: the chaos test needs root, namespaces and nftables")
+        return SKIPPED
+    with concurrent.futures.ThreadPoolExecutor(flags.jobs) as pool:
+        statuses = list(pool.map(lambda seed: subprocess.run(
+            [*ISOLATED, TREE / "tests/chaos/chaos", *words_for(flags, seed)], env={**os.environ, "CHAOS_IS_ISOLATED": "1"},
+            start_new_session=True).returncode, seeds))
+    if len(seeds) > 1:
+        print(f"{statuses.count(0)} of {len(seeds)} seeds have passed" + "".join(
+            f"; {seed} has {'failed' if status == FAILED else 'broken down'}" for seed, status in zip(seeds, statuses) if status))
+    return max(status if status in (0, FAILED) else BROKEN for status in statuses)
+
+
+if __name__ == "__main__":
+    # Ctrl-C ends this process at once, and the runs end with it.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    exit_status = main()
+    sys.stdout.flush()
+    # Clients may still be waiting for a server.
+    os._exit(exit_status)

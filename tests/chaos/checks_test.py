@@ -1,0 +1,126 @@
+"""The checks on made-up histories: each must find its fault, and excuse only what the manual excuses."""
+import dataclasses
+import unittest
+
+from .checks import Rules, judge
+from .history import Effect, Event, Health, History, Kind, Read, Remark, Request, Status, Write
+from .timeline import page
+
+SERVERS, BACKENDS = ("db-1", "db-2", "db-3"), ("web-1", "web-2")
+ASYNCHRONOUS = Rules(6, 3, SERVERS, BACKENDS, ("gateway-1",), is_durable=True, is_synchronous=False, counts_copies=False)
+SYNCHRONOUS = dataclasses.replace(ASYNCHRONOUS, is_synchronous=True)
+COPIES = dataclasses.replace(SYNCHRONOUS, counts_copies=True)
+
+
+class Checks(unittest.TestCase):
+    def setUp(self):
+        """A hundred seconds in which all is well. db-2 takes over from db-1 at 50 s. A write's number is ten times its time."""
+        history = self.history = History(began=5, ended=99)
+        for number in range(1000):
+            time, primary = number / 10, "db-1" if number < 500 else "db-2"
+            history.writes.append(Write(number, primary, True, time - 0.01, time))
+            history.reads += [Read(server, frozenset({number}), time + 0.01) for server in SERVERS if server != primary]
+            history.requests.append(Request(time - 0.01, time, service="web", host=BACKENDS[number % 2]))
+        history.statuses = [Status("root", (), (), time, time + 0.1) for time in range(100)]
+        history.stored = set(range(1000))
+
+    def failed(self, rules=ASYNCHRONOUS):
+        return [number for number, found in enumerate(judge(self.history, rules).values(), 1) if found]
+
+    def event(self, kind, hosts, began, ended, *effects):
+        self.history.events.append(Event("event", kind, hosts.split(), set(effects), began, ended))
+
+    def lose_a_write(self, *copies):
+        self.history.stored.remove(499)
+        self.history.reads = [read for read in self.history.reads if 499 not in read.numbers or read.server in copies]
+
+    def answer(self, time, **result):
+        self.history.requests[time * 10] = Request(time - 0.01, time, **result)
+
+    def test_a_site_that_is_well(self):
+        self.assertEqual(self.failed(), [])
+
+    def test_a_hand_over_loses_a_write(self):
+        self.event(Kind.ROUTINE, "db-1", 49, 51)
+        self.lose_a_write()
+        self.assertEqual(self.failed(), [2])
+
+    def test_a_crash_may_lose_only_an_asynchronous_write(self):
+        self.event(Kind.LOUD, "db-1", 49, 49)
+        self.lose_a_write()
+        self.assertEqual((self.failed(), self.failed(SYNCHRONOUS)), ([], [1]))
+
+    def test_a_write_that_a_running_replica_had_is_lost(self):
+        self.event(Kind.LOUD, "db-1", 49, 49)
+        self.lose_a_write("db-3")
+        self.assertEqual(self.failed(), [1])
+
+    def test_two_dead_machines_lose_a_synchronous_write_only_without_copies(self):
+        self.event(Kind.SILENT, "db-1 db-3", 49, 70)
+        self.lose_a_write("db-3")
+        self.assertEqual((self.failed(SYNCHRONOUS), self.failed(COPIES)), ([], [1]))
+
+    def test_a_cold_start_loses_what_all_had_only_in_memory(self):
+        self.event(Kind.CLUSTER, "db-1 db-2 db-3", 49, 50, Effect.RESTARTS)
+        self.lose_a_write("db-2", "db-3")
+        self.assertEqual((self.failed(), self.failed(dataclasses.replace(ASYNCHRONOUS, is_durable=False))), ([1], []))
+
+    def test_two_primaries_unless_one_was_frozen(self):
+        self.history.writes[700] = dataclasses.replace(self.history.writes[700], server="db-1")
+        self.assertEqual(self.failed(), [1])
+        self.event(Kind.SILENT, "db-1", 40, 69.5, Effect.FREEZES)
+        self.assertEqual((self.failed(), self.failed(COPIES)), ([], [1]))
+
+    def test_a_failed_request_is_excused_only_by_a_fault_on_its_way(self):
+        self.answer(30, error="status 503")
+        self.event(Kind.SILENT, "db-1", 25, 35)
+        self.assertEqual(self.failed(), [2])
+        self.event(Kind.SILENT, "web-1", 25, 35)
+        self.assertEqual(self.failed(), [])
+
+    def test_a_crash_excuses_only_the_requests_that_were_under_way(self):
+        self.event(Kind.LOUD, "web-1", 30, 30)
+        self.answer(30, error="status 503")
+        self.assertEqual(self.failed(), [])
+        self.answer(33, error="status 503")
+        self.assertEqual(self.failed(), [2])
+
+    def test_another_service_answers_after_the_lease_has_ended(self):
+        self.event(Kind.LOUD, "web-1", 30, 60)
+        self.answer(35, service="admin", host="web-1")
+        self.assertEqual(self.failed(), [])
+        self.answer(45, service="admin", host="web-1")
+        self.assertEqual(self.failed(), [3])
+
+    def test_a_drain_must_hold_while_a_majority_is_there(self):
+        self.answer(30, service="web", host="web-1", out_of_service="upgrading")
+        self.event(Kind.CLUSTER, "member-a", 25, 35)
+        self.history.healths = [Health(frozenset({"member-a"} if time < 30 else ()), time) for time in (27, 28, 30)]
+        self.assertEqual(self.failed(), [3])
+        self.history.healths[:2] = [Health(frozenset({"member-a", "member-b"}), time) for time in (27, 28)]
+        self.assertEqual(self.failed(), [])
+
+    def test_the_site_stays_impaired(self):
+        self.history.unmended.append(Remark("db-3 is not current", 99))
+        self.assertEqual(self.failed(), [4])
+
+    def test_an_outage_that_ends_by_chance_after_ten_ttls(self):
+        self.history.writes = [write for write in self.history.writes if not 10 < write.ended < 80]
+        self.assertIn(4, self.failed())
+        self.event(Kind.SILENT, "db-1", 10, 30)
+        self.assertNotIn(4, self.failed())
+
+    def test_status_keeps_silent_for_more_than_two_ttls(self):
+        reads = self.history.reads
+        for until, failed in (32, []), (45, [5]):
+            self.history.reads = [read for read in reads if read.server != "db-3" or not 20 < read.ended < until]
+            self.assertEqual(self.failed(), failed)
+
+    def test_status_raises_a_false_alarm_and_its_text_stays_text(self):
+        self.history.statuses[60] = Status("db-1", ("<script>",), (), 60, 60.1)
+        self.assertEqual(self.failed(), [5])
+        text = page("run", [], self.history, ASYNCHRONOUS, judge(self.history, ASYNCHRONOUS))
+        self.assertIn("&lt;script&gt;", text)
+        self.assertNotIn("<script>", text)
+        self.event(Kind.LOUD, "db-1", 55, 55)
+        self.assertEqual(self.failed(), [])

@@ -1,0 +1,100 @@
+"""Three members with TLS and users, set up as docs/production.md says. The store is conclaved or etcd."""
+import concurrent.futures
+import pathlib
+import shutil
+import time
+from collections.abc import Callable, Iterable
+
+from .host import Host, SetUpError, Unit
+from .manual import Manual
+
+AS_ROOT = ". /etc/conclave/admin.env\n"
+AS_SERVICE = "exec setpriv --reuid conclave --regid conclave --clear-groups"
+# etcd has the same settings under another prefix.
+ETCD_SETTINGS = """eval "$(sed -e /CORS/d -e 's/^CONCLAVE_/export ETCD_/' /etc/default/conclaved)"
+export ETCD_ADVERTISE_CLIENT_URLS=$ETCD_LISTEN_CLIENT_URLS ETCD_LOG_LEVEL=error ETCD_LOGGER=zap
+"""
+
+
+def on_all(hosts: Iterable[Host], work: Callable[[Host], object]) -> None:
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        list(pool.map(work, hosts))
+
+
+class Cluster:
+    def __init__(self, manual: Manual, members: list[Host], workstation: Host, etcd: pathlib.Path | None) -> None:
+        self.manual, self.members, self.workstation, self.etcd = manual, members, workstation, etcd
+        self.rights = ""  # the commands that create the users and roles
+        if etcd:
+            # Debian's etcd restores with etcdctl, and the current one with etcdutl.
+            restorer = etcd.with_name(etcd.name.replace("etcd", "etcdutl"))
+            self.restore_flags = "--bump-revision 1000000000 --mark-compacted" if restorer.exists() else ""
+            for member in members:
+                member.add_program("etcd", etcd)
+                member.add_program("etcdutl", restorer if restorer.exists() else etcd.with_name("etcdctl"))
+
+    def step(self, words: str) -> str:
+        return self.manual.block("production.md", words)
+
+    def set_up(self, clients: list[Host]) -> None:
+        self.workstation.do("mkdir -p build/packages; touch build/packages/conclave{,d}_1.deb\n" + self.step("-keyout ca.key")
+                            + self.step("issue()") + "".join(f"issue {host.name} {host.name} DNS:{host.name}\n" for host in clients))
+        self.hand_out(self.workstation, "root", "root")
+        self.workstation.do("install -D ca.pem /etc/conclave/ca.pem\n" + self.step("admin.env <<"))
+        on_all(self.members, self.set_up_member)
+        on_all(clients, self.set_up_client)
+
+    def hand_out(self, host: Host, name: str, as_name: str) -> None:
+        for source, target in ("ca.pem", "ca.pem"), (f"{name}.pem", f"{as_name}.pem"), (f"{name}.key", f"{as_name}.key"):
+            shutil.copy(self.workstation.folder / "root/conclave-ca" / source, host.folder / "root" / target)
+
+    def set_up_member(self, host: Host) -> None:
+        self.hand_out(host, host.name[-1], host.name[-1])
+        host.do("id conclave || useradd --system --no-log-init conclave\ninstall -d -o conclave /var/lib/conclave\n"
+                f"NAME={host.name[-1]} IP={host.address}\n" + self.step("CONCLAVE_PEER_CERT_ALLOWED_CN"))
+        # The command's own settings are not the server's.
+        clean = "unset ${!CONCLAVE_*}\n"
+        host.enable("conclaved", Unit(clean + (f"{ETCD_SETTINGS}{AS_SERVICE} etcd" if self.etcd else
+                                               f"set -a; . /etc/default/conclaved; {AS_SERVICE} conclaved")))
+
+    def set_up_client(self, host: Host) -> None:
+        self.hand_out(host, host.name, "app")
+        host.do(self.step("rm app.key"))
+
+    def add_user(self, host: Host, grants: str, *roles: str) -> None:
+        """Each host has a user and a role of its own name."""
+        self.rights += f"conclave user add {host.name} --no-password\nconclave role add {host.name}\n{grants}"
+        self.rights += "".join(f"conclave user grant-role {host.name} {role}\n" for role in (host.name, *roles))
+
+    def enable_authentication(self) -> None:
+        """A command that fails is repeated, because after a wipe other faults may be going on."""
+        for line in (self.rights + self.step("auth enable")).splitlines():
+            deadline = time.monotonic() + 90
+            while not (result := self.workstation.run(AS_ROOT + line))[0] and "already exists" not in result[1]:
+                if time.monotonic() > deadline:
+                    raise SetUpError(f"{line}: {result[1]}")
+                time.sleep(0.5)
+
+    def back_up(self) -> tuple[bool, str]:
+        return self.workstation.run(AS_ROOT + "conclave snapshot save /var/backups/latest.db")
+
+    def replace_data(self, line: str) -> None:
+        """Stops all members, takes their data away, and lets `line` start each of them again."""
+        on_all(self.members, lambda member: member.stop("conclaved"))
+
+        def replace(member: Host) -> None:
+            shutil.copy(self.workstation.folder / "var/backups/latest.db", member.folder / "var/backups/restore.db")
+            member.do("rm -rf /var/lib/conclave/before-restore\n" + line)
+
+        on_all(self.members, replace)
+
+    def wipe(self) -> None:
+        self.replace_data("rm -r /var/lib/conclave/data; systemctl start conclaved")
+        self.enable_authentication()
+
+    def restore(self) -> None:
+        line = self.step("snapshot restore")
+        if self.etcd:
+            line = line.replace("conclave snapshot restore", f"etcdutl snapshot restore {self.restore_flags} "
+                                f"--initial-cluster-token restored-{time.monotonic_ns()}")
+        self.replace_data(line)

@@ -1,0 +1,70 @@
+"""What PostgreSQL and Redis have in common: three servers under `conclave elect`, with the manual's command."""
+import abc
+import pathlib
+import random
+import re
+from typing import Protocol
+
+from .host import Host, Unit, mount
+from .manual import Manual
+
+DISK_SIZE = "1g"
+
+
+class Connection(Protocol):
+    """A client's connection. Each method raises one of the database's `errors` if it fails."""
+
+    def write(self, number: int) -> bool:
+        """False means that the server is a replica."""
+
+    def read(self, above: int) -> set[int]: ...
+
+    def close(self) -> None: ...
+
+
+class Database(abc.ABC):
+    name: str  # of the election, and of the primary's service
+    port: int
+    unit: str
+    program: str
+    directory: str
+    errors: tuple[type[Exception], ...]
+    # Whether a server that restarts still has its writes, and whether a write waits for a replica.
+    is_durable = True
+    is_synchronous = False
+
+    def __init__(self, manual: Manual, hosts: list[Host], settings: dict[str, str], ttl_s: int, peers: pathlib.Path) -> None:
+        self.manual, self.hosts, self.settings, self.ttl_s, self.peers = manual, hosts, settings, ttl_s, peers
+        self.flags = ""
+        self.variables = ""
+        for host in hosts:
+            (host.folder / self.directory).mkdir()
+            mount("-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "disk", host.folder / self.directory)
+
+    def resize_disk(self, host: Host, size: object = DISK_SIZE) -> None:
+        mount("-o", f"remount,size={size}", host.folder / self.directory)
+
+    def value(self, host: Host) -> str:
+        return f"{host.address}:{self.port}"
+
+    def campaign(self, host: Host, page: str) -> None:
+        line = self.manual.command(page, f"conclave elect {self.name} 10.0.0.7:{self.port}")
+        line = re.sub(r" --ttl \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
+        if self.settings["failsafe"] == "on" and "--failsafe" not in line:
+            line += f" --failsafe {host.address}:2391"
+        host.enable("elect", Unit(f"{self.variables} exec {line} --ttl {self.ttl_s} {self.flags}"))
+
+    @abc.abstractmethod
+    def set_up(self, host: Host) -> None:
+        """The first host gets the data."""
+
+    @abc.abstractmethod
+    def connect(self, host: Host) -> Connection: ...
+
+    @abc.abstractmethod
+    def connect_to_primary(self, discover) -> tuple[Connection, str]:
+        """Finds the primary as the manual tells an application to. Also returns the address that it has found."""
+
+    @abc.abstractmethod
+    def change_setting(self, site, chance: random.Random) -> None:
+        """Changes one setting on all servers, as the database's own manual says."""

@@ -1,0 +1,127 @@
+"""What happened in a run. Times are seconds since the run began, and each list is in the order of its last time."""
+import dataclasses
+import enum
+import math
+import threading
+import time
+
+
+class Kind(enum.Enum):
+    ROUTINE = "routine"
+    LOUD = "loud"
+    SILENT = "silent"
+    CLUSTER = "cluster"
+
+
+class Effect(enum.Enum):
+    """What the manual says of an event, beyond its kind. The checks read these, and never an event's name."""
+    RESTARTS = "the hosts' services lose what they had only in memory"
+    FREEZES = "the hosts stop with everything on them, and go on later"
+    FORGETS = "the store loses what was written to it"
+    DRAINS = "web servers are taken out of service"
+    UNSEEN = "the manual says that no check notices it"
+
+
+@dataclasses.dataclass
+class Event:
+    name: str
+    kind: Kind
+    hosts: list[str]
+    effects: set[Effect]
+    began: float
+    ended: float = math.inf
+
+    @property
+    def is_fault(self) -> bool:
+        return self.kind is not Kind.ROUTINE
+
+    def touches(self, since: float, until: float) -> bool:
+        return self.began <= until and self.ended >= since
+
+
+@dataclasses.dataclass(frozen=True)
+class Write:
+    """One that the server has acknowledged."""
+    number: int
+    server: str
+    is_application: bool
+    began: float
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Read:
+    """A replica has shown these writes for the first time."""
+    server: str
+    numbers: frozenset[int]
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Failure:
+    """The application could not write."""
+    text: str
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Request:
+    began: float
+    ended: float
+    error: str = ""
+    service: str = ""
+    host: str = ""
+    out_of_service: str = ""  # why the host that answered should have got no request
+
+
+@dataclasses.dataclass(frozen=True)
+class Status:
+    user: str
+    problems: tuple[str, ...]
+    notices: tuple[str, ...]
+    began: float
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Health:
+    unhealthy_members: frozenset[str]
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Remark:
+    text: str
+    ended: float
+
+
+@dataclasses.dataclass
+class History:
+    events: list[Event] = dataclasses.field(default_factory=list)
+    writes: list[Write] = dataclasses.field(default_factory=list)
+    reads: list[Read] = dataclasses.field(default_factory=list)
+    failures: list[Failure] = dataclasses.field(default_factory=list)
+    requests: list[Request] = dataclasses.field(default_factory=list)
+    statuses: list[Status] = dataclasses.field(default_factory=list)
+    healths: list[Health] = dataclasses.field(default_factory=list)
+    # What the operator did and was told.
+    steps: list[Remark] = dataclasses.field(default_factory=list)
+    # What was still wrong when its time was up.
+    unmended: list[Remark] = dataclasses.field(default_factory=list)
+    # The writes that the last primary has, or None if there was no primary to ask.
+    stored: set[int] | None = None
+    # When the site was whole for the first time, and when the run ended.
+    began: float = 0
+    ended: float = 0
+
+    def __post_init__(self) -> None:
+        self.origin = time.monotonic()
+        self.lock = threading.Lock()
+
+    def now(self) -> float:
+        return time.monotonic() - self.origin
+
+    def add(self, records: list, kind: type, *values: object, **fields: object) -> None:
+        """Appends a record that ends now."""
+        with self.lock:
+            records.append(kind(*values, **fields, ended=self.now()))

@@ -1,0 +1,51 @@
+"""A release: its programs, its hooks, and its manual, from which the site takes commands and configurations."""
+import dataclasses
+import functools
+import pathlib
+import re
+
+from ..manual.pages import parse_page
+
+
+class NotInManual(Exception):
+    pass
+
+
+class Manual:
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.pages = {path.name: path.read_text() for path in sorted(folder.glob("*.md"))}
+
+    def says(self, words: str) -> bool:
+        return any(words in " ".join(text.split()) for text in self.pages.values())
+
+    def block(self, page: str, words: str) -> str:
+        """The first example that has these words or this mark. Of a terminal's session, it gives only the commands."""
+        for block in parse_page(page, self.pages[page]).blocks:
+            text = "\n".join(block.lines) + "\n"
+            if words in text or words in block.marked("file"):
+                if block.language == "console":
+                    return "".join(re.findall(r"^\$ (.*\n)", re.sub(r"\\\n *", "", text), re.M))
+                return text
+        raise NotInManual(f"{page} has no example with {words!r}")
+
+    def command(self, page: str, words: str) -> str:
+        """One command of an example, without a closing &."""
+        return next(line for line in self.block(page, words).splitlines() if words in line).removesuffix(" &")
+
+    def grants(self, role: str, command: str, **names: str) -> str:
+        """The commands that give a role the rights which the table in security.md lists for `command`."""
+        for row in re.findall(r"^\| (.*?) \| `(\w+)` \| (.*) \|$", self.pages["security.md"], re.M):
+            if command in row[0]:
+                prefixes = [re.sub(r"[A-Z]{2,}", lambda name: names[name[0]], each) for each in re.findall(r"`(\S+/)`", row[2])]
+                return "".join(f"conclave role grant-permission {role} {row[1]} {each} --prefix\n" for each in prefixes)
+        raise NotInManual(f"security.md lists no rights for {command!r}")
+
+
+@dataclasses.dataclass(frozen=True)
+class Release:
+    programs: pathlib.Path
+    source: pathlib.Path
+
+    @functools.cached_property
+    def manual(self) -> Manual:
+        return Manual(self.source / "docs")

@@ -1,0 +1,108 @@
+"""What a seed picks: the partners' settings, and a schedule of events. Pure."""
+import dataclasses
+import random
+
+from .events import EVENTS
+from .history import Kind
+from .manual import Manual
+
+# A single named event takes the first value of each setting.
+SETTINGS = {
+    "": {
+        "database": ("postgresql", "redis"),
+        "gateway": ("nginx", "haproxy", "envoy"),
+        "keep-alive": ("long", "short", "off"),
+        "ids": ("lasting", "new-at-each-start"),
+        "upgrade": ("restart", "reboot"),
+        "upgrade-script": ("plain", "steps-down"),
+        "overdue": ("hold", "release"),
+        "failsafe": ("off", "on"),
+    },
+    "postgresql": {
+        "replication": ("asynchronous", "synchronous"),
+        "archive": ("off", "on", "restoring"),
+        "isolation": ("read-committed", "read-committed", "repeatable-read", "serializable"),
+        "timeouts": ("none", "strict"),
+        "standby": ("plain", "feedback", "reports"),
+        "logging": ("file", "collector"),
+        "slots": ("none", "none", "physical"),
+    },
+    "redis": {
+        "persistence": ("append-only", "dump", "none"),
+        "lag": ("any", "limited"),
+        "login": ("password", "user", "tls"),
+        "backlog": ("large", "small"),
+        "timeouts": ("none", "strict"),
+    },
+}
+# A value is picked only for a release whose manual has these words.
+OFFERED_BY = {("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
+              ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
+DURATIONS_TTLS = (0.3, 1.3, 3.5)
+# The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.
+MIXES = ([Kind.ROUTINE], *([Kind.ROUTINE, kind] for kind in (Kind.LOUD, Kind.SILENT, Kind.CLUSTER)), list(Kind), list(Kind))
+# Most runs spare one half of the site, so that their events meet on the same machines.
+SPARED_TARGETS = ((), ("web", "webs", "most-webs", "bridge"), ("primary", "replica", "primary-and-replica", "databases"))
+
+
+@dataclasses.dataclass(frozen=True)
+class Step:
+    number: int
+    start_s: float
+    name: str
+    target: str
+    duration_s: float
+    seed: int
+
+    def __str__(self) -> str:
+        return f"{self.name}:{self.target}"
+
+
+def pick_settings(seed: int | None, given: dict[str, str], manual: Manual) -> dict[str, str]:
+    """Each setting has its own random numbers, so a given or a new one changes no other."""
+    settings: dict[str, str] = {}
+
+    def pick(choices: dict[str, tuple[str, ...]]) -> None:
+        for name, values in choices.items():
+            if name in given and given[name] not in values:
+                raise ValueError(f"{name} must be one of {', '.join(dict.fromkeys(values))}")
+            offered = [value for value in values if manual.says(OFFERED_BY.get((name, value), ""))]
+            settings[name] = given.get(name, offered[0] if seed is None else random.Random(f"{seed} {name}").choice(offered))
+
+    pick(SETTINGS[""])
+    pick(SETTINGS[settings["database"]])
+    if unknown := given.keys() - settings.keys():
+        raise ValueError(f"there is no setting {min(unknown)} for {settings['database']}; there are {', '.join(settings)}")
+    return settings
+
+
+def pick_steps(seed: int, settings: dict[str, str], ttl_s: int, length_s: float) -> list[Step]:
+    """For each step, every event draws a lot of its own. So a new event changes only the steps that it wins."""
+    chance = random.Random(seed)
+    kinds, spared = chance.choice(MIXES), chance.choice(SPARED_TARGETS)
+    steps: list[Step] = []
+    start_s = 0.0
+    while start_s < length_s:
+        kind, number = chance.choice(kinds), len(steps) + 1
+        lots = []
+        for name, each in EVENTS.items():
+            own, targets = random.Random(f"{seed} {number} {name}"), [target for target in each.targets if target not in spared]
+            if each.kind is kind and targets and each.needs.items() <= settings.items():
+                lots.append((own.random() ** (1 / each.weight), name, own.choice(targets)))
+        steps.append(Step(number, start_s, *max(lots)[1:], chance.choice(DURATIONS_TTLS) * ttl_s, chance.getrandbits(32)))
+        start_s += chance.choice((0.3, 1, 2, 3)) * ttl_s
+    return steps
+
+
+def named_steps(text: str, settings: dict[str, str], ttl_s: int) -> list[Step]:
+    """Reads NAME[:TARGET[:SECONDS[:START]]],... An event without a start begins two TTLs after the one before it."""
+    steps: list[Step] = []
+    for number, item in enumerate(text.split(","), 1):
+        name, target, duration_s, start_s = [*item.split(":"), "", "", ""][:4]
+        if name not in EVENTS or not EVENTS[name].needs.items() <= settings.items():
+            raise ValueError(f"there is no event {name} for these settings; --list shows the events")
+        if target and target not in EVENTS[name].targets:
+            raise ValueError(f"the target of {name} must be one of {', '.join(EVENTS[name].targets)}")
+        steps.append(Step(number, float(start_s or (steps[-1].start_s + 2 * ttl_s if steps else 0)), name,
+                          target or EVENTS[name].targets[0], float(duration_s or 3 * ttl_s), number))
+    return steps

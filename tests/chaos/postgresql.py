@@ -1,0 +1,115 @@
+"""Debian's PostgreSQL, set up as docs/postgresql.md says, and its usual Python client."""
+import random
+import re
+
+import psycopg2
+
+from .database import Database
+from .host import ROOT, Host, Unit, mount
+
+PAGE = "postgresql.md"
+CONFIGURATION = "/etc/postgresql/15/main"
+LINES = {
+    ("archive", "on"): "archive_mode = on\narchive_command = 'cp %p /var/lib/archive/%f'",
+    ("archive", "restoring"): "archive_mode = on\narchive_command = 'cp %p /var/lib/archive/%f.new && "
+                              "mv /var/lib/archive/%f.new /var/lib/archive/%f'\nrestore_command = 'cp /var/lib/archive/%f %p'",
+    ("isolation", "repeatable-read"): "default_transaction_isolation = 'repeatable read'",
+    ("isolation", "serializable"): "default_transaction_isolation = serializable",
+    ("timeouts", "strict"): "statement_timeout = 3s\nlock_timeout = 1s\nidle_session_timeout = 10s\n"
+                            "idle_in_transaction_session_timeout = 10s",
+    ("standby", "reports"): "max_standby_streaming_delay = -1",
+    ("standby", "feedback"): "hot_standby_feedback = on",
+    ("logging", "collector"): "logging_collector = on\nlog_directory = '/var/log/postgresql'",
+}
+
+
+class Connection:
+    def __init__(self, hosts: str, **more: str) -> None:
+        self.connection = psycopg2.connect(
+            host=hosts, user="app", password="app", dbname="app", sslmode="disable", connect_timeout=2, tcp_user_timeout=4000,
+            keepalives_idle=2, keepalives_interval=1, options=r"-c default_transaction_isolation=read\ committed", **more)
+        self.connection.autocommit = True
+        self.cursor = self.connection.cursor()
+
+    def query(self, text: str) -> list:
+        self.cursor.execute(text)
+        return [row[0] for row in self.cursor] if self.cursor.description else []
+
+    def write(self, number: int) -> bool:
+        if self.query("SELECT pg_is_in_recovery()") == [True]:
+            return False
+        self.query(f"INSERT INTO writes VALUES ({number})")
+        return True
+
+    def read(self, above: int) -> set[int]:
+        return set(self.query(f"SELECT id FROM writes WHERE id > {above}"))
+
+    def close(self) -> None:
+        self.connection.close()
+
+
+class PostgreSQL(Database):
+    name, port, unit, program, directory = "db", 5432, "postgresql", "postgres", "var/lib/postgresql"
+    errors = (psycopg2.Error,)
+    max_connections = 100
+
+    def __init__(self, *arguments) -> None:
+        super().__init__(*arguments)
+        self.is_synchronous = self.settings["replication"] == "synchronous"
+        if self.is_synchronous and self.manual.says("--copies 2"):
+            self.flags = "--copies 2"
+        (ROOT / "archive").mkdir()
+        (ROOT / "archive").chmod(0o777)
+        for host in self.hosts:
+            (host.folder / "var/lib/archive").mkdir()
+            mount("--bind", ROOT / "archive", host.folder / "var/lib/archive")
+
+    def sql(self, host: Host, text: str, timeout_s: float = 20) -> tuple[bool, str]:
+        return host.run(f"cd /; exec setpriv --reuid postgres --regid postgres --init-groups psql -XAtq -d app -c \"{text}\"", timeout_s)
+
+    def set_up(self, host: Host) -> None:
+        host.add_script("sudo", 'user=$2; shift 2; cd /; exec setpriv --reuid "$user" --regid "$user" --init-groups "$@"')
+        # Small WAL files keep clones quick.
+        host.do("install -d -o postgres -g postgres /var/lib/postgresql /var/log/postgresql\n"
+                "pg_createcluster -p 5432 15 main -- --wal-segsize 1 --no-sync")
+        lines = [text for (name, value), text in LINES.items() if self.settings[name] == value]
+        if self.settings["slots"] == "physical":
+            lines += [f"primary_slot_name = '{host.name.replace('-', '_')}'", "max_slot_wal_keep_size = 200MB"]
+        host.write(f"{CONFIGURATION}/conf.d/site.conf", "\n".join(["shared_buffers = 16MB", *lines]))
+        host.do(f"echo 'host app app 10.0.0.0/24 password' >> {CONFIGURATION}/pg_hba.conf")
+        control = "pg_ctlcluster 15 main"
+        host.enable(self.unit, Unit(f"{control} start", stop_line=f"{control} stop -m fast", reload_line=f"{control} reload"))
+        if host is self.hosts[0]:
+            host.do(self.manual.block(PAGE, "CREATE DATABASE app") + "sudo -u postgres psql -d app -c \"CREATE USER app PASSWORD 'app';"
+                    "CREATE TABLE writes (id int PRIMARY KEY); GRANT ALL ON writes TO app; CREATE TABLE reports (id int)\"")
+        if self.is_synchronous:
+            names = re.search(r"^synchronous_standby_names = .*", self.manual.block(PAGE, "synchronous_standby_names ="), re.M)
+            host.write(f"{CONFIGURATION}/conf.d/synchronous.conf", names[0])
+        host.do(self.manual.block(PAGE, "wal_log_hints = on"))
+        self.campaign(host, PAGE)
+
+    def connect(self, host: Host) -> Connection:
+        return Connection(host.address)
+
+    def connect_to_primary(self, discover) -> tuple[Connection, str]:
+        connection = Connection(",".join(host.address for host in self.hosts), target_session_attrs="read-write")
+        return connection, connection.connection.info.host
+
+    def configure(self, host: Host, name: str, value: object) -> None:
+        """It writes past the host, so that one which is down gets the setting too."""
+        (host.folder / f"postgresql/15/main/conf.d/{name}.conf").write_text(f"{name} = {value}\n")
+
+    def change_setting(self, site, chance: random.Random) -> None:
+        """A standby needs at least the primary's value. So the primary is restarted first for less, and last for more."""
+        change = chance.choice((-10, 10))
+        self.max_connections += change
+        primary = site.primary()
+        for host in sorted(self.hosts, key=lambda host: (host is primary) == (change > 0)):
+            self.configure(host, "max_connections", self.max_connections)
+            site.restart_database(host)
+
+    def change_password(self, site, password: str) -> None:
+        has_changed, said = self.sql(site.primary(), f"SET synchronous_commit = local; ALTER ROLE postgres PASSWORD '{password}'")
+        site.note(f"ALTER ROLE: {said or 'done'}")
+        for host in self.hosts if has_changed else ():
+            (host.folder / self.directory / ".pgpass").write_text(f"*:*:*:postgres:{password}\n")

@@ -1,0 +1,96 @@
+"""Debian's Redis, set up as the manual says, and its usual Python client."""
+import random
+import shlex
+
+import redis
+
+from .database import Database
+from .host import Host, Unit
+
+PASSWORD = "choose-a-password"
+LINES = {
+    ("persistence", "none"): 'save ""',
+    ("persistence", "dump"): "save 10 1",
+    ("persistence", "append-only"): "appendonly yes",
+    ("timeouts", "strict"): "timeout 10",
+    ("backlog", "small"): "repl-backlog-size 16kb",
+    ("login", "user"): f"user default off\nuser app on >{PASSWORD} ~* +@all",
+    ("login", "tls"): "port 0\ntls-port 6379\ntls-replication yes\ntls-auth-clients optional\ntls-ca-cert-file /etc/redis/ca.pem\n"
+                      "tls-cert-file /etc/redis/client.pem\ntls-key-file /etc/redis/client-key.pem",
+}
+
+
+class Connection:
+    def __init__(self, address: str, **login: object) -> None:
+        self.client = redis.Redis(address, socket_connect_timeout=2, socket_timeout=4, single_connection_client=True, **login)
+
+    def write(self, number: int) -> bool:
+        try:
+            self.client.zadd("writes", {number: number})
+        except redis.ReadOnlyError:
+            return False
+        return True
+
+    def read(self, above: int) -> set[int]:
+        return set(map(int, self.client.zrangebyscore("writes", f"({above}", "+inf")))
+
+    def close(self) -> None:
+        self.client.close()
+        self.client.connection_pool.disconnect()
+
+
+class Redis(Database):
+    name, port, unit, program, directory = "cache", 6379, "redis-server", "redis-server", "var/lib/redis"
+    errors = (redis.RedisError,)
+
+    def __init__(self, *arguments) -> None:
+        super().__init__(*arguments)
+        self.is_durable = self.settings["persistence"] == "append-only"
+        self.page = "redis.md" if "redis.md" in self.manual.pages else "postgresql.md"
+        self.variables, self.login = f"REDISCLI_AUTH={PASSWORD}", {"password": PASSWORD}
+        if self.settings["login"] == "user":
+            self.variables += " REDIS_CLI_ARGS='--user failover'"
+            self.login["username"] = "app"
+        elif self.settings["login"] == "tls":
+            self.variables += " REDIS_CLI_ARGS=" + shlex.quote(self.manual.block(self.page, "--tls").strip().partition("=")[2])
+            self.login |= {"ssl": True, "ssl_cert_reqs": "none"}
+        if self.settings["lag"] == "limited":
+            self.flags = "--max-lag 1048576"
+        for host in self.hosts:
+            host.add_program("redis-server", self.peers / "bin/redis-server")
+            host.add_program("redis-cli", self.peers / "bin/redis-cli")
+
+    def set_up(self, host: Host) -> None:
+        lines = [text for (name, value), text in LINES.items() if self.settings[name] == value]
+        if self.settings["login"] == "user":
+            lines.append(self.manual.block(self.page, "masteruser"))
+        host.write("/etc/redis/redis.conf", "\n".join(
+            ["dir /var/lib/redis", "maxclients 100", "loglevel warning", "repl-diskless-sync-delay 1", *lines]))
+        host.do("cd /etc/conclave; cp ca.pem ../redis; cp app.pem ../redis/client.pem; cp app.key ../redis/client-key.pem\n"
+                "id redis || useradd --system --no-log-init redis; chown -R redis: /etc/redis /var/lib/redis")
+        host.units[self.unit] = Unit("exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf",
+                                     restart_s=0.1, restarts_after_success=True)
+        if self.page == "redis.md":
+            host.do(self.manual.block(self.page, "replicaof 127.0.0.1 0").replace("10.0.0.7", host.address))
+        else:
+            # Release 0.3 describes these lines, but shows no file.
+            host.do(f"printf '%s\\n' 'replicaof 127.0.0.1 0' {{requirepass,masterauth}}' {PASSWORD}' >> /etc/redis/redis.conf")
+            host.start(self.unit)
+        self.campaign(host, self.page)
+
+    def connect(self, host: Host) -> Connection:
+        return Connection(host.address, **self.login)
+
+    def connect_to_primary(self, discover) -> tuple[Connection, str]:
+        if not (address := discover().partition(":")[0]):
+            raise redis.ConnectionError("the registry lists no master")
+        return Connection(address, **self.login), address
+
+    def change_setting(self, site, chance: random.Random) -> None:
+        for host in self.hosts:
+            try:
+                client = self.connect(host).client
+                client.config_set("maxmemory", f"{chance.randint(100, 200)}mb")
+                client.config_rewrite()
+            except redis.RedisError as error:
+                site.note(f"CONFIG SET and CONFIG REWRITE on {host.name}: {error}")

@@ -1,0 +1,88 @@
+"""One run: the site is set up, the events are played, and the site gets its time to recover."""
+import collections
+import contextlib
+import functools
+import random
+import threading
+import time
+from collections.abc import Callable
+
+from .checks import between
+from .events import EVENTS, Act
+from .history import Event, Remark
+from .plan import Step
+from .site import Site
+
+
+class Run:
+    def __init__(self, site: Site, say: Callable[[str], None]) -> None:
+        self.site, self.history, self.say = site, site.history, say
+        self.lanes: dict[str, threading.Lock] = collections.defaultdict(threading.Lock)
+
+    def play_all(self, steps: list[Step]) -> None:
+        site, history = self.site, self.history
+        site.set_up()
+        history.began = history.now()
+        self.say("the site is whole")
+        threads = []
+        for step in steps:
+            time.sleep(max(0, history.began + site.rules.window_s + step.start_s - history.now()))
+            threads.append(site.start_thread(functools.partial(self.play, step)))
+        for thread in threads:
+            thread.join()
+        self.recover()
+        history.ended = history.now()
+        site.clients.stopping.set()
+        # Only now are the writes read, so that none is acknowledged later.
+        writes = list(history.writes)
+        history.stored, history.writes = site.clients.read_everything(), writes
+
+    def play(self, step: Step) -> None:
+        site, kind, chance = self.site, EVENTS[step.name], random.Random(step.seed)
+        # Two faults of members would be the loss of the majority, which has its own event.
+        lane = kind.lane or ("cluster" if step.target == "member" else "")
+        with self.lanes[lane] if lane else contextlib.nullcontext():
+            if self.history.unmended:
+                return  # The run has failed, and each further rollout would wait as long.
+            hosts = site.pick(step.target, chance)
+            event = Event(f"{step.number} {step}", kind.kind, [host.name for host in hosts], set(kind.effects), self.history.now())
+            self.history.events.append(event)
+            self.tell(f"event {event.name}" + (f" ({', '.join(event.hosts)})" if len(hosts) < 3 else ""))
+            try:
+                kind.play(site, Act(hosts, step.duration_s, chance))
+            finally:
+                event.ended = self.history.now()
+                site.log("chaos", f"event {event.name} is over")
+
+    def tell(self, text: str) -> None:
+        self.site.log("chaos", text)
+        self.say(text)
+
+    def what_is_wrong(self) -> set[str]:
+        site, database = self.site, self.site.database
+        if found := site.impairments():
+            return found
+        primary = site.primary()
+        for service, hosts in (database.name, [primary]), (f"{database.name}-replica", set(database.hosts) - {primary}):
+            if set(site.operator.ask(f"discover {service} -w addr")[1].split()) != set(map(database.value, hosts)):
+                found.add(f"the registry has the wrong servers as {service}")
+        return found
+
+    def recover(self) -> None:
+        """Returns when the site has been whole for long enough to judge `status`, or when its time is up."""
+        site, history = self.site, self.history
+        self.tell("the events are over")
+        deadline = history.now() + 10 * site.ttl_s
+        while found := self.await_whole(history.now() + 2 * site.ttl_s + 2 * site.rules.window_s):
+            if history.now() > deadline:
+                said = [status for status in between(history.statuses, 0, history.now()) if status.user == "root"][-1]
+                history.add(history.unmended, Remark, f"{', '.join(sorted(found))}; status says: {'; '.join(said.problems) or 'nothing'}")
+                return
+            site.operator.take_steps()
+            time.sleep(1)
+
+    def await_whole(self, until: float) -> set[str]:
+        self.site.operator.take_steps()
+        while not (found := self.what_is_wrong()) and self.history.now() < until:
+            time.sleep(1)
+        return found

@@ -1,0 +1,202 @@
+"""The site of the manual on one machine: a cluster, a database, web servers, a gateway with its bridges, and a rollout."""
+import contextlib
+import dataclasses
+import pathlib
+import random
+import shutil
+import threading
+import time
+import traceback
+from collections.abc import Callable, Iterator
+
+from . import network
+from .checks import Rules, impairments
+from .clients import Clients
+from .cluster import Cluster, on_all
+from .history import History, Remark
+from .host import ROOT, Host, SetUpError, mount
+from .manual import Release
+from .operator import Operator
+from .postgresql import PostgreSQL
+from .redis import Redis
+from .rollout import Rollout
+from .web import Web
+
+SET_UP_TIMEOUT_S = 180
+
+
+@dataclasses.dataclass(frozen=True)
+class Programs:
+    release: Release
+    upgrade: Release  # what the event upgrade_conclave installs
+    peers: pathlib.Path
+    etcd: pathlib.Path | None
+
+
+class Site:
+    def __init__(self, programs: Programs, settings: dict[str, str], ttl_s: int, output: pathlib.Path) -> None:
+        self.programs, self.manual, self.settings, self.ttl_s, self.output = programs, programs.release.manual, settings, ttl_s, output
+        self.history = History()
+        self.errors: list[str] = []  # of the test itself
+        self.log_file = open(output / "site.log", "w", buffering=1)
+        mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
+        ROOT.mkdir()
+        # The hosts need a place on which to mount their hooks.
+        for name in "share", "share.work":
+            (ROOT / name).mkdir()
+        mount("-t", "overlay", "overlay", "-o", f"lowerdir=/usr/share,upperdir={ROOT}/share,workdir={ROOT}/share.work", "/usr/share")
+        pathlib.Path("/usr/share/conclave").mkdir(exist_ok=True)
+        network.create_switch()
+
+        self.hosts: list[Host] = []
+        members = [self.add_host(f"member-{name}", 1 + index) for index, name in enumerate("abc")]
+        servers = [self.add_host(f"db-{number}", 6 + number) for number in (1, 2, 3)]
+        backends = [self.add_host(f"web-{number}", 10 + number) for number in (1, 2, 3, 4)]
+        gateway, spare = self.add_host("gateway-1", 21), self.add_host("gateway-2", 22)
+        self.workstation = self.add_host("workstation", 100)
+        self.cluster = Cluster(self.manual, members, self.workstation, programs.etcd)
+        kind = {"postgresql": PostgreSQL, "redis": Redis}[settings["database"]]
+        self.database = kind(self.manual, servers, settings, ttl_s, programs.peers)
+        self.web = Web(self.manual, backends, gateway, spare, settings, ttl_s, programs.peers)
+        self.operator, self.rollout, self.clients = Operator(self), Rollout(self), Clients(self)
+        self.rules = Rules(
+            ttl_s, self.web.drain_s, tuple(host.name for host in servers), tuple(host.name for host in backends),
+            tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
+            counts_copies="--copies" in self.database.flags,
+            closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"))
+
+    def add_host(self, name: str, number: int) -> Host:
+        self.hosts.append(Host(name, f"10.0.0.{number}", self.log))
+        self.hosts[-1].install(self.programs.release)
+        return self.hosts[-1]
+
+    def log(self, name: str, text: str) -> None:
+        self.log_file.write("".join(f"{self.history.now():6.1f} {name:11} | {line}\n" for line in text.rstrip().splitlines()))
+
+    def note(self, text: str) -> None:
+        self.log("operator", text)
+        self.history.add(self.history.steps, Remark, text)
+
+    def start_thread(self, work: Callable[[], None]) -> threading.Thread:
+        def run() -> None:
+            try:
+                work()
+            except Exception:
+                self.errors.append(traceback.format_exc())
+
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        return thread
+
+    def add_users(self) -> None:
+        grants, name = self.manual.grants, self.database.name
+        self.cluster.rights = self.rollout.host_role()
+        for host in self.hosts[:-1]:
+            # For --drain-host.
+            rights = grants(host.name, "`services`")
+            if host in self.database.hosts:
+                rights += grants(host.name, "--register", NAME=name, SERVICE=name)
+            elif host in self.web.servers:
+                rights += "".join(grants(host.name, "`register SERVICE`", SERVICE=service) for service in ("web", "admin"))
+            elif host in self.web.bridges:
+                rights += grants(host.name, "to report [missing")
+            self.cluster.add_user(host, rights, "host")
+
+    def set_up(self) -> None:
+        on_all(self.hosts, Host.boot)
+        self.cluster.set_up(self.hosts[:-1])
+        self.add_users()
+        self.cluster.enable_authentication()
+        on_all(self.hosts, self.set_up_host)
+        self.clients.start()
+        # A new election would wait one TTL for its first leader.
+        self.operator.ask(f"elect {self.database.name} --hand-over {self.database.value(self.database.hosts[0])}")
+        while found := self.impairments():
+            if self.history.now() > SET_UP_TIMEOUT_S or self.errors:
+                raise SetUpError(f"the site does not become whole: {', '.join(sorted(found))}\n{''.join(self.errors)}")
+            time.sleep(0.2)
+        self.cluster.back_up()
+
+    def set_up_host(self, host: Host) -> None:
+        if host in self.database.hosts:
+            self.database.set_up(host)
+        elif host in self.web.servers:
+            self.web.set_up_server(host)
+        elif host is self.web.gateway:
+            self.web.set_up_gateway()
+        self.rollout.set_up(host)
+
+    def keep_logs(self) -> None:
+        for host in self.database.hosts:
+            with open(self.output / f"{host.name}.log", "wb") as kept:
+                for path in sorted((host.folder / "var/log").rglob("*.log")):
+                    shutil.copyfileobj(open(path, "rb"), kept)
+            if not pathlib.Path(kept.name).stat().st_size:
+                pathlib.Path(kept.name).unlink()
+
+    # What events ask of the site
+
+    def impairments(self) -> set[str]:
+        return impairments(self.history, self.rules, self.history.now())
+
+    def is_overdue(self, since: float = 0) -> bool:
+        """Whether ten TTLs have passed since the last fault, and since that time."""
+        latest = max([since, *(event.ended if event.is_fault else event.began for event in self.history.events)])
+        return self.history.now() > latest + 10 * self.ttl_s
+
+    def wait_until(self, condition: Callable[[], object], ttls: float) -> bool:
+        deadline = time.monotonic() + ttls * self.ttl_s
+        while not (is_met := bool(condition())) and time.monotonic() < deadline:
+            time.sleep(0.2)
+        return is_met
+
+    def await_request(self, host: Host) -> bool:
+        count = len(self.history.requests)
+        return self.wait_until(lambda: any((each.host, each.service) == (host.name, "web") for each in self.history.requests[count:]), ttls=1)
+
+    def primary(self) -> Host:
+        """The server that has acknowledged the last write."""
+        return next(host for host in self.database.hosts if host.name == self.history.writes[-1].server)
+
+    def pick(self, target: str, chance: random.Random) -> list[Host]:
+        primary, members = self.primary(), self.cluster.members
+        replica = chance.choice([host for host in self.database.hosts if host is not primary])
+        return {
+            "primary": [primary], "replica": [replica], "primary-and-replica": [primary, replica], "databases": self.database.hosts,
+            "web": chance.sample(self.web.servers, 1), "most-webs": chance.sample(self.web.servers, 3), "webs": self.web.servers,
+            "member": chance.sample(members, 1), "majority": chance.sample(members, 2), "members": members,
+            "bridge": chance.sample(self.web.bridges, 1), "databases-and-members": self.database.hosts + members,
+            "all": self.database.hosts + members + self.web.servers + self.web.bridges,
+        }[target]
+
+    def service_of(self, host: Host) -> list[int]:
+        """The processes of the program that the host is there for. The main one comes first."""
+        if host in self.web.bridges:
+            return host.main_process("bridge")
+        return host.processes(self.database.program, "serve", "conclaved", "etcd")
+
+    def conclave_of(self, host: Host) -> list[int]:
+        return host.main_process("elect") + host.main_process("web")
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        self.operator.pauses += 1
+        is_paused = self.operator.do(f"elect {self.database.name} --pause")
+        try:
+            yield is_paused
+        finally:
+            self.operator.insist(f"elect {self.database.name} --resume")
+            self.operator.pauses -= 1
+
+    def await_database(self) -> None:
+        """A careful operator lets the database recover before the next step."""
+        time.sleep(self.rules.window_s)
+        self.wait_until(lambda: not any(text.startswith(("no server", "db-")) for text in self.impairments()), ttls=3)
+
+    def restart_database(self, host: Host) -> None:
+        """As the manual says, a primary is restarted in a pause."""
+        with self.paused() if host is self.primary() else contextlib.nullcontext(True) as may_restart:
+            if may_restart:
+                host.restart(self.database.unit)
+                time.sleep(2)
+        self.await_database()
