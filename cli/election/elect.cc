@@ -88,6 +88,27 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& 
   return {};
 }
 
+// Reads --max-lag and --copies.
+Result<void> read_data_limits(const Arguments& arguments, runner::ElectionRequest& request) {
+  election::CandidateConfig& candidate = request.candidate;
+  if (arguments.has("copies")) {
+    candidate.copies = arguments.number("copies");
+    candidate.max_lag = election::kAnyLag;
+    if (candidate.copies < 2 || candidate.copies > election::kCopiesMax) {
+      return usage_error("--copies counts the leader too, and is from 2 to " +
+                         std::to_string(election::kCopiesMax));
+    }
+  }
+  if (arguments.has("max-lag")) {
+    candidate.max_lag = arguments.number("max-lag");
+    if (candidate.max_lag < 0) return usage_error("--max-lag must not be negative");
+  }
+  if (!candidate.max_lag || !request.priority_from.empty()) return {};
+  return usage_error(
+      std::string(arguments.has("max-lag") ? "--max-lag" : "--copies") +
+      " needs a position: give --priority-from, or --hooks with a file priority-from");
+}
+
 // The part of elect_flags() that reads a candidate's flags.
 Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hooks hooks) {
   auto& lines = hooks.lines;
@@ -120,15 +141,8 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                .monitor = folder.line("monitor"),
                                .gives_position = folder.has("priority-from")});
   }
-  request.candidate.insists_on_clean_up = has_folder || arguments.has("max-lag");
-  if (arguments.has("max-lag")) {
-    request.candidate.max_lag = arguments.number("max-lag");
-    if (request.candidate.max_lag < 0) return usage_error("--max-lag must not be negative");
-    if (request.priority_from.empty()) {
-      return usage_error(
-          "--max-lag needs a position: give --priority-from, or --hooks with a file priority-from");
-    }
-  }
+  if (const auto limits = read_data_limits(arguments, request); !limits) return limits.error();
+  request.candidate.insists_on_clean_up = has_folder || request.candidate.max_lag;
   if (arguments.has("register")) request.service = arguments.text("register");
   for (const auto& [flag, timeout] : {std::pair("hook-timeout", &request.hook_timeout),
                                       std::pair("follow-timeout", &request.follow_timeout)}) {
@@ -172,6 +186,10 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   if (!arguments.has("check-timeout")) {
     request.check.timeout =
         std::max<std::chrono::milliseconds>(request.check.timeout, options->ttl / 4);
+  }
+  if (flags.request.candidate.copies != 0 && flags.request.hooks.on_detach.empty()) {
+    say("warning: --copies without --on-detach or a file on-detach: a frozen leader can still get "
+        "writes acknowledged that the next leader lacks");
   }
   const auto print_leader = [&](Client& client, const Leader& leader) {
     return print(formatted(*flags.printing, leader_reply(client, flags, leader, 0)));
@@ -273,7 +291,9 @@ int pause_or_resume(Client& client, const ElectFlags& flags) {
 }
 
 int forget_candidate(Client& client, const ElectFlags& flags) {
-  const Result<int> count = Election::forget(client, flags.name, flags.candidate);
+  const Result<int> count = flags.force
+                                ? Election::force_forget(client, flags.name, flags.candidate)
+                                : Election::forget(client, flags.name, flags.candidate);
   if (!count) return fail_in_election(flags, count.error());
   if (flags.format == "json") {
     return print(Json::object().add("name", flags.name).add("forgotten", *count).line());
@@ -330,7 +350,7 @@ constexpr ElectAction kElectActions[] = {
      .has_value = true,
      .takes_timeout = true,
      .takes_force = true},
-    {.flag = "forget", .run = forget_candidate, .has_value = true},
+    {.flag = "forget", .run = forget_candidate, .has_value = true, .takes_force = true},
     {.flag = "break", .run = break_leader, .has_value = true}};
 
 // Without a flag for one, the action has no function.
@@ -359,7 +379,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     return usage_error("elect needs a NAME; only --list goes without one");
   }
   if (flags.force && !action.takes_force) {
-    return usage_error("--force needs --hand-over, --step-down or --resume");
+    return usage_error("--force needs --hand-over, --step-down, --resume or --forget");
   }
   if (flags.action.empty()) {
     if (arguments.operands.size() < 2) {

@@ -34,6 +34,8 @@ Json candidate_json(const CandidateStatus& candidate) {
   if (contender.age) out.add("age_ms", contender.age->count());
   if (candidate.priority) out.add("priority", *candidate.priority);
   if (!candidate.hindrance.empty()) out.add("hindrance", candidate.hindrance);
+  if (!candidate.reason.empty()) out.add("reason", candidate.reason);
+  if (!candidate.waiting.empty()) out.add("waiting", candidate.waiting);
   if (!candidate.warnings.empty()) out.add("warnings", Json::array(candidate.warnings));
   if (!candidate.check_error.empty()) out.add("check_error", candidate.check_error);
   if (!candidate.hook_error.empty()) out.add("hook_error", candidate.hook_error);
@@ -113,6 +115,7 @@ Json election_json(const ElectionStatus& status) {
   out.add("paused", status.pause.has_value());
   if (status.mark) out.add("leader_position", *status.mark);
   if (status.max_lag) out.add("max_lag", *status.max_lag);
+  if (status.copies != 0) out.add("copies", status.copies);
   return out;
 }
 

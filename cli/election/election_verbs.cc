@@ -48,6 +48,12 @@ constexpr Flag kElectFlags[] = {
          "lead only if this candidate has followed the last leader, and its position is at most N "
          "below that leader's",
      .excludes = kOtherActions},
+    {.name = "copies",
+     .kind = ValueKind::number,
+     .help =
+         "the service acknowledges a write only when N candidates have it, the leader included; "
+         "lead only if this candidate must have every such write",
+     .excludes = kOtherActions},
     {.name = "never-lead",
      .help = "follow the leader, but never become the leader",
      .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
@@ -140,9 +146,10 @@ constexpr Flag kElectFlags[] = {
      .acts_on_existing = true,
      .excludes = "VALUE COMMAND check leader listen list break forget"},
     {.name = "force",
-     .help =
-         "with --hand-over or --step-down: ignore --max-lag, which may lose data; with --resume: "
-         "resume even if conclave is not running on the leader"},
+     .help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag and "
+             "--copies; with --resume: "
+             "resume even if conclave is not running on the leader, or the candidate with the data "
+             "cannot lead; with --forget: ignore --copies"},
     {.name = "forget",
      .kind = ValueKind::text,
      .help = "stop waiting for the candidate with this VALUE, which is gone for good",

@@ -1,7 +1,7 @@
 conclave_room(election
   SOURCES election.cc observer.cc observer_core.cc observer_machine.cc
           campaign.cc candidate.cc election_status.cc summary.cc
-          rules/drain.cc rules/reason.cc rules/verdict.cc
+          rules/drain.cc rules/holders.cc rules/reason.cc rules/verdict.cc
           standing/candidate_core.cc standing/candidate_machine.cc standing/candidate_place.cc
           standing/candidate_memory.cc standing/candidate_position.cc standing/candidate_pause.cc
           standing/candidate_role.cc standing/candidate_session.cc

@@ -43,6 +43,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         machine::if_alive(*this, [this](const Error& error) { tell([&] { trouble_ = error; }); });
     listener.finished = machine::if_alive(*this, [this](const Finished& finished) {
       following_.request_stop();
+      detaching_.request_stop();
       tell([&] { finished_ = finished; });
     });
     listener.read_position = machine::if_alive(
@@ -76,6 +77,11 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   }
 
  private:
+  struct DetachOrder {
+    Fence ended;
+    std::stop_token over;
+  };
+
   template <class Change>
   void tell(Change change) {
     const std::lock_guard lock(mutex_);
@@ -92,6 +98,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   void end_without_client() {
     over_.request_stop();
     following_.request_stop();
+    detaching_.request_stop();
     tell([this] {
       stops_ = true;
       if (!finished_) finished_.emplace();
@@ -108,6 +115,9 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       const std::lock_guard lock(mutex_);
       if (followed_ == leader) return;
     }
+    const bool ends_detaching =
+        order.kind == Kind::follow || order.kind == Kind::lead || order.kind == Kind::clean_up;
+    if (ends_detaching) std::exchange(detaching_, {}).request_stop();
     std::exchange(following_, {}).request_stop();
     // A term that is resumed after a pause keeps its token.
     if (order.kind == Kind::lead && over_.stop_requested()) over_ = {};
@@ -118,6 +128,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       following_token_ = following_.get_token();
       stops_ = order.kind == Kind::stop || finished_;
       if (order.kind == Kind::wait) ++unanswered_waits_;
+      if (ends_detaching) detach_order_.reset();
+      if (order.kind == Kind::detach) detach_order_ = {order.fence, detaching_.get_token()};
       lets_go_ = lets_go_ || order.kind == Kind::let_go;
       cleans_up_ = cleans_up_ || order.kind == Kind::clean_up;
       if (order.kind != Kind::lead) return;
@@ -137,7 +149,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     std::unique_lock lock(mutex_);
     for (;;) {
       changed_.wait(lock, [this] {
-        return finished_ || turn_ || cleans_up_ || leader_ || trouble_ || unanswered_waits_ > 0;
+        return finished_ || turn_ || cleans_up_ || leader_ || detach_order_ || trouble_ ||
+               unanswered_waits_ > 0;
       });
       if (finished_) return forget_terms();
       if (unanswered_waits_ > 0) {
@@ -150,6 +163,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         report(Report::demoted);
       } else if (trouble_) {
         tell_trouble(lock);
+      } else if (detach_order_) {
+        detach(lock);
       } else {
         follow(lock);
       }
@@ -191,6 +206,19 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       report(succeeded ? Report::followed : Report::following_failed, leader.fence);
       if (succeeded) return followed_.reset();
       changed_.wait_for(lock, pauses.next(), [&] { return over.stop_requested(); });
+    }
+  }
+
+  void detach(std::unique_lock<std::mutex>& lock) {
+    const DetachOrder order = std::exchange(detach_order_, std::nullopt).value();
+    const auto is_over = [&] { return order.over.stop_requested(); };
+    for (Backoff pauses = machine::kRetryBackoff; !is_over(); tell_trouble(lock)) {
+      lock.unlock();
+      const bool succeeded = !options_.detach || options_.detach(order.over).has_value();
+      lock.lock();
+      if (is_over()) return;
+      if (succeeded) return report(Report::detached, order.ended);
+      changed_.wait_for(lock, pauses.next(), is_over);
     }
   }
 
@@ -241,6 +269,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   // Of the executor.
   std::stop_source over_;
   std::stop_source following_;
+  std::stop_source detaching_;
   // Of the thread. The terms before a pause stay here, since the user may still refer to them.
   std::list<Leadership> terms_;
   bool has_given_up_demotion_ = false;  // the core cannot report this if the Client is gone
@@ -259,6 +288,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::optional<Leader> leader_;    // that the thread has yet to follow
   std::optional<Leader> followed_;  // that the callback `follow` has yet to succeed for
   std::stop_token following_token_;
+  std::optional<DetachOrder> detach_order_;  // that the thread has yet to begin
   std::uint64_t position_serial_ = 0;
   std::optional<Error> trouble_;
   std::optional<Finished> finished_;
@@ -278,6 +308,12 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
   if (options.max_lag && (*options.max_lag < 0 || !options.read_position)) {
     return Error{Errc::invalid_argument, "max_lag must not be negative, and needs read_position"};
   }
+  if (options.copies != 0 &&
+      (options.copies < 2 || options.copies > election::kCopiesMax || !options.read_position)) {
+    return Error{Errc::invalid_argument,
+                 "copies must be 0 or from 2 to 50, and needs read_position"};
+  }
+  if (options.copies != 0 && !options.max_lag) options.max_lag = election::kAnyLag;
   const bool follows = options.follow || options.on_follower;
   const bool has_position = static_cast<bool>(options.read_position);
   const bool remembers = follows || has_position || options.on_leader || options.on_demote ||
@@ -292,7 +328,7 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .preempts = options.preempt,
                                    .healthy = options.healthy,
                                    .stays = true,
-                                   .follows = follows,
+                                   .follows = follows || options.copies != 0,
                                    .needs_entry = true,
                                    .outlasts_refusals = true,
                                    .stop_margin = sessions->ttl / 5,
@@ -303,6 +339,7 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .may_pause = options.service_outlives_process,
                                    .never_leads = options.never_lead,
                                    .max_lag = options.max_lag,
+                                   .copies = options.copies,
                                    .ttl = sessions->ttl};
   auto thread = std::make_shared<election::CandidateThread>(
       std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed()),

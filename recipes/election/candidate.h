@@ -57,6 +57,16 @@ struct CandidateOptions {
   // false, but `over` does not fire and close() does not demote. After it, on_leader is called
   // again, without on_demote in between.
   bool service_outlives_process = false;
+  // Set this to N if the service acknowledges a write only when N candidates have it, the leader
+  // included. Nobody then leads until a candidate is known to have every acknowledged write. It is
+  // 0 or from 2 to 50, and the same for all candidates. It needs a read_position that only grows,
+  // and has the effects of max_lag without its limit.
+  std::int64_t copies = 0;
+  // Under `copies`, this is called when a term has ended. Return when the service receives and
+  // acknowledges nothing more from the former leader, and keep it so until `follow` or on_leader is
+  // called. After an error it is called again. Without it, a leader that is frozen or was not
+  // demoted can still get writes acknowledged, which the next leader then lacks.
+  std::function<Result<void>(std::stop_token over)> detach{};
 };
 
 // Keeps this process standing in an election, over lost sessions, outages and hand-overs, and calls

@@ -89,8 +89,8 @@ struct HandOver {
 
 // How an operator hands over; see Election::hand_over() and Election::step_down().
 struct HandOverOptions {
-  // Overrides a maximum lag (candidate.h). The successor leads although it is out of sync or
-  // behind, so the data that it lacks is lost. Its position becomes the new mark.
+  // Overrides `max_lag` and `copies` (candidate.h). The successor leads although it is out of sync
+  // or behind, so the data that it lacks is lost. Its position becomes the new mark.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -104,7 +104,8 @@ struct HandOverOptions {
 
 // How an operator pauses or resumes an election.
 struct PauseOptions {
-  // For resume(): go on although the paused leader has no process that could demote its service.
+  // For resume(): go on although the paused leader has no process that could demote its service, or
+  // although the next leader would lack data that another candidate has.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -167,6 +168,9 @@ struct CandidateStatus {
   std::string check_error{};  // why it is unhealthy
   std::string hook_error{};   // why its last change of role has failed
   bool cannot_reach_leader = false;
+  std::string waiting{};       // why it has the turn and does not lead yet, in words
+  std::int64_t copies = 0;     // see CandidateOptions::copies (candidate.h)
+  bool has_lost_data = false;  // its position has fallen, under `copies` or in a pause
 };
 
 struct PauseStatus {
@@ -191,6 +195,9 @@ struct ElectionStatus {
   std::optional<std::int64_t> mark{};     // the position of the present or the last leader
   std::optional<std::int64_t> max_lag{};  // the smallest one among the running candidates
   std::optional<PauseStatus> pause{};
+  std::int64_t copies = 0;  // the smallest one among the running candidates that have one
+  // Under `copies`, nobody could lead without force if the leader failed now.
+  bool lacks_successor = false;
 };
 
 // The leader, if any, from `revision` on.
@@ -321,8 +328,8 @@ class Election {
   static Result<PauseChange> pause(Store& store, const std::string& name,
                                    const PauseOptions& options = {});
   // Ends the pause, and blocks until the leader has been promoted again or has lost its term.
-  // Errors: refused: the leader has no process and `force` is not set, so the pause stands; the
-  // others as for pause().
+  // Errors: refused: the pause stands, because the leader has no process or data would be lost, and
+  // `force` is not set; the others as for pause().
   static Result<PauseChange> resume(Store& store, const std::string& name,
                                     const PauseOptions& options = {});
 
@@ -333,8 +340,11 @@ class Election {
   // Makes the cluster forget the absent candidates with this value, so that nobody waits for them.
   // Returns their number. The history and the mark stay, unless no other candidate is running or
   // remembered and the election is not paused. Errors: not_found: none is remembered; would_block:
-  // the candidate is running; those of a transaction.
+  // the candidate is running; refused: under CandidateOptions::copies, it may have acknowledged
+  // writes that too few others have; those of a transaction.
   static Result<int> forget(Store& store, const std::string& name, const std::string& value);
+  // The same, but it accepts the loss of those writes.
+  static Result<int> force_forget(Store& store, const std::string& name, const std::string& value);
 
   // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with
   // the current leader. The observer's next() reports any error.

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
+#include "conclave/election/rules/holders.h"
 #include "conclave/election/standing/entries.h"
 #include "conclave/election/standing/succession.h"
 #include "conclave/session/store_calls.h"
@@ -41,7 +42,11 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   status.remembered = true;
   if (entry.changing) status.position = entry.position;
   if (status.position && mark) status.lag = election::lag_of(*status.position, *mark);
-  status.max_lag = entry.max_lag;
+  if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
+  status.copies = entry.copies;
+  // Otherwise a number that falls is allowed, or shows as a lag.
+  status.has_lost_data = entry.has_lost_data() && (entry.copies != 0 || memory.pause);
+  status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(memory, entry);
   status.follow_runs = entry.follow_runs;
   status.follow_fails = entry.follow_fails;
@@ -70,6 +75,17 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
   return history;
 }
 
+std::int64_t copies_in(const election::Snapshot& snapshot) {
+  std::int64_t least = 0;
+  // What an absent candidate was started with counts only while none is running.
+  const bool is_idle = snapshot.running().empty();
+  for (const auto& [candidate, record] : snapshot.records) {
+    if (record.copies == 0 || (!is_idle && snapshot.entry_of(candidate) == nullptr)) continue;
+    least = least == 0 ? record.copies : std::min(least, record.copies);
+  }
+  return least;
+}
+
 void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
                 const election::Memory& memory) {
   status.history = history_of(memory);
@@ -81,10 +97,15 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
       }
     }
   }
+  status.copies = copies_in(snapshot);
+  status.lacks_successor =
+      status.copies != 0 && status.leader_acts &&
+      !election::Holders(memory, snapshot.records, status.copies).has_successor(snapshot);
   for (auto [candidate, record] : snapshot.records) {
     if (snapshot.entry_of(candidate) != nullptr) continue;
     record.set_reason(election::Reason::not_running);
     record.follow_runs = record.follow_fails = false;
+    record.wait_text.clear();
     record.notes = {};
     status.absent.push_back(status_outside_queue(record, memory));
   }
@@ -135,6 +156,67 @@ Result<std::set<std::string>> elections_among(Store& store, Get get) {
   }
 }
 
+// Under --copies, checks that a holder is no longer needed, and notes in `memory` that it was one.
+Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
+                            election::Memory& memory) {
+  const election::Snapshot& snapshot = read.snapshot;
+  const std::int64_t copies = copies_in(snapshot);
+  if (copies == 0) return {};
+  const election::Holders holders(read.memory, snapshot.records, copies);
+  if (!holders.includes(record)) return {};
+  memory.find(holders.deciding_term()->id)->had_more_holders = true;
+  // Without a leader, nobody knows which writes were acknowledged last.
+  const bool is_replaced =
+      snapshot.acting_leader() != nullptr && holders.count_replacements(snapshot, record) >= copies;
+  if (is_replaced || force) return {};
+  return Error{Errc::refused,
+               record.process.label + " may have acknowledged writes that fewer than " +
+                   std::to_string(copies) + " other candidates have; wait until a leader and " +
+                   "enough replicas are current, or accept the risk with --force"};
+}
+
+Result<int> forget_candidate(Store& store, const std::string& name, const std::string& value,
+                             bool force) {
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
+  if (!read) return read.error();
+  const election::Snapshot& snapshot = read->snapshot;
+  const election::Keys keys(name);
+  election::Memory memory = read->memory;
+  Txn txn;
+  bool is_running = false;
+  for (const auto& [candidate, record] : snapshot.records) {
+    if (record.process.label != value.substr(0, election::kLabelBytesMax)) continue;
+    if (snapshot.entry_of(candidate) != nullptr) {
+      is_running = true;
+      continue;
+    }
+    const Result<void> released = release_holder(*read, record, force, memory);
+    if (!released) return released.error();
+    txn.compares.push_back(modified_at(record.key, record.revision));
+    txn.success.emplace_back(Delete{.key = record.key});
+  }
+  const auto count = static_cast<int>(txn.success.size());
+  if (count == 0 && is_running) {
+    return Error{Errc::would_block,
+                 value + " is running, or its lease has not expired yet; stop it first"};
+  }
+  if (count == 0) return Error{Errc::not_found, name + " remembers no candidate " + value};
+  txn.compares.push_back(modified_at(keys.memory, snapshot.memory_revision));
+  const bool is_idle =
+      snapshot.queue.empty() && snapshot.ineligible.empty() && !snapshot.memory.pause;
+  if (is_idle && count == std::ssize(snapshot.records)) {
+    for (const std::string& key : {keys.memory, keys.request, keys.given}) {
+      txn.success.emplace_back(Delete{.key = key});
+    }
+  } else {
+    // The record may have the only copy of the last leader's position.
+    txn.success.emplace_back(memory.put(keys.memory));
+  }
+  const Result<TxnResult> done = session::commit(store, std::move(txn));
+  if (!done) return done.error();
+  return done->succeeded ? count : forget_candidate(store, name, value, force);
+}
+
 }  // namespace
 
 Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
@@ -178,41 +260,12 @@ Result<std::vector<TermRecord>> Election::history(Store& store, const std::strin
 }
 
 Result<int> Election::forget(Store& store, const std::string& name, const std::string& value) {
-  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
-  if (!read) return read.error();
-  const election::Snapshot& snapshot = read->snapshot;
-  const election::Keys keys(name);
-  Txn txn;
-  bool is_running = false;
-  for (const auto& [candidate, record] : snapshot.records) {
-    if (record.process.label != value.substr(0, election::kLabelBytesMax)) continue;
-    if (snapshot.entry_of(candidate) != nullptr) {
-      is_running = true;
-      continue;
-    }
-    txn.compares.push_back(modified_at(record.key, record.revision));
-    txn.success.emplace_back(Delete{.key = record.key});
-  }
-  const auto count = static_cast<int>(txn.success.size());
-  if (count == 0 && is_running) {
-    return Error{Errc::would_block,
-                 value + " is running, or its lease has not expired yet; stop it first"};
-  }
-  if (count == 0) return Error{Errc::not_found, name + " remembers no candidate " + value};
-  txn.compares.push_back(modified_at(keys.memory, snapshot.memory_revision));
-  const bool is_idle =
-      snapshot.queue.empty() && snapshot.ineligible.empty() && !snapshot.memory.pause;
-  if (is_idle && count == std::ssize(snapshot.records)) {
-    for (const std::string& key : {keys.memory, keys.request, keys.given}) {
-      txn.success.emplace_back(Delete{.key = key});
-    }
-  } else {
-    // The record may have the only copy of the last leader's position.
-    txn.success.emplace_back(read->memory.put(keys.memory));
-  }
-  const Result<TxnResult> done = session::commit(store, std::move(txn));
-  if (!done) return done.error();
-  return done->succeeded ? count : forget(store, name, value);
+  return forget_candidate(store, name, value, /*force=*/false);
+}
+
+Result<int> Election::force_forget(Store& store, const std::string& name,
+                                   const std::string& value) {
+  return forget_candidate(store, name, value, /*force=*/true);
 }
 
 Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {

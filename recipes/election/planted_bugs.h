@@ -96,6 +96,40 @@ struct PlantedBugs {
   bool drain_overrules_operator = false;
   // A drained candidate is as good a successor as any other.
   bool ranks_ignore_drain = false;
+  // Under a maximum lag, a running replica whose reading fails is passed over at once.
+  bool passes_over_unread = false;
+  // Under a maximum lag, a replica that is ahead but unhealthy is passed over at once.
+  bool passes_over_unhealthy = false;
+  // Without a maximum lag, a candidate whose reading fails waits for nobody.
+  bool unread_leads_at_once = false;
+  // One holder more than allowed may have writes that the new leader lacks.
+  bool needs_one_report_less = false;
+  // A holder reports its position while it still replicates the former leader.
+  bool reports_attached = false;
+  // A candidate follows a leader before the store has that upstream.
+  bool follows_unrecorded = false;
+  // A candidate drops its former upstream as soon as it is told to follow another leader.
+  bool forgets_former_upstream = false;
+  // A holder counts although it reports less than it had.
+  bool counts_lost_copy = false;
+  // A term decides although it had too few holders to acknowledge a write.
+  bool last_term_always_decides = false;
+  // A term whose promotion is not recorded is taken to have acknowledged nothing.
+  bool ignores_unnoticed_promotion = false;
+  // Without a maximum lag, a paused leader is promoted again although it has lost its data.
+  bool resumes_emptied_leader = false;
+  // A pause ends although only a candidate that cannot lead still has the data.
+  bool resumes_without_data = false;
+  // A leader that counts anew after a pause is still measured by its earlier position.
+  bool keeps_position_over_promotion = false;
+  // The lease of a lost session is not revoked again when the cluster is back.
+  bool waits_for_own_lease = false;
+  // A candidate keeps its delay after an outage although everybody has reported.
+  bool waits_although_all_report = false;
+  // A new process waits until the lease of its predecessor expires.
+  bool waits_for_predecessors_lease = false;
+  // A new process revokes its predecessor's lease before the service has been demoted.
+  bool revokes_predecessor_undemoted = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

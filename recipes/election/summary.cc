@@ -35,7 +35,7 @@ bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
 // Whether a candidate that is not running had a maximum lag.
 bool is_awaited(const ElectionStatus& status) {
   return std::ranges::any_of(status.absent,
-                             [](const auto& one) { return one.max_lag.has_value(); });
+                             [](const auto& one) { return one.max_lag || one.copies != 0; });
 }
 
 std::string subject_and(const CandidateList& all, const char* of_one, const char* of_many) {
@@ -123,6 +123,42 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   }
 }
 
+// In a pause, nothing else happens if the leader's service fails.
+void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& status) {
+  if (!status.pause || !status.pause->leader_runs || status.candidates.empty()) return;
+  const CandidateStatus& leader = status.candidates.front();
+  if (leader.has_lost_data) {
+    out.problem("paused_leader_fails",
+                "is paused, and its leader " + leader.contender.value + " has lost data");
+  } else if (reason_of(leader) == election::Reason::unhealthy) {
+    out.problem("paused_leader_fails",
+                "is paused, and the check of its leader " + leader.contender.value + " fails");
+  }
+}
+
+void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
+  if (status.copies == 0) return;
+  const std::string flag = "--copies " + std::to_string(status.copies);
+  const CandidateList others = running_with(status, [&](const CandidateStatus& one) {
+    // The key of a paused leader has no entry while its process is restarted.
+    const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
+    return one.copies != status.copies && !is_kept;
+  });
+  if (!others.empty()) {
+    out.problem("ignores_copies",
+                "may lose acknowledged writes: " + subject_and(others, "campaigns", "campaign") +
+                    " without " + flag + ", or with an earlier release or another client");
+  }
+  if (!status.lacks_successor) return;
+  std::string text = "would have no leader if " + status.candidates.front().contender.value +
+                     " failed, because of " + flag;
+  for (const auto* group : {&status.absent, &status.aside}) {
+    for (const CandidateStatus& one : *group) text += "; " + described(status, one);
+  }
+  if (!status.absent.empty()) text += "; use --forget for a machine that is gone for good";
+  out.problem("no_successor", text);
+}
+
 void add_election_findings(summary::Summary& out, const ElectionStatus& status) {
   if (const std::optional<PauseStatus>& pause = status.pause) {
     if (pause->leader && !pause->leader_runs) {
@@ -133,6 +169,8 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
       out.notice("paused", "is paused, so there is no failover", pause->since_ms);
     }
   }
+  add_paused_leader_findings(out, status);
+  add_copies_findings(out, status);
   if (const auto all = running_with(status, &CandidateStatus::follow_fails); !all.empty()) {
     out.problem("follow_fails",
                 "has a failing follower: " + subject_and(all, "fails", "fail") +
@@ -197,7 +235,7 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   const bool acts = is_acting(status, candidate);
   if (candidate.is_last_leader && !status.leader_acts) parts.emplace_back("the last leader");
   // Without a maximum lag the position need not grow, so a difference may mean nothing.
-  if (candidate.max_lag && candidate.lag > 0 && !acts) {
+  if ((candidate.max_lag || candidate.copies != 0) && candidate.lag > 0 && !acts) {
     parts.push_back(std::to_string(candidate.lag.value_or(0)) + " behind");
   }
   if (candidate.follow_fails) {
@@ -206,6 +244,8 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
     parts.emplace_back("its follow hook is running");
   }
   if (!candidate.in_sync) parts.emplace_back("out of sync");
+  if (candidate.has_lost_data) parts.emplace_back("has lost data");
+  if (!candidate.waiting.empty()) parts.push_back(candidate.waiting);
   const election::Reason reason = reason_of(candidate);
   if (reason == election::Reason::behind) {
     parts.emplace_back("over --max-lag");
@@ -218,7 +258,9 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
 
 std::string vacancy_text(const ElectionStatus& status) {
   if (!status.candidates.empty()) {
-    return status.candidates.front().contender.value + " is not promoted yet" + causes_text(status);
+    const CandidateStatus& first = status.candidates.front();
+    return first.contender.value + " is not promoted yet" +
+           (first.waiting.empty() ? "" : ": " + first.waiting) + causes_text(status);
   }
   if (status.pause) return "the election is paused";
   const CandidateList held = running_with(status, is_held);
@@ -234,6 +276,11 @@ std::string vacancy_text(const ElectionStatus& status) {
     }
   }
   std::vector<std::string> parts;
+  // This comes first, because a long finding is cut short.
+  if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
+    parts.push_back("--copies " + std::to_string(status.copies) +
+                    " is not met, and --hand-over VALUE --force would accept the loss");
+  }
   if (status.max_lag && status.mark) {
     parts.push_back("the last leader reached " + std::to_string(*status.mark) +
                     ", and --max-lag is " + std::to_string(*status.max_lag));

@@ -24,6 +24,7 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/demotion_socket.h"
+#include "conclave/runner/hooks/machine_identity.h"
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/lock.h"
@@ -181,6 +182,11 @@ class ElectionPolicy final : CandidacyPort {
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
     on_flaws(flaws_of(request_));
     config.notes = notes_;
+    const MachineIdentity here = MachineIdentity::of_this_process();
+    config.runs_on = here.encode();
+    config.is_gone = [mark, here](const std::string& runs_on, std::int64_t pid) {
+      return here.covers(runs_on) && mark->is_absent(pid);
+    };
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed());
     core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });

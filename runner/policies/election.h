@@ -25,7 +25,7 @@ struct FolderWatch {
 
 // The flags of `conclave elect NAME VALUE`.
 struct ElectionRequest {
-  // The caller sets name, value, rank, preempts, stays, never_leads, max_lag and
+  // The caller sets name, value, rank, preempts, stays, never_leads, max_lag, copies and
   // insists_on_clean_up. The rest follows from the other fields.
   election::CandidateConfig candidate{};
   // The caller sets the shell lines, `hooks_leave_running` and the identity.

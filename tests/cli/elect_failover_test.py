@@ -57,6 +57,54 @@ class OnConclaved(Candidates):
         self.assertRegex(self.output("elect", "db", "--hand-over", B, "--force"), f"^{B} leads db, fence [0-9]+$")
         self.serves("db", B)
 
+    def test_under_copies_nobody_leads_until_enough_holders_have_reported(self) -> None:
+        flags = ("--copies", 2, "--on-detach", "sh hook detach")
+        leader = self.replica(A, 1000, *flags)
+        self.choose_first_leader()
+        self.finding("no_successor", f"would have no leader if {A} failed")
+        self.replica(B, 995, *flags)
+        ahead = self.replica(C, 998, *flags)
+        self.serves("db-replica", B, C)
+        self.until("no problem", lambda: not self.shown("status")["attention"])
+        ahead.terminate()
+        self.assertEqual(ahead.wait(), 0)
+        self.finding("no_successor", f"{C} (2 behind, it is not running)")
+        self.assertIn("--force", self.ask("elect", "db", "--forget", C).stderr)
+        leader.terminate()
+        self.assertEqual(leader.wait(), 0)
+        self.finding("no_leader", f"missing: {A} (the last leader, it is not running), {C} (")
+        self.finding("no_leader", "--hand-over VALUE --force")
+        self.sees(f"{B} detach", 2)
+        self.assertEqual(self.ask("elect", "db", "--hand-over", B).returncode, 1)
+        self.assertEqual(self.events(f"{B} lead"), [])
+        self.replica(C, 998, *flags)
+        self.serves("db", C)
+        self.serves("db-replica", B)
+        self.do("elect", "db", "--forget", A)
+
+    def test_a_pause_does_not_end_in_the_loss_of_data(self) -> None:
+        def stand(value: str, position: int) -> Process:
+            self.at(value, position)
+            return self.stand(value, "--priority-from", f"cat {value}", "--check", f"test ! -e {value}.down",
+                              "--check-interval", "100ms", "--fall", 1)
+        stand(A, 1000)
+        self.serves("db", A)
+        replica = stand(B, 1000)
+        self.serves("db-replica", B)
+        self.do("elect", "db", "--pause")
+        self.touch(f"{A}.down")
+        self.finding("paused_leader_fails", f"the check of its leader {A} fails")
+        self.at(A, 0)
+        self.remove(f"{A}.down")
+        self.finding("paused_leader_fails", f"its leader {A} has lost data")
+        replica.terminate()
+        self.assertEqual(replica.wait(), 0)
+        self.assertIn(f"{B}, which has them, cannot lead", self.ask("elect", "db", "--resume").stderr)
+        stand(B, 1000)
+        self.serves("db-replica", B)
+        self.do("elect", "db", "--resume")
+        self.serves("db", B)
+
     def test_step_down_and_history(self) -> None:
         self.replica(A, 1000)
         self.choose_first_leader()
@@ -133,13 +181,14 @@ class OnConclaved(Candidates):
         return lease
 
     def test_the_next_process_finishes_the_demotion_of_one_killed_with_its_guardians(self) -> None:
-        lease = self.crash_as_leader()
+        self.crash_as_leader()
+        self.touch(f"{A}.demote.hangs")
         self.stand(A)
+        self.sees(f"{A} demote begins")
+        self.assertFalse(self.shown("elect", "db", "--history")["terms"][0]["ended_ms"])
+        self.remove(f"{A}.demote.hangs")
         self.sees(self.events(f"{A} lead {A}")[0].replace("lead", "demote"))  # with that term's fence
-        self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(A) == 2)
-        self.assertFalse(self.shown("elect", "db", "--history")["terms"][0]["demoted"])
-        self.do("lease", "revoke", lease)
-        self.sees(f"{A} lead {A}", 2)
+        self.sees(f"{A} lead {A}", 2)  # long before the earlier lease would expire
         self.until("a recorded demotion", lambda: self.shown("elect", "db", "--history")["terms"][0]["demoted"])
         self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "lead"])
 
@@ -191,6 +240,7 @@ class OnConclaved(Candidates):
 
     def test_bad_input(self) -> None:
         for words in ((A, "--max-lag", "1"), (A, "--max-lag", "-1", "--priority-from", "true"), (A, "--force"),
+                      (A, "--copies", "2"), (A, "--copies", "1", "--priority-from", "true"),
                       (A, "--never-lead", "--", "true"), (A, "--pause"), ("--pause", "--resume"), ("--pause", "--force"),
                       ("--history", "--step-down"), ("--step-down", "--timeout", "0")):
             refused = self.ask("elect", "db", *words)

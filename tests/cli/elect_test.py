@@ -270,7 +270,12 @@ class OnConclaved(Candidates):
 
     def test_a_hand_over_passes_the_key_of_the_successors_killed_process(self) -> None:
         self.ttl = 600
-        self.pair()[1].kill()
+        self.stand(A)
+        self.serves("db", A)
+        # The next process would revoke the lease of one that has no command.
+        first = self.stand(B, "--", "sleep", 600)
+        self.until("a key", lambda: B in self.ask("get", "db/", "--prefix").stdout)
+        first.kill()
         self.stand(B)
         self.until("two keys", lambda: self.ask("get", "db/", "--prefix").stdout.count(B) == 2)
         self.do("elect", "db", "--hand-over", B, "--timeout", "1m")

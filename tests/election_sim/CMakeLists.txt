@@ -4,13 +4,14 @@ file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standi
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
           failover_checker.cc failover_data_test.cc failover_sim_test.cc replica.cc
+          failover_copies_test.cc failover_waiting_test.cc synchronous_replication.cc
           model_guardian.cc ${standing}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
           ${CMAKE_SOURCE_DIR}/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy.cc
           ${CMAKE_SOURCE_DIR}/runner/hooks/service_health.cc
   LINKS recipe_process
   LABELS sim core
-  TIMEOUT 300)
+  TIMEOUT 450)
 target_compile_definitions(election_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 if(CONCLAVE_SANITIZE)
   set_tests_properties(election_sim_test PROPERTIES ENVIRONMENT "CONCLAVE_SIM_SEEDS=60")

@@ -53,6 +53,8 @@ void FailoverChecker::on_lead(const Replica& replica, const Order& order) {
   const Signal given = given_[order.key];
   if (leader_ == nullptr || !snapshot_.is_head(order.key)) return;
   if (given.force) return simulation_.count("terms forced");
+  // SynchronousReplication judges that choice by the writes themselves.
+  if (replica.config.copies != 0) return;
   if (replica.config.max_lag) check_max_lag(replica, order.key);
   if (smooth_ && !given.by_operator) check_preference(replica, given);
 }

@@ -259,6 +259,8 @@ TEST(FailoverSimulation, ANamesakeOnAnotherMachineDemotesOnlyItsOwnService) {
     namesake.process->kill();
     namesake.config = leader.config;
     namesake.config.is_absent_here = [](std::int64_t) { return true; };
+    namesake.config.runs_on = "another machine";
+    namesake.config.is_gone = nullptr;
     namesake.takes_writes = true;
     simulation.advance(15s);
     for (int pauses = 0; pauses < 3; ++pauses) {

@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "conclave/machine/operation.h"
 
 #include "tests/election_sim/failover_checker.h"
+#include "tests/election_sim/synchronous_replication.h"
 #include "tests/recipes_sim/seeds.h"
 #include "tests/recipes_sim/store_faults.h"
 
@@ -39,6 +41,9 @@ enum class Incident : std::uint8_t {
   restore,
   // One of these two, together with new processes that reach the store before the running ones.
   loss_with_crashes,
+  // These two need use_copies().
+  power_cut,
+  data_loss,
 };
 
 // Replicas of a database with candidates that the cluster remembers, under faults and operators.
@@ -66,7 +71,11 @@ class FailoverSimulation final : public Simulation {
     const Duration ttl = world.between(2s, 4s);
     for (int i = 0; i < replicas; ++i) {
       const std::string host = "host-" + std::to_string(i);
-      const auto tells_absence = [knows = world.chance(1, 2)](std::int64_t) { return knows; };
+      const bool knows = world.chance(1, 2);
+      const auto tells_absence = [knows](std::int64_t) { return knows; };
+      const auto is_gone = [knows, host](const std::string& runs_on, std::int64_t) {
+        return knows && runs_on == host;
+      };
       replicas_.push_back({.config = {.name = kElectionName,
                                       .value = host,
                                       .process = {.label = "", .host = host},
@@ -90,6 +99,8 @@ class FailoverSimulation final : public Simulation {
                                       .may_pause = true,
                                       .never_leads = i == 2 && world.chance(1, 5),
                                       .max_lag = max_lag,
+                                      .runs_on = host,
+                                      .is_gone = is_gone,
                                       .ttl = ttl}});
     }
   }
@@ -122,6 +133,28 @@ class FailoverSimulation final : public Simulation {
     for (Replica& replica : replicas_) replica.config.max_lag = max_lag;
   }
 
+  // Keeps the seed's weather and failing hooks, unless start_calm() follows.
+  void use_copies(std::int64_t copies) {
+    replication_.emplace(*this, replicas_, copies);
+    for (Replica& replica : replicas_) {
+      replica.config.copies = copies;
+      replica.config.max_lag = election::kAnyLag;
+    }
+    // A loss of data needs a site that is whole, which the other incidents seldom leave.
+    if (world.chance(1, 4)) {
+      incidents_ = {Incident::stall, Incident::data_loss, Incident::data_loss, Incident::data_loss,
+                    Incident::power_cut};
+      return;
+    }
+    incidents_ = {Incident::stall, Incident::stall, Incident::power_cut, Incident::kill};
+    for (const Incident kind :
+         {Incident::illness, Incident::hand_over, Incident::step_down, Incident::maintenance,
+          Incident::quit, Incident::cold_start, Incident::cut, Incident::restart, Incident::full,
+          Incident::power_cut, Incident::data_loss}) {
+      if (world.chance(1, 2)) incidents_.push_back(kind);
+    }
+  }
+
   // The rest is for tests that cause each event themselves. This one starts an election without
   // faults, and by default returns when the candidates' first TTL is over.
   void start_calm(election::Rank max_lag, Duration length = 6s) {
@@ -133,6 +166,43 @@ class FailoverSimulation final : public Simulation {
     }
     tend_replicas();
     advance(length);
+  }
+  // Call it before start_calm(). Each new process can then tell that its predecessor is gone.
+  void set_ttl(Duration ttl) {
+    for (Replica& replica : replicas_) {
+      election::CandidateConfig& config = replica.config;
+      config.ttl = ttl;
+      config.stop_margin = ttl / 5;
+      config.requeue_delay = ttl / 2;
+      config.is_absent_here = [](std::int64_t) { return true; };
+      config.is_gone = [](const std::string&, std::int64_t) { return true; };
+    }
+  }
+  // The machine stays off until power_on().
+  static void power_off(Replica& replica) {
+    if (replica.process != nullptr) replica.process->kill();
+    replica.is_off = replica.is_retired = true;
+    replica.takes_writes = false;
+  }
+  static void power_on(Replica& replica) {
+    replica.is_off = replica.is_retired = false;
+    replica.starts_at = {};
+  }
+  // The service restarts empty.
+  static void erase_data(Replica& replica) {
+    replica.log.clear();
+    replica.position = 0;
+    replica.source = nullptr;
+    replica.takes_writes = false;
+  }
+  // Returns how long it takes until a leader has been announced.
+  Duration await_leader(Duration limit) {
+    const Instant began = world.now();
+    const auto leads = [this] {
+      return leader() != nullptr && snapshot().ready && snapshot().is_head(leader()->promoted_on);
+    };
+    while (!leads() && world.now() < began + limit && !failed()) advance(10ms);
+    return world.now() - began;
   }
   Replica* leader() {
     const auto found = std::ranges::find(replicas_, true, &Replica::takes_writes);
@@ -181,6 +251,17 @@ class FailoverSimulation final : public Simulation {
         [](const Result<PauseChange>& change) { EXPECT_TRUE(change); });
     advance(wait);
   }
+  // Returns why it was refused; empty: it was not.
+  std::string try_resume(bool force) {
+    const auto refusal = std::make_shared<std::string>("no answer");
+    operate<election::PauseMachine>(
+        election::PauseConfig{.name = kElectionName, .resumes = true, .force = force},
+        [refusal](const Result<PauseChange>& change) {
+          *refusal = change ? "" : change.error().message;
+        });
+    advance(10s);
+    return *refusal;
+  }
   void wipe() { lose_store(true); }
   // It leads as etcdctl does, once it is the head of the queue.
   void add_foreigner(Duration ttl) {
@@ -204,9 +285,13 @@ class FailoverSimulation final : public Simulation {
 
   // Leaders write, followers replicate with some delay, and ended processes are started again.
   void tend_replicas() {
+    if (replication_) {
+      replication_->advance();
+      replication_->check_upstreams(snapshot());
+    }
     for (Replica& replica : replicas_) {
-      if (replica.takes_writes) ++replica.position;
-      const Replica* source = replica.source;
+      if (replica.takes_writes && !replication_ && !replica.has_fixed_position) ++replica.position;
+      const Replica* source = replication_ ? nullptr : replica.source;
       if (source != nullptr && source->source == nullptr && world.now() >= replica.stalled_until &&
           world.chance(1, 2)) {
         replica.position = std::max(replica.position, source->position);
@@ -228,6 +313,9 @@ class FailoverSimulation final : public Simulation {
         ReplicaProcess::Surroundings{faults_,
                                      [this](const auto& of, const auto& order) {
                                        if (checks_) checker_.on_order(of, order);
+                                       if (replication_ &&
+                                           order.kind == election::Order::Kind::lead)
+                                         replication_->on_lead(of);
                                      },
                                      find, sessions_lost_}));
   }
@@ -254,7 +342,7 @@ class FailoverSimulation final : public Simulation {
             election::HandOverConfig{.name = kElectionName,
                                      .successor = any_of(replicas_).config.value,
                                      .steps_down = incident == Incident::step_down,
-                                     .force = world.chance(1, 4)},
+                                     .force = world.chance(1, 4) && !replication_},
             [this](const Result<HandOver>& done) {
               if (done) count("hand-overs");
             });
@@ -286,7 +374,25 @@ class FailoverSimulation final : public Simulation {
         return;
       case Incident::loss_with_crashes:
         return lose_store_and_crash(any_of(replicas_));
+      case Incident::power_cut:
+        if (victim.is_off) return;
+        count("power cuts");
+        power_off(victim);
+        return world.after(world.between(500ms, 12s), [&victim] { power_on(victim); });
+      case Incident::data_loss:
+        return lose_data(victim);
     }
+  }
+
+  // The promise ends where all copies are destroyed, so the losses come one at a time.
+  void lose_data(Replica& victim) {
+    if (in_maintenance_ || operations_ > 0 || !replication_->is_whole() ||
+        checker_.quiet_for() < 3s || snapshot().queue.size() + 1 < replicas_.size()) {
+      return;
+    }
+    count("data lost");
+    erase_data(victim);
+    victim.down_until = world.now() + 5s;
   }
 
   // Only a maximum lag promises anything here, and only if `survivor` is back within a TTL.
@@ -364,6 +470,7 @@ class FailoverSimulation final : public Simulation {
   bool smooth_;
   std::deque<Replica> replicas_;
   FailoverChecker checker_;
+  std::optional<SynchronousReplication> replication_;
   Weather weather_;
   ServiceFaults faults_;
   std::vector<Incident> incidents_;

@@ -1,5 +1,6 @@
 #include "tests/election_sim/replica.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace conclave::sim {
@@ -52,7 +53,7 @@ void ReplicaProcess::kill() {
 }
 
 void ReplicaProcess::check_and_read() {
-  const bool passes = replica_.healthy && world_.now() >= replica_.down_until;
+  const bool passes = replica_.healthy && !replica_.is_off && world_.now() >= replica_.down_until;
   const std::optional<bool> is_healthy = candidacy_.health().on_check(
       executor_.now(), candidacy_.health().expectation().serial, passes);
   if (is_healthy) core_->set_healthy(*is_healthy);
@@ -68,14 +69,15 @@ void ReplicaProcess::read_position() {
                      if (reading != reading_) return;
                      is_reading_ = false;
                      replica_.read_at = began;
-                     core_->set_rank(position, serial);
+                     const bool fails = replica_.reading_fails || replica_.is_off;
+                     core_->set_rank(fails ? election::Rank() : position, serial);
                    });
 }
 
 bool ReplicaProcess::order_hooks(Order order) {
   using Kind = Order::Kind;
   if (order.kind != Kind::clean_up) ++orders_;
-  if (order.kind == Kind::follow) followed_ = order.fence;
+  if (order.kind == Kind::follow || order.kind == Kind::detach) followed_ = order.fence;
   drive([this, order = std::move(order)](Instant now) {
     order_ = order;
     if (order.kind == Kind::lead) order_.valid_until = turn_->valid_until();
@@ -114,22 +116,36 @@ void ReplicaProcess::start_hook(HookJob job) {
   if (job == HookJob::follow) {
     ++replica_.follow_runs;
     replica_.down_until = world_.now() + replica_.restart_time;
-    return end_hook_after(length + replica_.follow_time, job,
-                          [this, order = order_] { return follow(order); });
+    end_hook_after(length + replica_.follow_time, job,
+                   [this, order = order_] { return follow(order); });
+    if (replica_.config.copies == 0) return;
+    // The service acknowledges writes long before the hook has seen it catch up.
+    executor_.run_at(executor_.now() + length / 4, [this, hook = hook_, order = order_] {
+      if (hook == hook_) attach(order);
+    });
+    return;
+  }
+  if (job == HookJob::detach) {
+    return end_hook_after(length, job, [this, &faults] {
+      if (world_.chance(faults.following_fails, 200)) return false;
+      replica_.source = nullptr;
+      return true;
+    });
   }
   if (job == HookJob::promote) {
     replica_.promoted_on = order_.key;
     replica_.source = nullptr;
     return end_hook_after(length, job, [this, &faults] {
-      if (world_.chance(faults.promotion_fails, 100)) return false;
+      if (world_.chance(faults.promotion_fails, 100) || replica_.is_off) return false;
       replica_.takes_writes = true;
+      if (replica_.counts_anew) replica_.position = 0;
       replica_.has_data_of.insert(replica_.promoted_on);
       return true;
     });
   }
   // The hook machine also demotes without an order, when it sees the lease run out.
   around_.on_order(replica_, {.kind = Order::Kind::stop});
-  end_hook_after(length, job, [this, &faults] {
+  end_hook_after(length + replica_.demote_time, job, [this, &faults] {
     if (world_.chance(faults.demotion_fails, 100)) return false;
     replica_.takes_writes = false;
     replica_.promoted_on.clear();
@@ -149,8 +165,31 @@ void ReplicaProcess::end_hook_after(Duration length, HookJob job, std::function<
                    });
 }
 
+// Discards what the leader lacks, as a rewind does.
+bool ReplicaProcess::attach(const Order& order) {
+  Replica* leader = around_.find(order.value);
+  if (!leader->takes_writes || leader->promoted_on != order.key || replica_.is_off) return false;
+  replica_.takes_writes = false;
+  replica_.promoted_on.clear();
+  replica_.source = leader;
+  replica_.log.erase(std::ranges::mismatch(replica_.log, leader->log).in1, replica_.log.end());
+  replica_.position = std::ssize(replica_.log);
+  return true;
+}
+
 bool ReplicaProcess::follow(const Order& order) {
   Replica* leader = around_.find(order.value);
+  if (replica_.config.copies != 0) {
+    if (!attach(order) || world_.chance(around_.faults.following_fails, 100) ||
+        world_.now() < replica_.stalled_until) {
+      return false;
+    }
+    replica_.log = leader->log;
+    replica_.position = std::ssize(replica_.log);
+    replica_.has_data_of.insert(order.key);
+    replica_.synced_at = world_.now();
+    return true;
+  }
   if (world_.chance(around_.faults.following_fails, 100) || !leader->takes_writes ||
       world_.now() < replica_.stalled_until) {
     // A history that was abandoned may be longer than the leader's.

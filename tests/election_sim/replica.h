@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/runner/hooks/candidacy.h"
@@ -17,6 +18,8 @@
 namespace conclave::sim {
 
 class ReplicaProcess;
+
+using WriteLog = std::vector<std::uint32_t>;
 
 // A database server on its host. It outlives the processes of its candidate.
 struct Replica {
@@ -42,6 +45,13 @@ struct Replica {
   Duration read_time{};                 // that a reading needs, beyond the usual
   Instant changed_at{};                 // when its last hook ended
   Instant read_at{};                    // when the latest finished reading of its position began
+  Duration demote_time{};               // that its demotion needs, beyond the usual
+  bool reading_fails = false;
+  bool counts_anew = false;  // its position begins at 0 with each promotion
+  bool has_fixed_position = false;
+  // The rest is for synchronous_replication.h.
+  WriteLog log{};
+  bool is_off = false;  // the service is not running, but remembers whom it replicates
 };
 
 // A candidate that the cluster remembers, with hooks that act on a Replica, take time and fail.
@@ -75,6 +85,7 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   void start_hook(runner::HookJob job);
   void end_hook_after(Duration length, runner::HookJob job, std::function<bool()> effect);
   bool follow(const election::Order& order);
+  bool attach(const election::Order& order);
   void check_and_read();
   void read_position();
 

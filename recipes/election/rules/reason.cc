@@ -32,6 +32,10 @@ constexpr Wording kWordings[] = {
     {Reason::out_of_sync, "out-of-sync", "it is not in sync with the last leader"},
     {Reason::no_position, "no-position", "its position cannot be read"},
     {Reason::behind, "behind", "it lags too far behind the last leader"},
+    {Reason::detaching, "detaching",
+     "it has yet to detach from the last leader, and to read its position"},
+    {Reason::may_lack_writes, "may-lack-writes",
+     "it may lack acknowledged writes that are only on "},
     // This sentence begins like the next one, so it has to be tried first.
     {Reason::store_may_be_wiped, "store-may-be-wiped",
      "it waits for a better candidate: the cluster remembers no leader, so for one TTL it allows "
@@ -41,6 +45,8 @@ constexpr Wording kWordings[] = {
     {Reason::own_position_stale, "own-position-stale", "it reads its position again"},
     {Reason::position_awaited, "position-awaited", "it waits for the position of "},
     {Reason::history_awaited, "history-awaited", "it waits for the history that is known to "},
+    {Reason::recovery_awaited, "recovery-awaited",
+     "it waits for an unhealthy candidate that has more data: "},
     {Reason::better_entering, "better-entering", "a better candidate is about to campaign: "},
     {Reason::hand_over, "hand-over", "it hands over to "},
     {Reason::better_in_queue, "better-in-queue", "it passes the turn to "},

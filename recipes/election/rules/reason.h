@@ -28,6 +28,8 @@ enum class Reason : std::uint8_t {
   out_of_sync,
   no_position,
   behind,
+  detaching,
+  may_lack_writes,
 
   // It has just come back, and waits for one TTL at most. Naming it in a hand-over ends the wait.
   better_absent,
@@ -38,6 +40,7 @@ enum class Reason : std::uint8_t {
   own_position_stale,
   position_awaited,
   history_awaited,
+  recovery_awaited,
   better_entering,
 
   // It is first in the queue, and passes the turn on.

@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/display.h"
 #include "conclave/election/planted_bugs.h"
+#include "conclave/election/rules/holders.h"
 #include "conclave/election/standing/succession.h"
 
 namespace conclave::election {
@@ -34,6 +36,19 @@ bool is_last_leader(const Memory& memory, const Entry& entry) {
 
 // 1. Must the candidate stay out of the queue?
 
+// Under --copies, a candidate leads only if it must have every acknowledged write.
+std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& holders) {
+  if (at.memory.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
+  // A leader that hands over has been demoted, and has seen its successor receive everything.
+  const std::optional<Signal>& given = at.snapshot->given;
+  if (given && given->has_caught_up && at.snapshot->is_head(at.queue_key)) return std::nullopt;
+  if (!holders.has_reported(at.own)) return stay_out(Reason::detaching);
+  const std::vector<std::string> doubts = holders.doubts_about(at.own);
+  const std::int64_t allowed = at.own.copies - (CONCLAVE_PLANTED(needs_one_report_less) ? 0 : 1);
+  if (std::ssize(doubts) <= allowed) return std::nullopt;
+  return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, joined(doubts, " and ")};
+}
+
 // Under a maximum lag, a candidate whose data may be too old does not lead, however long it waits.
 std::optional<Verdict> objection_to_data(const Situation& at) {
   const Signal* invitation = at.snapshot->invitation_for(at.own.key);
@@ -42,10 +57,17 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (!at.own.max_lag || is_forced) return std::nullopt;
   const Term* last = at.memory.last_promoted();
   if (last != nullptr && last->is_disputed) return stay_out(Reason::disputed);
-  if (!is_in_sync(at.memory, at.own)) return stay_out(Reason::out_of_sync);
+  std::optional<Holders> holders;
+  if (at.own.copies != 0 && at.snapshot->acting_leader() == nullptr) {
+    holders.emplace(at.memory, at.records, at.own.copies);
+  }
+  // Under --copies, a candidate need not have followed a leader that has acknowledged nothing.
+  if (holders ? !holders->is_in_sync(at.own) : !is_in_sync(at.memory, at.own)) {
+    return stay_out(Reason::out_of_sync);
+  }
   if (at.own.is_unread) return stay_out(Reason::no_position);
   if (at.is_behind) return stay_out(Reason::behind);
-  return std::nullopt;
+  return holders ? objection_by_copies(at, *holders) : std::nullopt;
 }
 
 // A remembered candidate that is better than this one, but is absent, unhealthy or without a
@@ -98,6 +120,8 @@ bool is_choice_under_way(const Situation& at) {
 // candidate leaves room for a better one that the cluster remembers.
 std::optional<Verdict> objection_after_return(const Situation& at) {
   if (!at.own.is_new || is_choice_under_way(at)) return std::nullopt;
+  // Under --copies, the reports have shown that no absent candidate has more acknowledged writes.
+  if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
   // A new election looks like one whose store was wiped, until a running candidate writes back.
   if (at.own.max_lag && at.memory.last_promoted() == nullptr &&
@@ -111,7 +135,8 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.own.reason != Reason::none) return stay_out(at.own.reason);
   // A term that goes on is not chosen again. It ends only if its service has lost data.
   if (at.stage == Stage::resuming) {
-    return at.is_behind ? std::optional(stay_out(Reason::behind)) : std::nullopt;
+    const bool lacks_data = at.is_behind || (at.own.copies != 0 && at.own.has_lost_data());
+    return lacks_data ? std::optional(stay_out(Reason::behind)) : std::nullopt;
   }
   if (at.is_kept_by_pause) return stay_out(Reason::paused);
   // A service that is promoted already gains nothing from losing its term, so this comes late.
@@ -152,9 +177,34 @@ bool owes_position(const Situation& at, const Entry& other) {
 
 // Whether `other`, which is not in the queue, is better and only needs a moment to get there.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
+  // It needs the same reports as this candidate, which has just got them.
+  const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data();
   return (other.is_new || (at.own.max_lag && other.max_lag)) &&
-         (other.reason == Reason::none || other.waits_for_better()) &&
+         (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
+}
+
+// Under a maximum lag, a replica that is running may alone have the last writes, even while it is
+// too busy to say so or to pass its check. Under --copies, the reports have already ruled that out.
+Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
+  const TermId ended = at.memory.vacant_after();
+  if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
+  if (other.candidate == at.own.candidate || other.never_leads || !is_in_sync(at.memory, other)) {
+    return Reason::none;
+  }
+  if (is_last_leader(at.memory, other)) {
+    // Its failure is the cause of this failover. What it has acknowledged synchronously is on a
+    // replica too, so it is waited for only if a replica is missing.
+    const bool misses_replica = std::ranges::any_of(at.records, [&](const auto& record) {
+      return at.snapshot->entry_of(record.first) == nullptr && is_in_sync(at.memory, record.second);
+    });
+    if (other.is_unread || !misses_replica) return Reason::none;
+  } else if (other.read_after != ended || other.is_unread) {
+    return CONCLAVE_PLANTED(passes_over_unread) ? Reason::none : Reason::position_awaited;
+  }
+  const bool is_ahead = other.reason == Reason::unhealthy && other.position > at.own.position;
+  return is_ahead && !CONCLAVE_PLANTED(passes_over_unhealthy) ? Reason::recovery_awaited
+                                                              : Reason::none;
 }
 
 // Returns `none` if the choice need not wait for `other`.
@@ -187,6 +237,13 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
     const Reason reason = reason_to_wait_for(at, *other, snapshot.place_of(other->key) != nullptr);
     if (reason != Reason::none) return wait_for(reason, other, until);
   }
+  // This wait may take its whole time, so it does not begin anew when the turn is passed on.
+  const Instant data_until = std::min(until, at.vacant_since + at.ttl);
+  if (at.now >= data_until) return std::nullopt;
+  for (const Entry* other : snapshot.running()) {
+    const Reason reason = reason_to_wait_for_data(at, *other);
+    if (reason != Reason::none) return wait_for(reason, other, data_until);
+  }
   return std::nullopt;
 }
 
@@ -202,6 +259,28 @@ bool has_fresh_position(const Memory& memory, const Entry& entry) {
   if (!entry.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
   const TermId ended = memory.vacant_after();
   return !entry.is_outdated && (ended == 0 || entry.read_after == ended);
+}
+
+bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
+                            const std::map<std::string, Entry>& records) {
+  const TermId ended = memory.vacant_after();
+  if (ended == 0 || !memory.terms.back().demoted) return false;
+  return std::ranges::all_of(records, [&](const auto& record) {
+    const Entry* running = snapshot.entry_of(record.first);
+    return running != nullptr && running->read_after == ended &&
+           running->reason != Reason::demotion_fails;
+  });
+}
+
+const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
+                                 const Entry& entry) {
+  if (!entry.has_lost_data()) return nullptr;
+  const Entry* best = &entry;
+  for (const auto& [candidate, record] : records) {
+    if (candidate == entry.candidate || !is_in_sync(memory, record)) continue;
+    if (record.position > best->position) best = &record;
+  }
+  return best != &entry ? best : nullptr;
 }
 
 // 3. Should the first in the queue pass the turn to another?

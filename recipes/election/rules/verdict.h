@@ -56,6 +56,7 @@ struct Situation {
   std::optional<Verdict> last_objection{};
 
   Instant now{};
+  Instant vacant_since{};  // when the candidate found that nobody leads, in its present session
   Instant has_turn_since{};
   Duration ttl = std::chrono::seconds(10);
 };
@@ -71,6 +72,15 @@ Verdict decide(const Situation& situation);
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory, const std::string& queue_key);
 // Whether the position was read after the last term and the last hook had ended, or need not be.
 bool has_fresh_position(const Memory& memory, const Entry& entry);
+// Whether the last leader has been demoted, and every remembered candidate is running and knows
+// that.
+// No former leader can then be at work, even if the store was wiped.
+bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
+                            const std::map<std::string, Entry>& records);
+// If the service of `entry` has lost data, returns the candidate that has most of them. Null: it
+// has lost nothing, or nobody has more.
+const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
+                                 const Entry& entry);
 // The candidate to which the first in the queue, whose entry is `own`, passes the turn. Null: none.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 

@@ -69,6 +69,14 @@ struct CandidateConfig {
   bool never_leads = false;
   // With this the rank is a position that only grows.
   std::optional<std::int64_t> max_lag{};
+  // The service acknowledges a write only when this many candidates have it; 0: that is not known.
+  // It needs `max_lag`, which may be kAnyLag, and the service must take Order::Kind::detach.
+  std::int64_t copies = 0;
+  // Names this machine for later processes. `is_gone` tells whether the process of this candidate
+  // with that name and process id has surely ended. It must not block. Without it, the lease of an
+  // earlier process has to expire.
+  std::string runs_on{};
+  std::function<bool(const std::string& runs_on, std::int64_t pid)> is_gone{};
   // The session's TTL. It bounds each wait for another candidate.
   Duration ttl = std::chrono::seconds(10);
   bool has_prepare_hook = false;  // the service takes Order::Kind::prepare

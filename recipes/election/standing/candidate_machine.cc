@@ -17,6 +17,9 @@ namespace {
 constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
 constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
 
+// A shorter wait with the turn is ordinary, and not worth a write or a line in the log.
+constexpr Duration kRemarkableWait = std::chrono::seconds(1);
+
 // See TermRecord::reason.
 const char* recorded_reason(StopReason reason, bool is_preempted) {
   switch (reason) {
@@ -65,10 +68,13 @@ void CandidateMachine::advance(Moment moment) {
   note_stop();
   // The key of a lost session keeps the others back until the service has been demoted.
   if (role_.has_stopped() || CONCLAVE_PLANTED(revokes_undemoted)) session_.end_former_sessions(now);
+  shorten_outage(now);
 
   // Wanting more of the election discards the snapshot, so no verdict rests on one that lacks it.
   context_.reader.want(now, interest());
-  if (place_.advance(moment, verdict(now), may_campaign())) {
+  const Verdict present = verdict(now);
+  note_wait(now, present);
+  if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
     role_.promote(place_.key(), place_.fence());
   }
@@ -76,11 +82,42 @@ void CandidateMachine::advance(Moment moment) {
   // A term may just have begun. A candidate follows only if it has not been promoted instead.
   take_stock(moment);
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot != nullptr && goes_on()) role_.follow(*snapshot, memory_.view(), place_.key());
+  if (snapshot != nullptr && goes_on()) follow_or_detach(*snapshot);
 
   // The writes come last, so that they describe the outcome of all steps above.
   write_to_store(now);
   finish_if_due(moment);
+}
+
+// After an outage or a cold start, nobody need wait for what is known to be over.
+void CandidateMachine::shorten_outage(Instant now) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!context_.config.remembers || snapshot == nullptr || !memory_.is_current()) return;
+  const bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
+                          role_.reason() != Reason::demotion_fails;
+  if (is_demoted || CONCLAVE_PLANTED(revokes_predecessor_undemoted)) {
+    session_.end_sessions_of_predecessors(now, *snapshot);
+  }
+  if (now < place_.may_enter_at() && !CONCLAVE_PLANTED(waits_although_all_report) &&
+      has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
+    place_.end_requeue_delay();
+  }
+}
+
+void CandidateMachine::follow_or_detach(const Snapshot& snapshot) {
+  const CandidateConfig& config = context_.config;
+  const Memory& view = memory_.view();
+  const Place* leader = role_.leader_to_follow(snapshot, view, place_.key());
+  role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
+                                                                                 : nullptr);
+
+  // Under --copies, the former leader must get no further write acknowledged, even if it is frozen.
+  if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
+  if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
+  const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
+  const bool awaits_demotion = memory_.owes_demotion() && config.cleans_up;
+  if (is_handed_over || awaits_demotion || position_.entry().is_detached) return;
+  role_.detach(view.terms.back().fence);
 }
 
 void CandidateMachine::write_to_store(Instant now) {
@@ -110,6 +147,7 @@ void CandidateMachine::take_stock(Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     is_vacant_ = snapshot->acting_leader() == nullptr;
     is_drained_ = role_.entry().is_drained;
+    vacant_since_ = is_vacant_ ? std::optional(vacant_since_.value_or(moment.now)) : std::nullopt;
   }
   position_.advance(moment.now, {.queue_key = place_.key_in_queue(),
                                  .catches_up = place_.state() == PlaceState::catching_up,
@@ -135,6 +173,7 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .position_moves = position_.has_moved(),
        .last_objection = objection_,
        .now = now,
+       .vacant_since = vacant_since_.value_or(now),
        .has_turn_since = place_.has_turn_since(),
        .ttl = context_.config.ttl});
 }
@@ -143,10 +182,21 @@ void CandidateMachine::note_objection(Instant now) {
   if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
   std::optional<Verdict> objection = verdict(now);
   if (objection->kind != Verdict::Kind::stay_out) objection.reset();
-  if (objection && objection != objection_ && role_.state() == RoleState::idle && is_vacant_) {
+  // Every failover under --copies begins with the detaching.
+  if (objection && objection != objection_ && objection->reason != Reason::detaching &&
+      role_.state() == RoleState::idle && is_vacant_) {
     context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
   }
   objection_ = std::move(objection);
+}
+
+void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
+  const bool waits = verdict.kind == Verdict::Kind::wait && verdict.reason != Reason::not_first &&
+                     context_.is_due_else_wake(now, place_.has_turn_since() + kRemarkableWait);
+  const std::string before = std::exchange(wait_text_, waits ? verdict.sentence() : "");
+  if (waits && wait_text_ != before) {
+    context_.actions.emplace_back(Remark{"not leading yet: " + wait_text_});
+  }
 }
 
 // A candidate that the cluster remembers reads that memory before it campaigns in a session.
@@ -159,6 +209,7 @@ Entry CandidateMachine::entry() const {
   const PlaceState state = place_.state();
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.holds = pause_.kept_key();
+  entry.wait_text = wait_text_;
   entry.has_let_go = !entry.holds.empty() && role_.has_stopped() && !role_.is_letting_go() &&
                      !role_.has_guard_order();
   if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
@@ -311,8 +362,12 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
   const bool ran_hook = role_.runs_hook();
   role_.on_report(moment.now, report);
+  if (report == Report::detached) role_.on_detached(followed);
   if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) position_.on_hook_ended();
-  if (report == Report::promoted && is_of_term) memory_.on_promoted();
+  if (report == Report::promoted && is_of_term) {
+    memory_.on_promoted();
+    position_.on_promoted();
+  }
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();
   if (report == Report::demotion_given_up) memory_.waive_demotion();
@@ -339,6 +394,7 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
     place_.on_session_opened(moment.now);
     memory_.on_session_changed();
     position_.on_session_opened();
+    vacant_since_.reset();
   }
   advance(moment);
 }

@@ -58,6 +58,9 @@ class CandidateMachine {
   void take_stock(Moment moment);
   Verdict verdict(Instant now) const;
   void note_objection(Instant now);
+  void note_wait(Instant now, const Verdict& verdict);
+  void shorten_outage(Instant now);
+  void follow_or_detach(const Snapshot& snapshot);
   bool may_campaign() const;
   void write_to_store(Instant now);
   void finish_if_due(Moment moment);
@@ -84,6 +87,8 @@ class CandidateMachine {
   std::optional<Verdict> objection_;
   bool is_vacant_ = true;    // nobody acted as leader in the latest snapshot
   bool is_drained_ = false;  // this candidate's machine, in the same
+  std::string wait_text_;    // see Entry::wait_text
+  std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
   bool finished_ = false;  // Finished was the last action
 };

@@ -25,7 +25,9 @@ void CandidateMemory::update(session::Moment moment) {
   has_changed_ = false;
   Memory view = snapshot->memory;
   went_back_ = context_.config.remembers && view.merge(view_);
-  if (const Rank& max_lag = context_.config.max_lag) view.find_disputes(snapshot->memory, *max_lag);
+  if (const Rank& max_lag = context_.config.max_lag) {
+    view.find_disputes(snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
+  }
   // A short term may reach the store only after the next has begun, and must not count as later.
   // Under a maximum lag, a head that has yet to be promoted chooses again instead.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
@@ -124,6 +126,11 @@ void CandidateMemory::waive_demotion() {
   if (owes_demotion()) demotion_ = Demotion::not_owed;
 }
 
+bool CandidateMemory::is_demoted() const {
+  const Term* own = view_.find(own_term_);
+  return own == nullptr || own->demoted || demotion_ == Demotion::done;
+}
+
 bool CandidateMemory::has_unrecorded_demotion() const {
   const Term* own = view_.find(own_term_);
   return own != nullptr && demotion_ == Demotion::done && (!own->demoted || !is_stored());
@@ -180,8 +187,9 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
-    const bool is_old =
-        view_.terms.size() >= Memory::kTermsMax && view_.find(absent[i]->seen) == nullptr;
+    // The service of an absent holder may still acknowledge writes, so only an operator forgets it.
+    const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
+                        view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
     const bool is_surplus = i >= kRecordsMax && !CONCLAVE_PLANTED(keeps_all_records);
     if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
   }

@@ -53,6 +53,8 @@ class CandidateMemory {
   TermId own_term() const { return own_term_; }
   // Whether the service may be promoted although it has no order to lead.
   bool owes_demotion() const { return demotion_ == Demotion::owed; }
+  // Whether every term of this candidate, also of an earlier process, has ended in a demotion.
+  bool is_demoted() const;
   // Whether this process has finished a demotion that the store does not know of.
   bool has_unrecorded_demotion() const;
 

@@ -163,8 +163,10 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   const bool has_key = snapshot.is_head(pause.key);
   const bool may_recover = has_key && !config.never_leads;
   // The service may have come back without its data, or another one may have taken writes.
-  const bool lacks_data = position_.is_behind() || position_.is_overtaken();
-  const bool has_data = !config.max_lag || (position_.final_position() && !lacks_data);
+  const bool lacks_data = position_.lacks_data();
+  const bool is_read =
+      config.max_lag ? position_.final_position().has_value() : position_.is_read_after_own_term();
+  const bool has_data = is_read && !lacks_data;
   const bool takes_back = may_recover && role_.may_lead() && has_data;
   if (!takes_back) {
     const Duration patience =

@@ -64,7 +64,7 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
   switch (state_) {
     case State::out:
       if (is_eligible && role_.has_stopped() && session_.may_enqueue() &&
-          context_.is_due_else_wake(moment.now, std::max(enter_at_, role_.rests_until()))) {
+          context_.is_due_else_wake(moment.now, std::max(may_enter_at(), role_.rests_until()))) {
         enter();
       }
       break;
@@ -95,7 +95,7 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
 
 void CandidatePlace::on_session_opened(Instant now) {
   // Half of the time until the deadline is left for the campaign.
-  enter_at_ = std::max(enter_at_, now + std::min(requeue_delay_, (deadline() - now) / 2));
+  requeue_at_ = now + std::min(requeue_delay_, (deadline() - now) / 2);
 }
 
 void CandidatePlace::on_session_lost() {

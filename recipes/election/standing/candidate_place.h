@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -54,6 +55,9 @@ class CandidatePlace {
   // Resumes the term on a key that is on the session's lease again. Only while out.
   void take_back(const std::string& key, Fence fence);
 
+  // No former leader can be at work any more; see CandidateConfig::requeue_delay.
+  void end_requeue_delay() { requeue_at_ = {}; }
+
   void on_session_opened(Instant now);
   void on_session_lost();
   void on_waiting();
@@ -81,7 +85,7 @@ class CandidatePlace {
   void on_promoted() { takes_back_ = false; }
   Situation::Stage stage() const;
   Instant has_turn_since() const { return has_turn_since_; }
-  Instant may_enter_at() const { return enter_at_; }
+  Instant may_enter_at() const { return std::max(enter_at_, requeue_at_); }
   // Whether a request for a hand-over is pending that can be met.
   bool is_asked() const;
   // Whether it can meet that request without a term of its own.
@@ -121,6 +125,7 @@ class CandidatePlace {
   bool has_led_ = false;                 // never reset
   std::optional<StopReason> last_term_;  // why the last term ended, unless it was resumed
   Instant enter_at_{};                   // it does not enter earlier
+  Instant requeue_at_{};                 // the same, after a lost session
   Duration requeue_delay_{};             // 0 until a session has been lost
   Instant give_by_ = Instant::max();     // while is_giving(), it just leaves at this time
   std::int64_t cancelled_request_ = 0;   // the revision of a request that is not to be met

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/candidate_memory.h"
@@ -28,6 +29,9 @@ class CandidatePosition {
 
   void on_position(Rank position, std::uint64_t serial);
   void on_following(TermId term, bool succeeded);
+  void on_promoted();
+  // The service is about to follow that leader. Returns whether the store knows that.
+  bool record_upstream(const Snapshot& snapshot, const Place& leader);
   // Only a reading that begins from now on describes the service's data.
   void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
   void on_session_opened() { first_ttl_ends_.reset(); }
@@ -51,14 +55,22 @@ class CandidatePosition {
   // only a new reading can show that this candidate has fallen behind.
   bool was_read_behind() const { return was_read_behind_; }
   bool has_moved() const { return has_moved_; }
-  // Whether a follower has data that this paused leader lacks, as after a promotion by hand.
-  bool is_overtaken() const;
+  // Whether the service has been promoted, and has not been told to follow anybody since.
+  bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
+  // Whether the position was read, or the reading has failed, after its own last term or pause.
+  bool is_read_after_own_term() const { return facts_.read_after == memory_.own_term(); }
+  // Whether this paused leader lacks data that it should have, as after a restart of its service or
+  // after a promotion by hand.
+  bool lacks_data() const;
 
  private:
   void note_terms();
   void note_need_for_position(Instant now, const Snapshot& snapshot, const Placement& placement,
                               bool is_awaited);
+  bool is_monotonic() const;
   Rank best_follower_in(const Snapshot& snapshot) const;
+  void load(const Entry& record);
+  void note_highest();
   void note_lag(Instant now, const Snapshot& snapshot, const Placement& placement);
   void note_first_ttl(Instant now, const Placement& placement);
   void ask_for_position(Instant now);
@@ -72,6 +84,14 @@ class CandidatePosition {
   bool was_read_behind_ = false;
   bool is_judged_ = false;  // was_read_behind_ is about the latest reading
   std::optional<Instant> first_ttl_ends_;
+  TermId renewed_after_ = 0;  // the last term after which the first TTL has begun anew
+
+  bool is_just_promoted_ = false;  // until the first reading after the promotion
+  Rank highest_;                   // see Entry::highest_position
+  // What the number has done in the candidate's own last term. One fall may be a loss of data, but
+  // a number that falls again is no position.
+  enum class Trend : std::uint8_t { constant, grows, has_fallen, erratic };
+  Trend trend_ = Trend::constant;
 
   TermId to_read_after_ = 0;             // the term whose end calls for a reading
   std::uint64_t needed_serial_ = 0;      // the first request that was made after that end

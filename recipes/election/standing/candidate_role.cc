@@ -59,6 +59,7 @@ bool CandidateRole::may_lead() const {
 
 bool CandidateRole::runs_hook() const {
   return state_ == State::promoting || state_ == State::demoting ||
+         following_.link() == Following::Link::detaching ||
          (following_.runs_hook() && context_.config.has_follow_hook);
 }
 
@@ -221,10 +222,10 @@ void CandidateRole::on_report(Instant now, Report report) {
   }
 }
 
-void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
-                           const std::string& own_key) {
+const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const Memory& memory,
+                                             const std::string& own_key) {
   const CandidateConfig& config = context_.config;
-  if (!config.follows || state_ != State::idle) return;
+  if (!config.follows || state_ != State::idle) return nullptr;
   const Place* leader = snapshot.acting_leader();
   // A backup may bring back the key of a leader whose term is long over.
   const Term* term = leader != nullptr ? memory.find(leader->term()) : nullptr;
@@ -237,7 +238,19 @@ void CandidateRole::follow(const Snapshot& snapshot, const Memory& memory,
                                        : !context_.keys.entry_of(leader->kv.key).empty()));
   // If it was started twice, the other process has promoted its service.
   if (is_self) following_.stop_serving();
-  if (leader == nullptr || is_self) {
+  return is_self ? nullptr : leader;
+}
+
+void CandidateRole::detach(Fence ended) {
+  CONCLAVE_CHECK(state_ == State::idle, "a leader is demoted, not detached");
+  if (!following_.detach(ended)) return;
+  if (CONCLAVE_PLANTED(reports_attached)) return following_.on_detached(ended);
+  context_.actions.emplace_back(Order{.kind = Order::Kind::detach, .fence = ended});
+}
+
+void CandidateRole::follow(const Place* leader) {
+  if (!context_.config.follows || state_ != State::idle) return;
+  if (leader == nullptr) {
     if (following_.withdraw()) context_.actions.emplace_back(Order{.kind = Order::Kind::wait});
     return;
   }

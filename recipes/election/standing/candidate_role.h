@@ -51,7 +51,14 @@ class CandidateRole {
   // Gives a service that a pause has left promoted a deadline, or a later one. Only while idle.
   void guard(const std::string& key, Fence fence, Instant valid_until);
   // `own_key`: the latest key of this candidate in the queue.
-  void follow(const Snapshot& snapshot, const Memory& memory, const std::string& own_key);
+  // Null: nobody leads whom the service could follow.
+  const Place* leader_to_follow(const Snapshot& snapshot, const Memory& memory,
+                                const std::string& own_key);
+  // Without a leader, an attempt to follow is terminated. This does nothing unless it is idle.
+  void follow(const Place* leader);
+  // Cuts the service off from the leader of the term that has ended. Only while idle.
+  void detach(Fence ended);
+  void on_detached(Fence ended) { following_.on_detached(ended); }
 
   State state() const { return state_; }
   // Whether the service is idle, or has at least tried to demote.

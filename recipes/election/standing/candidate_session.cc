@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/election/planted_bugs.h"
+
 namespace conclave::election {
 
 void CandidateSession::open_if_due(Instant now) {
@@ -28,8 +30,10 @@ void CandidateSession::on_opened(Instant now, const Result<Link>& link) {
 
 void CandidateSession::on_lost(Instant now, const Error& reason) {
   const bool opens_sessions = context_.config.opens_sessions;
-  // Of the sessions that are lost during a demotion, only the first has a key in the queue.
-  if (opens_sessions && is_open() && !lost_lease_) lost_lease_ = link_.lease;
+  if (opens_sessions && is_open()) {
+    lost_leases_.push_back(link_.lease);
+    has_tried_revoking_ = false;
+  }
   phase_ = Phase::closed;
   open_at_ = now + kPauseAfterLoss;
   writer_.reset();
@@ -41,12 +45,30 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
 }
 
 void CandidateSession::end_former_sessions(Instant now) {
-  if (const std::optional<LeaseId> lease = std::exchange(lost_lease_, std::nullopt)) {
-    context_.revoke(now, *lease);
+  // A cluster that comes back gives each lease a whole TTL again, and all would wait for that.
+  if (!std::exchange(has_tried_revoking_, true) || is_connected()) {
+    for (const LeaseId lease : lost_leases_) context_.revoke(now, lease);
+    if (is_connected() || CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
   }
   if (is_rolled_back()) {
     context_.actions.emplace_back(
         CloseSession{{Errc::session_lost, "the store has gone back, as after a restore"}});
+  }
+}
+
+void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot) {
+  const CandidateConfig& config = context_.config;
+  if (!config.is_gone || !is_connected() || CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
+  std::vector<const Entry*> earlier = snapshot.running();
+  // A predecessor that cannot pause has run a command, and only its lease says when that has ended.
+  std::erase_if(earlier, [&](const Entry* entry) {
+    return entry->candidate != context_.candidate || entry->lease == link_.lease ||
+           !entry->may_pause;
+  });
+  if (earlier.empty() || !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
+  revoke_predecessor_at_ = now + kPauseAfterRefusal;
+  for (const Entry* entry : earlier) {
+    if (config.is_gone(entry->runs_on, entry->process.pid)) context_.revoke(now, entry->lease);
   }
 }
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/entry_writer.h"
@@ -25,6 +26,8 @@ class CandidateSession {
   // Call this only while the service is not being demoted. Until then the store may have the key of
   // the term, which keeps the other candidates back.
   void end_former_sessions(Instant now);
+  // The same for the sessions of earlier processes. Call it only if no demotion is owed.
+  void end_sessions_of_predecessors(Instant now, const Snapshot& snapshot);
   // `queue_key`: the candidate's key in the queue; empty: it has none. `is_recorded`: the entry
   // also replaces the candidate's record.
   void publish(Instant now, const Entry& entry, bool is_recorded, const PublishedRole& role,
@@ -70,7 +73,10 @@ class CandidateSession {
   std::optional<EntryWriter> writer_;  // set while is_open(), unless is_foreign_
   std::string watched_key_;            // the announcement that is watched; empty: none
   std::int64_t read_revision_ = 0;     // of this session's latest snapshot
-  std::optional<LeaseId> lost_lease_;  // of a lost session, until it is revoked
+  // Of lost sessions. Each is revoked at once, and again when the store has answered.
+  std::vector<LeaseId> lost_leases_;
+  bool has_tried_revoking_ = false;
+  Instant revoke_predecessor_at_{};  // no earlier process is looked for before this time
 };
 
 }  // namespace conclave::election

@@ -141,7 +141,14 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("read_after", read_after);
   codec.if_set_unbounded("mark_term", led_term);
   codec.if_set_unbounded("mark", led_position);
+  codec.if_set("renumbered", has_renumbered);
   codec.if_set("holds", holds);
+  codec.if_set_unbounded("highest", highest_position);
+  codec.if_set("runs_on", runs_on);
+  codec.if_set("waits", wait_text);
+  codec.if_set("copies", copies);
+  codec.if_set("upstreams", upstreams);
+  codec.if_set("detached", is_detached);
 }
 
 std::string Entry::encode() const {
@@ -214,6 +221,7 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     entry->key = kv.key;
     entry->revision = kv.mod_revision;
     entry->is_drained = snapshot.drain_of(*entry) != nullptr;
+    entry->lease = kv.lease;
     Entry& slot = is_record ? snapshot.records[entry->candidate] : entries[kv.key];
     slot = std::move(*entry);
   }
@@ -369,8 +377,8 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     const auto record = records.find(term.candidate);
     if (record == records.end() || record->second.led_term != term.id) continue;
     const Entry& own = record->second;
-    term.position =
-        runs && !own.max_lag ? own.led_position : std::max(term.position, own.led_position);
+    const bool may_fall = (runs && !own.max_lag) || own.has_renumbered;
+    term.position = may_fall ? own.led_position : std::max(term.position, own.led_position);
   }
   return known;
 }

@@ -102,14 +102,30 @@ struct Entry {
   TermId read_after = 0;  // `position` was read after this term had ended
   TermId led_term = 0;    // its own latest term
   Rank led_position{};    // its position as the leader of that term
-  std::string holds{};    // its key in the queue, if a pause has kept that from an earlier session
+  // A later promotion in that term has lowered the position, so earlier readings do not count.
+  bool has_renumbered = false;
+  std::string holds{};  // its key in the queue, if a pause has kept that from an earlier session
+
+  // The highest position since it has last followed or was promoted. It is set only if `position`
+  // is lower or outdated.
+  Rank highest_position{};
+  std::string runs_on{};    // see CandidateConfig::runs_on
+  std::string wait_text{};  // why it has the turn and does not lead yet; only for display
+
+  // These three are set under --copies; see rules/holders.h.
+  std::int64_t copies = 0;
+  // The ids of the leaders that its service may replicate, the latest last. A leader names itself.
+  std::vector<std::string> upstreams{};
+  bool is_detached = false;  // its service acknowledges nothing to any leader
 
   // Of the key from which it was read.
   std::string key{};
   std::int64_t revision = 0;
   bool is_drained = false;  // not stored: the snapshot has a Drain for this candidate
+  LeaseId lease = 0;
 
   Rank current_rank() const { return is_outdated ? std::nullopt : rank; }
+  bool has_lost_data() const { return !is_outdated && position < highest_position; }
   void set_reason(Reason why, std::string_view other = {});
   bool waits_for_better() const { return is_wait_for_absent(reason); }
   bool is_held_by_max_lag() const { return is_about_data(reason); }

@@ -14,6 +14,7 @@ bool Following::begin(const Order& follow) {
     return false;
   }
   order_ = follow;
+  link_ = Link::attached;
   attempt_ = Attempt::running;
   return true;
 }
@@ -25,12 +26,27 @@ bool Following::withdraw() {
   return true;
 }
 
+bool Following::detach(Fence ended) {
+  CONCLAVE_CHECK(!order_, "the order to follow is withdrawn before the service detaches");
+  if (link_ != Link::attached) return false;
+  link_ = Link::detaching;
+  detaches_after_ = ended;
+  return true;
+}
+
+void Following::on_detached(Fence ended) {
+  const bool is_latest = ended == Fence{} || ended == detaches_after_;
+  if (link_ == Link::detaching && is_latest) link_ = Link::detached;
+}
+
 void Following::on_promotion() {
+  link_ = Link::attached;
   attempt_ = Attempt::none;
   forget_leader();
 }
 
 void Following::on_demotion() {
+  link_ = Link::attached;
   on_hook_ended();
   forget_leader();
 }

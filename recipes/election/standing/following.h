@@ -18,9 +18,14 @@ class Following {
     abandoned,  // it has ended without success
   };
 
+  // Whether the service may still replicate a leader. It matters only under --copies.
+  enum class Link : std::uint8_t { attached, detaching, detached };
+
   // Each returns whether the service has to be given that order.
   bool begin(const Order& follow);
   bool withdraw();
+  // `ended`: the fence of the last term, by which the report is told from that of an earlier order.
+  bool detach(Fence ended);
   // Another hook takes over, which terminates the attempt.
   void on_promotion();
   void on_demotion();
@@ -31,12 +36,14 @@ class Following {
   void on_succeeded();
   void on_failed();
   void on_withdrawal_confirmed();
+  void on_detached(Fence ended);
 
   // The order that the service is to follow now, if any.
   const std::optional<Order>& order() const { return order_; }
   // Whether it was told to follow and has not succeeded since.
   bool is_busy() const { return attempt_ == Attempt::running || attempt_ == Attempt::abandoned; }
   bool runs_hook() const { return attempt_ == Attempt::running || attempt_ == Attempt::ending; }
+  Link link() const { return link_; }
   // Whether the service serves as a follower. It goes on doing so while it turns to a new leader.
   bool serves() const { return serves_; }
 
@@ -44,6 +51,8 @@ class Following {
   void on_hook_ended();
 
   Attempt attempt_ = Attempt::none;
+  Link link_ = Link::attached;
+  Fence detaches_after_;  // valid while detaching
   std::optional<Order> order_;
   bool serves_ = false;
   int unconfirmed_withdrawals_ = 0;

@@ -37,6 +37,7 @@ void describe(FieldCodec codec, Term& term) {
   codec.if_set_unbounded("position", term.position);
   codec.if_set_unbounded("chosen_at", term.chosen_at);
   codec.if_set("disputed", term.is_disputed);
+  codec.if_set("had_more_holders", term.had_more_holders);
 }
 
 std::string term_prefix(std::size_t index) {
@@ -49,6 +50,7 @@ void add_knowledge(Term& term, const Term& known) {
   term.promoted = term.promoted || known.promoted;
   term.demoted = term.demoted || known.demoted;
   term.is_disputed = term.is_disputed || known.is_disputed;
+  term.had_more_holders = term.had_more_holders || known.had_more_holders;
   term.position = std::max(term.position, known.position);
   if (!known.has_ended()) return;
   if (!term.has_ended()) term.ended_ms = known.ended_ms;
@@ -223,7 +225,8 @@ bool Memory::is_stored_as(const Memory& stored) const {
                     term.is_disputed);
   };
   const auto is_same = [&](const Term& one, const Term& other) {
-    return facts(one) == facts(other) && (!one.has_ended() || one.position == other.position);
+    // Release 0.3 would write a higher position back for ever; see Entry::has_renumbered.
+    return facts(one) == facts(other) && (!one.has_ended() || one.position <= other.position);
   };
   return serial == stored.serial && pause == stored.pause &&
          std::ranges::equal(terms, stored.terms, is_same);

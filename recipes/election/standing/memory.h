@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -33,6 +34,9 @@ struct Term : TermRecord {
   std::optional<std::int64_t> chosen_at{};
   // The leader was chosen while the store had lost earlier terms, and was too far behind them.
   bool is_disputed = false;
+  // An operator has forgotten a holder, so the remaining ones may be too few to show that this term
+  // has acknowledged writes (rules/holders.h).
+  bool had_more_holders = false;
 
   bool has_ended() const { return ended_ms != 0; }
 };
@@ -95,6 +99,11 @@ struct Memory {
  private:
   const Term* last_with_position() const;
 };
+
+// The maximum lag of a candidate that has --copies without --max-lag.
+inline constexpr std::int64_t kAnyLag = std::numeric_limits<std::int64_t>::max();
+// The cluster remembers no more absent candidates than this.
+inline constexpr std::int64_t kCopiesMax = 50;
 
 // How far `position` is below `leader_position`. It is never negative, and does not overflow.
 std::int64_t lag_of(std::int64_t position, std::int64_t leader_position);

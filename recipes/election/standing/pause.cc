@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "conclave/election/planted_bugs.h"
+#include "conclave/election/rules/verdict.h"
+#include "conclave/election/standing/succession.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
@@ -22,6 +24,28 @@ std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
     }
   }
   return {};
+}
+
+// The others copy whoever leads after the pause. So the pause must not end while the best candidate
+// that could lead has lost data which another one still has. Empty: it can end.
+std::string why_data_would_be_lost(const Snapshot& snapshot) {
+  const Entry* best = nullptr;
+  for (const Entry* entry : snapshot.running()) {
+    const bool can_lead =
+        (entry->is_fit() || entry->reason == Reason::paused) && !entry->never_leads;
+    if (!can_lead || entry->is_unread || !is_in_sync(snapshot.memory, *entry)) continue;
+    if (best == nullptr || entry->position > best->position) best = entry;
+  }
+  const Entry* keeper =
+      best != nullptr ? keeper_of_lost_data(snapshot.memory, snapshot.records, *best) : nullptr;
+  if (keeper == nullptr || CONCLAVE_PLANTED(resumes_without_data)) return {};
+  const Entry* running = snapshot.entry_of(keeper->candidate);
+  const Reason reason = running == nullptr  ? Reason::not_running
+                        : running->is_fit() ? Reason::no_position
+                                            : running->reason;
+  return best->process.label + " has lost data in the pause, and " + keeper->process.label +
+         ", which has them, cannot lead: " + sentence_of(reason) +
+         "; bring it back, or accept the loss and resume with --force";
 }
 
 }  // namespace
@@ -79,6 +103,11 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   }
   has_begun_ = true;
   kept_key_ = pause->key;
+  // This is judged again while the leader waits, because its last reading may be a moment old.
+  if (const std::string why = config_.force ? "" : why_data_would_be_lost(snapshot); !why.empty()) {
+    if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
+    return end(Error{Errc::refused, why + "; the pause stands"});
+  }
   const Term* term = snapshot.memory.paused_term();
   const bool is_promoted = term != nullptr && !term->demoted;
   if (is_promoted && snapshot.holder_of(pause->key) != nullptr) {

@@ -211,6 +211,49 @@ TEST_F(CandidateTest, ACandidateThatLagsLeadsOnlyOnceItHasCaughtUp) {
   EXPECT_TRUE(comes_to_lead(b));
 }
 
+TEST_F(CandidateTest, UnderCopiesEachHolderDetachesAndIsForgottenOnlyIfOthersReplaceIt) {
+  std::atomic<int> detachments = 0;
+  std::atomic<std::int64_t> leaders_position = 100;
+  CandidateOptions options{
+      .follow = [](const Leader&, const std::stop_token&) { return Result<void>(); },
+      .read_position = []() -> Result<std::int64_t> { return 100; },
+      .copies = 1,
+      .detach = [&](const std::stop_token&) -> Result<void> {
+        if (++detachments == 1) return Error{Errc::io, "busy"};
+        return {};
+      }};
+  EXPECT_FALSE(Candidate::start(store_, "db", "a", options));
+  options.copies = 2;
+  CandidateOptions of_leader = options;
+  of_leader.read_position = [&]() -> Result<std::int64_t> { return leaders_position.load(); };
+  Candidate a = Candidate::start(store_, "db", "a", of_leader).value();
+  ASSERT_TRUE(wait_until([&] { return Election::hand_over(store_, "db", "a").has_value(); }));
+  const auto status = [&] { return Election::status(store_, "db").value(); };
+  EXPECT_TRUE(status().lacks_successor);
+  EXPECT_FALSE(status().max_lag);
+  const Candidate b = stand("b", options);
+  Candidate c = stand("c", options);
+  ASSERT_TRUE(wait_until([&] {
+    const ElectionStatus now = status();
+    return !now.lacks_successor &&
+           std::ranges::none_of(now.candidates, &CandidateStatus::follow_runs);
+  }));
+
+  EXPECT_TRUE(c.close());
+  EXPECT_TRUE(status().lacks_successor);
+  leaders_position = 101;
+  EXPECT_TRUE(a.close());
+  EXPECT_TRUE(wait_until([&] {
+    return vacancy_text(status()).find("acknowledged writes that are only on") != std::string::npos;
+  })) << vacancy_text(status());
+  EXPECT_TRUE(vacancy_text(status()).starts_with("--copies 2 is not met, and --hand-over"));
+  EXPECT_EQ(detachments, 2);
+  EXPECT_EQ(Election::forget(store_, "db", "c").error().code, Errc::refused);
+  EXPECT_FALSE(b.leads());
+  EXPECT_EQ(Election::force_forget(store_, "db", "c").value(), 1);
+  EXPECT_TRUE(comes_to_lead(b));
+}
+
 TEST_F(CandidateTest, APositionCountsOnlyOnceAnInterruptedFollowHasReturned) {
   std::atomic<std::int64_t> position = 100;
   std::atomic<int> follows = 0;

@@ -38,6 +38,9 @@ struct Machine {
   bool reading_fails = false;
   bool has_just_started = false;
   bool never_leads = false;
+  bool is_detached = true;
+  bool follows_a = true;  // it has recorded a as its upstream
+  Rank had{};             // a higher position that it has reported before
   bool cannot_demote = false;
 };
 
@@ -46,6 +49,7 @@ struct Row {
   std::vector<Machine> machines;  // b and the others, in the order of the queue
   const char* verdict;
   Rank max_lag{};
+  std::int64_t copies = 0;
   Duration waited{};  // of a TTL of 10 s
   bool leader_crashed = false;
   bool is_paused = false;
@@ -111,15 +115,118 @@ const std::vector<Row>& rows() {
        {{"b", 990}, {.name = "c", .position = 980, .is_fresh = false}},
        "wait: it waits for the position of c",
        100},
-      {"c has not reported its position for a TTL",
-       {{"b", 990}, {.name = "c", .position = 980, .is_fresh = false}},
+      {.when = "c has not reported its position for a TTL",
+       .machines = {{"b", 990}, {.name = "c", .position = 980, .is_fresh = false}},
+       .verdict = "lead",
+       .max_lag = 100,
+       .waited = 10s},
+      {"c is too busy to answer its check or to read its position",
+       {{"b", 990}, {.name = "c", .position = 980, .is = Is::unhealthy, .reading_fails = true}},
+       "wait: it waits for the position of c",
+       100},
+      {"c is ahead, but unhealthy",
+       {{"b", 980}, {"c", 990, Is::unhealthy}},
+       "wait: it waits for an unhealthy candidate that has more data: c",
+       100},
+      {.when = "c is ahead, and has been unhealthy for a TTL",
+       .machines = {{"b", 980}, {"c", 990, Is::unhealthy}},
+       .verdict = "lead",
+       .max_lag = 100,
+       .waited = 10s},
+      {"c is unhealthy, and not ahead", {{"b", 990}, {"c", 990, Is::unhealthy}}, "lead", 100},
+      {"a is unhealthy, and its position cannot be read",
+       {{"b", 990}, {.name = "a", .position = 1000, .is = Is::unhealthy, .reading_fails = true}},
        "lead",
-       100,
-       10s},
+       100},
+      {"a is ahead but unhealthy, and all replicas have reported",
+       {{"b", 990}, {"c", 980}, {"a", 1000, Is::unhealthy}},
+       "lead",
+       100},
+      {"a is ahead but unhealthy, and the replica c is absent",
+       {{"b", 990}, {"c", 980, Is::absent}, {"a", 1000, Is::unhealthy}},
+       "wait: it waits for an unhealthy candidate that has more data: a",
+       100},
+
       {"c is ahead, and about to campaign",
        {{"b", 980}, {"c", 990, Is::entering}},
        "wait: a better candidate is about to campaign: c",
        100},
+
+      // --copies 2
+      {"a is dead, and both replicas have reported",
+       {{"b", 990}, {"c", 980}, {"a", 1000, Is::absent}},
+       "lead",
+       kAnyLag,
+       2},
+      {.when = "a has crashed, and both replicas have just started and reported",
+       .machines = {{.name = "b", .position = 990, .has_just_started = true},
+                    {.name = "c", .position = 980, .has_just_started = true},
+                    {"a", 1000, Is::absent}},
+       .verdict = "lead",
+       .max_lag = kAnyLag,
+       .copies = 2,
+       .leader_crashed = true},
+      {"a is dead, and c is ahead",
+       {{"b", 980}, {"c", 990}, {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"a and c are dead",
+       {{"b", 1000}, {"c", 980, Is::absent}, {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {.when = "a and c are dead, and an operator forces b",
+       .machines = {{"b", 990}, {"c", 980, Is::absent}, {"a", 1000, Is::absent}},
+       .verdict = "lead",
+       .max_lag = kAnyLag,
+       .copies = 2,
+       .given = Signal{.by_operator = true, .entry = "b", .force = true}},
+      {"a is dead, and so is c, which has never replicated a",
+       {{"b", 990},
+        {.name = "c", .position = 5, .is = Is::absent, .in_sync = false, .follows_a = false},
+        {"a", 1000, Is::absent}},
+       "lead",
+       kAnyLag,
+       2},
+      {"a is dead, and c still replicates it",
+       {{"b", 990}, {.name = "c", .position = 980, .is_detached = false}, {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"a is dead, and b still replicates it",
+       {{.name = "b", .position = 990, .is_detached = false}, {"c", 980}, {"a", 1000, Is::absent}},
+       "stay out: it has yet to detach from the last leader, and to read its position",
+       kAnyLag,
+       2},
+      {"a is dead, and c has restarted empty",
+       {{"b", 990}, {.name = "c", .position = 0, .had = 980}, {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"a is dead, and c is making its first copy",
+       {{"b", 990},
+        {.name = "c",
+         .position = std::nullopt,
+         .is = Is::unhealthy,
+         .in_sync = false,
+         .reading_fails = true},
+        {"a", 1000, Is::absent}},
+       "lead",
+       kAnyLag,
+       2},
+      {"a is dead, and only c, which never leads, is ahead",
+       {{"b", 980},
+        {.name = "c", .position = 990, .is = Is::entering, .never_leads = true},
+        {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"a is ahead but unhealthy, with writes that no replica has acknowledged",
+       {{"b", 990}, {"c", 990}, {"a", 1000, Is::unhealthy}},
+       "lead",
+       kAnyLag,
+       2},
 
       // After an outage or a cold start.
       {"c is ahead but absent, and b has been running",
@@ -166,6 +273,10 @@ Entry entry_of(const Machine& machine, const Row& row) {
   entry.is_new = machine.has_just_started;
   entry.synced = machine.in_sync ? kLastTerm : 0;
   entry.read_after = machine.is_fresh && machine.is != Is::absent ? kLastTerm : 0;
+  entry.copies = row.copies;
+  entry.upstreams = {machine.follows_a ? "a" : "another"};
+  entry.is_detached = machine.is_detached && machine.is != Is::absent;
+  entry.highest_position = machine.had;
   if (machine.is == Is::unhealthy) entry.set_reason(Reason::unhealthy);
   return entry;
 }
@@ -180,6 +291,7 @@ Snapshot election_of(const Row& row) {
     term.promoted = true;
     term.demoted = !row.leader_crashed;
     term.position = kLastLeadersPosition;
+    term.chosen_at = 0;
   }
   for (const Machine& machine : row.machines) {
     const Entry entry = snapshot.records[machine.name] = entry_of(machine, row);
