@@ -79,3 +79,33 @@ class Election(RedisRig):
         self.do("elect", "cache", "--hand-over", f"127.0.0.1:{successor}")
         self.until_whole()
         self.assertEqual((self.ask(successor, "get", "k"), self.send(writer, "ping")), ("1", ""))
+
+    def test_a_restart_from_the_append_only_file_in_a_pause_does_not_block_the_next_failover(self) -> None:
+        master, *_ = self.begin("appendonly yes", "appendfsync always", flags=("--max-lag", 1000))
+        self.fill(master, 100)
+        self.do("elect", "cache", "--pause")
+        self.until("a note", lambda: list((self.folder / str(master)).rglob("*.conclave")))
+        self.crash(master)
+        self.boot(master)
+        self.until("the resumption", lambda: self.conclave("elect", "cache", "--resume").wait() == 0)
+        self.until_whole()
+        leader = self.master()
+        self.crash(leader)
+        self.until("a failover", lambda: self.master() not in (0, leader))
+        self.assertEqual(self.ask(self.master(), "dbsize"), "101")
+
+    def test_with_copies_a_write_that_two_servers_have_outlasts_their_crash(self) -> None:
+        master, holder, stale = self.begin("appendonly yes", "appendfsync always", flags=("--max-lag", 1000000, "--copies", 2))
+        self.ask(stale, "config", "set", "masteruser", "unknown")
+        self.ask(stale, "config", "set", "masterauth", "wrong")
+        self.ask(stale, "client", "kill", "type", "master")
+        writer = self.client(master)
+        self.assertEqual([self.send(writer, command) for command in ("set k precious", "wait 1 0")], ["+OK", ":1"])
+        for port in master, holder:
+            self.crash(port)
+        self.until("a vacancy", lambda: "has no leader" in self.status())
+        self.ask(stale, "config", "set", "masterauth", "")
+        for port in master, holder:
+            self.boot(port)
+        self.until_whole()
+        self.assertEqual(self.ask(self.master(), "get", "k"), "precious")
