@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(conclave VERSION 0.3.0 LANGUAGES CXX)
+project(conclave VERSION 0.4.0 LANGUAGES CXX)
 
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"
