@@ -27,9 +27,10 @@ Put start_timer(std::string key, std::chrono::milliseconds length);
 // The TTL of the lease that `op` still needs; nullopt unless it is a put of start_timer().
 std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op);
 
-// Like Store::txn(), but first grants the leases of the timers that the transaction starts. If the
-// transaction is not carried out, those leases expire unused. The driver of every machine and
-// session::commit() send their transactions this way.
+// Like Store::txn(), but first grants the leases of the timers that the transaction starts. It
+// revokes them if a compare fails. It also revokes the lease of a timer that the transaction starts
+// again, or deletes with `prev_kv`. The driver of every machine and session::commit() send their
+// transactions this way.
 void send_txn(Store& store, Txn txn, Instant deadline, Store::Done<TxnResult> done);
 
 // Tells which timers are still running. Pure. A process that reads only once can use a new object.
