@@ -248,10 +248,16 @@ int list_elections(Client& client, const ElectFlags& flags) {
   }
   const auto all = Election::list_all(client);
   if (!all) return fail(of_store(all.error()));
-  if (flags.format == "json")
-    return print(Json::object().add("elections", Json::array(*all, election_json)).line());
+  const auto finished = Election::list_finished(client);
+  if (!finished) return fail(of_store(finished.error()));
+  if (flags.format == "json") {
+    Json out = Json::object().add("elections", Json::array(*all, election_json));
+    if (!finished->empty()) out.add("finished", Json::array(*finished, election_json));
+    return print(out.line());
+  }
   std::string text;
   for (const ElectionStatus& status : *all) text += election_text(status);
+  for (const ElectionStatus& status : *finished) text += election_text(status);
   return print(text);
 }
 

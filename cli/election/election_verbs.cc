@@ -130,7 +130,8 @@ constexpr Flag kElectFlags[] = {
          "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"},
     {.name = "hand-over",
      .kind = ValueKind::text,
-     .help = "demote the leader, and promote the candidate with this VALUE",
+     .help = "demote the leader, and promote the candidate with this VALUE; if several have it, write "
+             "VALUE@HOST",
      .acts_on_existing = true,
      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"},
     {.name = "step-down",

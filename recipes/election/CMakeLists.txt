@@ -1,6 +1,6 @@
 conclave_room(election
   SOURCES election.cc observer.cc observer_core.cc observer_machine.cc
-          campaign.cc candidate.cc election_status.cc summary.cc
+          campaign.cc candidate.cc election_status.cc leftovers.cc summary.cc
           rules/drain.cc rules/holders.cc rules/reason.cc rules/verdict.cc
           standing/candidate_core.cc standing/candidate_machine.cc standing/candidate_place.cc
           standing/candidate_memory.cc standing/candidate_position.cc standing/candidate_pause.cc

@@ -297,8 +297,13 @@ class Election {
   // of its own, and all that are paused. It walks the names of all keys; for a user who may not,
   // those below "+elect/".
   static Result<std::vector<ElectionStatus>> list_all(Store& store);
+  // The elections that list_all() leaves out, but whose candidates the cluster remembers until
+  // forget(). An election without positions, follow callbacks or an owed demotion is not among
+  // them: its keys expire an hour after its last candidate has closed.
+  static Result<std::vector<ElectionStatus>> list_finished(Store& store);
 
   // Asks the leader to stop and to give the turn to the candidate whose value is `successor`.
+  // To name one of several candidates with the same value, write "VALUE@HOST", or only the host.
   // Blocks until that one acts as leader. Errors after which nothing has changed: not_found: it is
   // not standing; mismatch: the leader or a candidate ahead takes no part; would_block: another
   // hand-over is under way; unavailable; the store's refusals. refused: it has failed, and the
@@ -338,6 +343,7 @@ class Election {
   static Result<std::vector<TermRecord>> history(Store& store, const std::string& name);
 
   // Makes the cluster forget the absent candidates with this value, so that nobody waits for them.
+  // The value may name a host, as in hand_over().
   // Returns their number. The history and the mark stay, unless no other candidate is running or
   // remembered and the election is not paused. Errors: not_found: none is remembered; would_block:
   // the candidate is running; refused: under CandidateOptions::copies, it may have acknowledged

@@ -72,6 +72,11 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
     // A leader notes its reason when its demotion begins.
     if (term.ended_ms == 0) term.reason.clear();
   }
+  // The end of a term is often noticed only after the next one has begun.
+  for (std::size_t i = 1; i < history.size(); ++i) {
+    TermRecord& before = history[i - 1];
+    before.ended_ms = std::min(before.ended_ms, std::max(before.began_ms, history[i].began_ms));
+  }
   return history;
 }
 
@@ -141,7 +146,18 @@ Result<ElectionRead> read_election(Store& store, const std::string& name, bool m
   return ElectionRead{*queue, election::Snapshot::of(keys, queue->revision, queue->kvs, own->kvs)};
 }
 
-Result<std::set<std::string>> elections_among(Store& store, Get get) {
+std::optional<std::string> election_of_any(const KeyValue& kv) {
+  return election::election_of(kv.key);
+}
+
+std::optional<std::string> election_of_lasting_record(const KeyValue& kv) {
+  const std::size_t end = kv.key.find('/', election::kElectionsRoot.size());
+  if (kv.lease != 0 || end == std::string::npos || kv.key.compare(end, 3, "/m/") != 0) return {};
+  return election::election_of(kv.key.substr(0, end) + "/s/memory");
+}
+
+Result<std::set<std::string>> elections_among(
+    Store& store, Get get, std::optional<std::string> (*name_of)(const KeyValue&) = election_of_any) {
   get.keys_only = true;
   get.limit = kNamesPerPage;
   std::set<std::string> names;
@@ -149,7 +165,7 @@ Result<std::set<std::string>> elections_among(Store& store, Get get) {
     const Result<GetResult> page = session::read(store, get);
     if (!page) return page.error();
     for (const KeyValue& kv : page->kvs) {
-      if (auto name = election::election_of(kv.key)) names.insert(std::move(*name));
+      if (auto name = name_of(kv)) names.insert(std::move(*name));
     }
     if (!page->more || page->kvs.empty()) return names;
     get.key = page->kvs.back().key + '\0';
@@ -183,9 +199,10 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   const election::Keys keys(name);
   election::Memory memory = read->memory;
   Txn txn;
+  const election::CandidateName named = snapshot.resolve(value);
   bool is_running = false;
   for (const auto& [candidate, record] : snapshot.records) {
-    if (record.process.label != value.substr(0, election::kLabelBytesMax)) continue;
+    if (!named.matches(record)) continue;
     if (snapshot.entry_of(candidate) != nullptr) {
       is_running = true;
       continue;
@@ -205,9 +222,7 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   const bool is_idle =
       snapshot.queue.empty() && snapshot.ineligible.empty() && !snapshot.memory.pause;
   if (is_idle && count == std::ssize(snapshot.records)) {
-    for (const std::string& key : {keys.memory, keys.request, keys.given}) {
-      txn.success.emplace_back(Delete{.key = key});
-    }
+    for (const std::string& key : keys.lasting()) txn.success.emplace_back(Delete{.key = key});
   } else {
     // The record may have the only copy of the last leader's position.
     txn.success.emplace_back(memory.put(keys.memory));
@@ -287,6 +302,23 @@ Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
       all.push_back(*std::move(one));
   }
   return all;
+}
+
+Result<std::vector<ElectionStatus>> Election::list_finished(Store& store) {
+  const std::string root(election::kElectionsRoot);
+  const auto names = elections_among(store, {.key = root, .range_end = prefix_end(root)},
+                                     election_of_lasting_record);
+  if (!names) return names.error();
+  std::vector<ElectionStatus> finished;
+  for (const std::string& name : *names) {
+    Result<ElectionStatus> one = status(store, name);
+    if (!one && one.error().code == Errc::permission_denied) continue;
+    if (!one) return one.error();
+    if (one->candidates.empty() && one->aside.empty() && !one->pause) {
+      finished.push_back(*std::move(one));
+    }
+  }
+  return finished;
 }
 
 }  // namespace conclave

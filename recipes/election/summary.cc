@@ -47,6 +47,17 @@ std::string described(const ElectionStatus& status, const CandidateStatus& candi
   return candidate.contender.value + " (" + condition_text(status, candidate) + ")";
 }
 
+// As a hand-over names it, if candidates on other hosts have the same value.
+std::string leader_name(const ElectionStatus& status) {
+  const Contender& leader = status.candidates.front().contender;
+  const CandidateList namesakes = running_with(status, [&](const CandidateStatus& one) {
+    const Contender& other = one.contender;
+    return other.value == leader.value && other.info && leader.info &&
+           other.info->host != leader.info->host;
+  });
+  return namesakes.empty() ? leader.value : leader.value + "@" + leader.info.value().host;
+}
+
 std::int64_t successor_lag(const ElectionStatus& status) {
   std::optional<std::int64_t> least;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::lag)) {
@@ -298,7 +309,7 @@ summary::Summary summarize(ElectionRecord election) {
                                   std::ssize(status.absent), successor_lag(status)}};
   if (election.has_leader()) {
     const Contender& leader = status.candidates.front().contender;
-    out.line = {"led by ", summary::Name{leader.value},
+    out.line = {"led by ", summary::Name{leader_name(status)},
                 summary::Age{leader.age ? election.terms.back().began_ms : 0},
                 summary::Count{std::ssize(status.candidates) - 1, "standing by"},
                 summary::Count{std::ssize(status.aside), "not standing"}};

@@ -1,6 +1,8 @@
 """`conclave elect` with hooks, while candidates and the store are killed, stopped, wiped and restored."""
+import json
 import shutil
 import signal
+import time
 from typing import cast
 
 from elect_test import A, B, C, Candidates
@@ -37,6 +39,20 @@ class FaultsOnConclaved(Candidates):
         self.sees(f"{A} lead {A}", 2)
         self.serves("db", A)
         self.assert_one_at_a_time()
+
+    def test_the_history_ends_a_term_at_its_demotion(self) -> None:
+        self.stand(A)
+        self.serves("db", A)
+        self.member.send_signal(signal.SIGSTOP)
+        self.sees(f"{A} demote {A}")
+        self.assertNotEqual(self.ask("get", "x", "--command-timeout", "2s").returncode, 0)
+        back_ms = time.time() * 1000
+        self.member.send_signal(signal.SIGCONT)
+        self.sees(f"{A} lead {A}", 2)
+        self.serves("db", A)
+        first, second = json.loads(self.output("elect", "db", "--history", "-w", "json"))["terms"]
+        self.assertLess(first["ended_ms"], back_ms)
+        self.assertGreater(second["began_ms"], back_ms)
 
     def test_a_wiped_store(self) -> None:
         self.pair()

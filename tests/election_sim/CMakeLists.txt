@@ -1,6 +1,6 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
 file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standing/*.cc
-  ${CMAKE_SOURCE_DIR}/recipes/election/rules/*.cc)
+  ${CMAKE_SOURCE_DIR}/recipes/election/rules/*.cc ${CMAKE_SOURCE_DIR}/recipes/election/leftovers.cc)
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
           failover_checker.cc failover_data_test.cc failover_sim_test.cc replica.cc

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/election/leftovers.h"
 #include "conclave/session/turn/turn_machine.h"
 
 namespace conclave::election {
@@ -20,6 +21,8 @@ CandidateConfig with_sessions(CandidateConfig config, bool opens_sessions) {
 CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                              std::uint64_t seed)
     : Driver(store),
+      name_to_tidy_(config.remembers && !config.changing && !config.has_follow_hook ? config.name
+                                                                                    : ""),
       machine_(with_sessions(std::move(config), true)),
       sessions_(sessions),
       random_(seed) {
@@ -187,7 +190,10 @@ void CandidateCore::report(const Finished& finished) {
   session->dismiss(shared_from_this());
   if (sessions_) {
     return session->close({Errc::session_lost, "the candidate has ended"},
-                          [session, tell](const Result<void>&) { tell(); });
+                          [session, tell, name = name_to_tidy_](const Result<void>& closed) {
+                            if (!closed || name.empty()) return tell();
+                            expire_leftovers(session->store(), name, tell);
+                          });
   }
   if (!finished.entry_key.empty()) session->remove_key({.key = finished.entry_key}, nullptr);
   tell();

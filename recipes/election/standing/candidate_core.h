@@ -77,6 +77,8 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   template <class Then>
   auto later(const std::uint64_t& serial, Then then);
 
+  // Of an election whose keys this candidate may leave behind as useless; otherwise empty.
+  std::string name_to_tidy_;
   CandidateMachine machine_;
   CandidateListener listener_;
   std::optional<session::SessionConfig> sessions_;  // nullopt: it opens none

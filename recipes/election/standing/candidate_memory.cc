@@ -19,6 +19,9 @@ constexpr std::size_t kOperationsMax = 100;
 }  // namespace
 
 void CandidateMemory::update(session::Moment moment) {
+  if (demotion_ != Demotion::done || demoted_ms_ == 0) {
+    demoted_ms_ = demotion_ == Demotion::done ? moment.wall_clock_ms : 0;
+  }
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return;
   version_ = snapshot->version();
@@ -52,7 +55,11 @@ void CandidateMemory::update(session::Moment moment) {
     // candidates would overwrite each other for ever.
     const bool is_vague = reason_.empty() || reason_ == kTermLost;
     if (!is_inherited_ && (!is_vague || !own->has_ended())) own->reason = reason_;
-    if (own->has_ended() && demotion_ == Demotion::done) own->demoted = true;
+    if (own->has_ended() && demotion_ == Demotion::done) {
+      own->demoted = true;
+      // After an outage, the store hears of the end long after the service has stopped.
+      own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
+    }
     // The process that led may have been alive after all.
     if (own->demoted && is_inherited_) waive_demotion();
   }

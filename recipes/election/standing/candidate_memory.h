@@ -83,6 +83,7 @@ class CandidateMemory {
   bool is_inherited_ = false;
   std::string reason_;
   Demotion demotion_ = Demotion::not_owed;
+  std::int64_t demoted_ms_ = 0;  // when it became `done`, on the wall clock
 
   std::uint64_t request_ = 0;       // the unanswered write; 0: none
   std::int64_t written_over_ = -1;  // the revision that the last write has compared

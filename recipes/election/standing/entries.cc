@@ -167,6 +167,11 @@ void Entry::set_reason(Reason why, std::string_view other) {
   reason_text = sentence_of(why, other);
 }
 
+bool CandidateName::matches(const Entry& entry) const {
+  return entry.process.label == value.substr(0, kLabelBytesMax) &&
+         (host.empty() || entry.process.host == host);
+}
+
 Signal Signal::given() const {
   // A candidate that preempts may take the turn back once its machine is in service again.
   return {.key = to,
@@ -336,6 +341,22 @@ const Signal* Snapshot::invitation_for(std::string_view entry_key) const {
   if (entry_key.empty()) return nullptr;
   if (given && given->entry == entry_key) return &*given;
   return invitation && invitation->entry == entry_key ? &*invitation : nullptr;
+}
+
+CandidateName Snapshot::resolve(const std::string& name) const {
+  std::vector<const Entry*> known = running();
+  for (const auto& [candidate, record] : records) known.push_back(&record);
+  std::set<std::pair<std::string, std::string>> meant;
+  for (const Entry* entry : known) {
+    const HolderInfo& process = entry->process;
+    if (process.label == name) return {name};
+    if (process.host == name || process.label + "@" + process.host == name) {
+      meant.emplace(process.label, process.host);
+    }
+  }
+  const auto has_value = [&](const Place& place) { return place.kv.value == name; };
+  if (meant.size() != 1 || std::ranges::any_of(queue, has_value)) return {name};
+  return {meant.begin()->first, meant.begin()->second};
 }
 
 Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {

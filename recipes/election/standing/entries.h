@@ -49,6 +49,8 @@ struct Keys {
   std::string entry_of(std::string_view queue_key) const;
   // It is the same for all processes of a candidate, also if the cluster does not remember them.
   std::string drain(const Entry& entry) const;
+  // The keys that outlast all candidates, apart from the records.
+  std::vector<std::string> lasting() const { return {memory, request, given}; }
 
   std::string queue;
   std::string root;
@@ -137,6 +139,14 @@ struct Entry {
   void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<Entry> decode(std::string_view value);
+};
+
+// The candidates that an operator means by a name.
+struct CandidateName {
+  std::string value{};
+  std::string host{};  // empty: any
+
+  bool matches(const Entry& entry) const;
 };
 
 // What a request, a given turn and a ready leader say.
@@ -237,6 +247,9 @@ struct Snapshot {
   const Entry* holder_of(std::string_view queue_key) const;
   // The request or the given turn with which an operator has invited that entry's candidate.
   const Signal* invitation_for(std::string_view entry_key) const;
+  // A name is a VALUE. If no candidate has that value, it may be VALUE@HOST, or the name of a host
+  // that has one candidate. That tells candidates apart which share a value.
+  CandidateName resolve(const std::string& name) const;
   // Adds to `known` what this snapshot shows, and nobody may have recorded yet: that a term has
   // ended, that a leader acts, and the leader's position.
   Memory observe(Memory known, std::int64_t now_ms) const;

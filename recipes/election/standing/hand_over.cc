@@ -19,10 +19,13 @@ bool is_about_to_be_read(const Place& place) {
 
 // Of several keys with that value the newest: the others may be of a process that was killed, and
 // the turn would rest with them until their leases end.
-const Place* successor_in(const Snapshot& snapshot, const std::string& value) {
+const Place* successor_in(const Snapshot& snapshot, const std::string& successor) {
+  const CandidateName name = snapshot.resolve(successor);
   const Place* newest = nullptr;
   for (const Place& place : snapshot.queue) {
-    if (place.kv.value != value) continue;
+    const bool is_named = name.host.empty() ? place.kv.value == name.value
+                                            : place.entry && name.matches(*place.entry);
+    if (!is_named) continue;
     if (newest != nullptr && obstacle_before(snapshot, place.kv.key) != nullptr) break;
     newest = &place;
     if (snapshot.is_head(place.kv.key)) break;
@@ -39,7 +42,7 @@ std::string lag_text(const Rank& position, const Rank& leader_position) {
 
 std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std::string& value) {
   for (const Entry& entry : snapshot.ineligible) {
-    if (entry.process.label != value || entry.reason == Reason::none) continue;
+    if (!snapshot.resolve(value).matches(entry) || entry.reason == Reason::none) continue;
     return ": " + entry.reason_text +
            (entry.reason == Reason::behind ? lag_text(entry.position, memory.leader_position())
                                            : "");
@@ -163,8 +166,7 @@ std::int64_t HandOverMachine::overrule_drain(const Snapshot& snapshot, const Ent
 void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   const Entry* best = nullptr;
   for (const Entry& entry : snapshot.ineligible) {
-    if (!config_.steps_down && entry.process.label != config_.successor.substr(0, kLabelBytesMax))
-      continue;
+    if (!config_.steps_down && !snapshot.resolve(config_.successor).matches(entry)) continue;
     if (config_.steps_down && entry.is_drained) continue;
     if (!entry.waits_for_better() && !(config_.force && entry.is_held_by_max_lag())) continue;
     if (best == nullptr || Ranking::of(memory_, entry) > Ranking::of(memory_, *best)) best = &entry;

@@ -71,6 +71,51 @@ TEST_F(CandidateTest, AHandOverGoesPastThoseAheadAndIsToldToTheFormerLeader) {
   EXPECT_TRUE(wait_until([&] { return follows_c.load(); }));
 }
 
+TEST_F(CandidateTest, AFinishedElectionKeepsKeysForEverOnlyIfTheyCouldDecideSomething) {
+  const auto run_to_end = [&](const std::string& name, const CandidateOptions& options) {
+    const Candidate first = Candidate::start(store_, name, "a", options).value();
+    ASSERT_TRUE(comes_to_lead(first));
+    const Candidate second = Candidate::start(store_, name, "b", options).value();
+    ASSERT_TRUE(wait_until([&] { return Election::list(store_, name)->contenders.size() == 2; }));
+  };
+  const auto lasting_keys = [&] {
+    const GetResult all = session::read(store_, {.key = "+elect/", .range_end = "+elect0"}).value();
+    return std::ranges::count(all.kvs, 0, &KeyValue::lease);
+  };
+  for (std::size_t terms = 1; terms <= 2; ++terms) {
+    run_to_end("job", {.on_demote = [] { return Result<void>(); }});
+    EXPECT_EQ(lasting_keys(), 0);
+    EXPECT_EQ(Election::history(store_, "job").value().size(), terms);
+  }
+  run_to_end("data", {.read_position = [] { return Result<std::int64_t>(7); }});
+  run_to_end("owed", {.on_demote = [] { return Result<void>(Error{Errc::io, "no"}); }});
+  const std::vector<ElectionStatus> finished = Election::list_finished(store_).value();
+  ASSERT_EQ(finished.size(), 2U);
+  for (const ElectionStatus& election : finished) {
+    for (const CandidateStatus& absent : election.absent) {
+      EXPECT_EQ(Election::forget(store_, election.name, absent.contender.value).value(), 1);
+    }
+  }
+  EXPECT_EQ(lasting_keys(), 0);
+}
+
+TEST(CandidateName, TellsCandidatesApartThatShareAValue) {
+  election::Snapshot snapshot;
+  for (const auto& [value, host] : {std::pair("vip", "web1"), std::pair("vip", "web2"),
+                                    std::pair("web1", "web3"), std::pair("other", "web3")}) {
+    snapshot.ineligible.push_back({.process = {.label = value, .host = host}});
+  }
+  const auto meant = [&](const std::string& name) {
+    const election::CandidateName resolved = snapshot.resolve(name);
+    return resolved.value + " on " + resolved.host;
+  };
+  EXPECT_EQ(meant("vip"), "vip on ");
+  EXPECT_EQ(meant("vip@web1"), "vip on web1");
+  EXPECT_EQ(meant("web2"), "vip on web2");
+  EXPECT_EQ(meant("web1"), "web1 on ");  // a value comes first
+  EXPECT_EQ(meant("web3"), "web3 on ");  // it has two candidates
+}
+
 TEST_F(CandidateTest, AFailedDemotionCancelsAHandOverAndIsRepeated) {
   std::atomic<bool> works = false;
   const Candidate a = stand("a", {.on_demote = [&]() -> Result<void> {
