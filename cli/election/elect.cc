@@ -143,6 +143,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   }
   if (const auto limits = read_data_limits(arguments, request); !limits) return limits.error();
   request.candidate.insists_on_clean_up = has_folder || request.candidate.max_lag;
+  if (arguments.has("failsafe")) request.failsafe_address = arguments.text("failsafe");
   if (arguments.has("register")) request.service = arguments.text("register");
   for (const auto& [flag, timeout] : {std::pair("hook-timeout", &request.hook_timeout),
                                       std::pair("follow-timeout", &request.follow_timeout)}) {

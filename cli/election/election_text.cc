@@ -100,6 +100,10 @@ std::string election_text(const ElectionStatus& status) {
     }
   }
   if (status.pause) text += "The election is paused.\n";
+  if (const std::optional<FailsafeStatus>& failsafe = status.failsafe) {
+    text += failsafe->is_on ? "The failsafe mode is on" : "The failsafe mode is off";
+    text += (failsafe->obstacle.empty() ? "" : ": " + printable(failsafe->obstacle)) + ".\n";
+  }
   if (!status.leader_acts && std::ranges::any_of(status.aside, is_held)) {
     text += "Nobody leads: " + printable(vacancy_text(status)) + ".\n";
   }
@@ -113,6 +117,7 @@ Json election_json(const ElectionStatus& status) {
   out.add("aside", Json::array(status.aside, candidate_json));
   out.add("absent", Json::array(status.absent, candidate_json));
   out.add("paused", status.pause.has_value());
+  if (status.failsafe) out.add("failsafe", status.failsafe->is_on);
   if (status.mark) out.add("leader_position", *status.mark);
   if (status.max_lag) out.add("max_lag", *status.max_lag);
   if (status.copies != 0) out.add("copies", status.copies);

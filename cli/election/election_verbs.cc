@@ -58,6 +58,12 @@ constexpr Flag kElectFlags[] = {
      .help = "follow the leader, but never become the leader",
      .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
                  "resume history forget"},
+    {.name = "failsafe",
+     .kind = ValueKind::word,
+     .help =
+         "keep the leader promoted while no candidate can reach the cluster; give the HOST:PORT "
+         "at which this candidate listens for UDP from the others",
+     .excludes = kOtherActions},
     {.name = "preempt",
      .help = "ask a leader with a lower priority to hand over",
      .excludes = kOtherActions},
@@ -130,8 +136,9 @@ constexpr Flag kElectFlags[] = {
          "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"},
     {.name = "hand-over",
      .kind = ValueKind::text,
-     .help = "demote the leader, and promote the candidate with this VALUE; if several have it, write "
-             "VALUE@HOST",
+     .help =
+         "demote the leader, and promote the candidate with this VALUE; if several have it, write "
+         "VALUE@HOST",
      .acts_on_existing = true,
      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"},
     {.name = "step-down",

@@ -48,6 +48,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     });
     listener.read_position = machine::if_alive(
         *this, [this](std::uint64_t serial) { tell([&] { position_serial_ = serial; }); });
+    listener.vouched =
+        machine::if_alive(*this, [this](Instant until) { tell([&] { promised_until_ = until; }); });
     core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
     on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_client(); });
     thread_ = std::thread([self = shared_from_this()] { self->run(); });
@@ -73,7 +75,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   bool leads() const {
     const std::lock_guard lock(mutex_);
-    return promoted_ && !stops_ && turn_ && turn_->valid();
+    return promoted_ && !stops_ && turn_ &&
+           (turn_->valid() || core_->executor().now() < promised_until_);
   }
 
  private:
@@ -134,6 +137,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       cleans_up_ = cleans_up_ || order.kind == Kind::clean_up;
       if (order.kind != Kind::lead) return;
       turn_ = turn;
+      continues_ = order.continues;
       over_token_ = over_.get_token();
     });
   }
@@ -224,7 +228,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   void serve_term(std::unique_lock<std::mutex>& lock) {
     Report end = Report::demoted;
-    if (!stops_) {
+    for (bool leads = !stops_; leads; leads = std::exchange(continues_, false) && !stops_) {
       const Leadership& term = terms_.emplace_back(Leadership(turn_));
       const std::stop_token over = over_token_;
       lock.unlock();
@@ -234,10 +238,10 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       }
       lock.lock();
       promoted_ = promoted;
-      changed_.wait(lock, [this] { return stops_ || lets_go_; });
-      promoted_ = false;
+      changed_.wait(lock, [this] { return stops_ || lets_go_ || continues_; });
       if (std::exchange(lets_go_, false)) end = Report::let_go;
     }
+    promoted_ = false;
     if (end == Report::demoted && (!terms_.empty() || options_.service_outlives_process))
       demote(lock);
     turn_.reset();
@@ -283,6 +287,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   bool promoted_ = false;
   bool stops_ = false;
   bool lets_go_ = false;
+  bool continues_ = false;  // `turn_` is a new term of a service that is promoted already
+  Instant promised_until_{};
   bool cleans_up_ = false;
   int unanswered_waits_ = 0;
   std::optional<Leader> leader_;    // that the thread has yet to follow
@@ -317,7 +323,8 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
   const bool follows = options.follow || options.on_follower;
   const bool has_position = static_cast<bool>(options.read_position);
   const bool remembers = follows || has_position || options.on_leader || options.on_demote ||
-                         options.never_lead || options.service_outlives_process;
+                         options.never_lead || options.service_outlives_process ||
+                         !options.failsafe_address.empty();
   const Result<session::SessionConfig> sessions = session::config_of(options.session);
   if (!sessions) return sessions.error();
   election::CandidateConfig config{.name = std::move(name),
@@ -341,8 +348,13 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .max_lag = options.max_lag,
                                    .copies = options.copies,
                                    .ttl = sessions->ttl};
+  Result<std::unique_ptr<election::FailsafeLink>> link = std::unique_ptr<election::FailsafeLink>();
+  if (!options.failsafe_address.empty())
+    link = election::listen_for_failsafe(options.failsafe_address);
+  if (!link) return link.error();
   auto thread = std::make_shared<election::CandidateThread>(
-      std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed()),
+      std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed(),
+                                                *std::move(link)),
       std::move(options));
   thread->start();
   return Candidate(std::move(thread));

@@ -67,6 +67,12 @@ struct CandidateOptions {
   // called. After an error it is called again. Without it, a leader that is frozen or was not
   // demoted can still get writes acknowledged, which the next leader then lacks.
   std::function<Result<void>(std::stop_token over)> detach{};
+  // "HOST:PORT", where this candidate listens for UDP from the others; empty: no failsafe mode. If
+  // all candidates set it, the leader stays in office while none of them reaches the store. Until
+  // the store is back, term.valid() then rests on the others' promises not to lead. If the lease
+  // has expired by then, term.lost() fires but `over` does not, and on_leader is called again with
+  // a new term, without on_demote in between. docs/failsafe.md has the rules and the limits.
+  std::string failsafe_address{};
 };
 
 // Keeps this process standing in an election, over lost sessions, outages and hand-overs, and calls
@@ -98,7 +104,8 @@ struct CandidateOptions {
 //   Result<Candidate> candidate = Candidate::start(client, "db", "10.0.0.7:5432", options);
 class Candidate {
  public:
-  // Returns at once, also while the store is away. Errors: invalid_argument.
+  // Returns at once, also while the store is away. Errors: invalid_argument. io: it cannot
+  // listen on `failsafe_address`; looking that host up may block.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);
 

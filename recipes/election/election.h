@@ -125,9 +125,10 @@ struct TermRecord {
   std::int64_t began_ms = 0;
   std::int64_t ended_ms = 0;  // 0: the term goes on
   // Why the term ended; empty while it goes on. One of "hand-over", "preempted", "quit",
-  // "unhealthy", "promotion-failed", "cut-off", "lost", "withdrawn" (before the promotion began)
-  // and "unknown". "lost" means that the key disappeared, as after a crash. "unknown" is for a
-  // leader that does not record its terms.
+  // "unhealthy", "promotion-failed", "cut-off", "lost", "withdrawn" (before the promotion began),
+  // "re-elected" (in failsafe mode, its leader went on into the next term) and "unknown". "lost"
+  // means that the key disappeared, as after a crash. "unknown" is for a leader that does not
+  // record its terms.
   std::string reason{};
   bool promoted = false;                   // the promotion succeeded
   bool demoted = false;                    // the demotion is known to have finished
@@ -180,6 +181,14 @@ struct PauseStatus {
   bool resuming = false;                // resume() was called, and the leader has yet to act
 };
 
+// Whether the leader would outlast an outage of the store; see CandidateOptions::failsafe_address.
+struct FailsafeStatus {
+  bool is_on = false;
+  // What an operator would have to mend, in words. It is empty if the mode is on, and while there
+  // is no leader or the leader has yet to record whom it would ask.
+  std::string obstacle{};
+};
+
 // An election at one revision.
 struct ElectionStatus {
   std::string name{};
@@ -198,6 +207,7 @@ struct ElectionStatus {
   std::int64_t copies = 0;  // the smallest one among the running candidates that have one
   // Under `copies`, nobody could lead without force if the leader failed now.
   bool lacks_successor = false;
+  std::optional<FailsafeStatus> failsafe{};  // set if a running candidate has that mode
 };
 
 // The leader, if any, from `revision` on.

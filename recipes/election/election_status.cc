@@ -123,6 +123,35 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
   status.pause = std::move(pause);
 }
 
+std::string obstacle_text(const election::Roster& roster) {
+  switch (roster.fault) {
+    case election::FailsafeFault::none:
+      return {};
+    case election::FailsafeFault::lacks_flag:
+      return roster.subject + " has no --failsafe; restart it with that flag, or --forget it";
+    case election::FailsafeFault::has_command:
+      return "its leader runs a COMMAND";
+    case election::FailsafeFault::alone:
+      return "no other candidate is running";
+    case election::FailsafeFault::silent:
+      return "the leader gets no answer from UDP port " + roster.subject;
+  }
+  return "the reason is not known to this release";
+}
+
+std::optional<FailsafeStatus> failsafe_status(const election::Snapshot& snapshot) {
+  const auto lacks_mode = [](const election::Entry* one) { return one->failsafe_address.empty(); };
+  if (std::ranges::all_of(snapshot.running(), lacks_mode)) return std::nullopt;
+  const election::Place* leader = snapshot.acting_leader();
+  if (leader == nullptr || snapshot.memory.pause) return FailsafeStatus{};
+  if (!leader->entry || lacks_mode(&*leader->entry)) {
+    return FailsafeStatus{.obstacle = "its leader " + leader->label() + " has no --failsafe"};
+  }
+  const std::optional<election::Roster>& roster = snapshot.roster;
+  if (!roster || roster->term != leader->term()) return FailsafeStatus{};
+  return FailsafeStatus{roster->fault == election::FailsafeFault::none, obstacle_text(*roster)};
+}
+
 struct ElectionRead {
   GetResult queue;
   election::Snapshot snapshot;
@@ -157,7 +186,8 @@ std::optional<std::string> election_of_lasting_record(const KeyValue& kv) {
 }
 
 Result<std::set<std::string>> elections_among(
-    Store& store, Get get, std::optional<std::string> (*name_of)(const KeyValue&) = election_of_any) {
+    Store& store, Get get,
+    std::optional<std::string> (*name_of)(const KeyValue&) = election_of_any) {
   get.keys_only = true;
   get.limit = kNamesPerPage;
   std::set<std::string> names;
@@ -264,6 +294,7 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
   for (const election::Entry& entry : snapshot.ineligible) {
     status.aside.push_back(status_outside_queue(entry, memory));
   }
+  status.failsafe = failsafe_status(snapshot);
   if (read->has_history()) add_memory(status, snapshot, memory);
   return status;
 }

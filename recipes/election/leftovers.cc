@@ -45,8 +45,8 @@ void expire_leftovers(Store& store, const std::string& name, std::function<void(
     if (!read || !is_disposable(Snapshot::of(keys, read->revision, {}, read->kvs))) return done();
     // Other keys below the root are not this election's past, or have a lease already.
     std::erase_if(read->kvs, [&](const KeyValue& kv) {
-      return kv.lease != 0 || !(kv.key.starts_with(keys.records) ||
-                                std::ranges::count(keys.lasting(), kv.key) != 0);
+      return kv.lease != 0 ||
+             !(kv.key.starts_with(keys.records) || std::ranges::count(keys.lasting(), kv.key) != 0);
     });
     if (read->kvs.empty()) return done();
     store.grant(kLeftoversTtl, 0, deadline,

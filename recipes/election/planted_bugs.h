@@ -26,6 +26,34 @@ struct PlantedBugs {
   bool stands_undemoted = false;
   // A leader that fails its check goes on.
   bool unhealthy_leader_stays = false;
+  // A candidate leads although it has promised not to.
+  bool breaks_promise = false;
+  // A new process overlooks that its predecessor may have promised.
+  bool forgets_predecessors_promise = false;
+  // A candidate promises although it reaches the cluster.
+  bool promises_with_cluster = false;
+  // A candidate promises although it has seen the leader's term end.
+  bool promises_after_term = false;
+  // A candidate that the leader does not ask leads without waiting for the others.
+  bool unlisted_leads = false;
+  // A candidate releases the roster while its promise still runs.
+  bool releases_early = false;
+  // A candidate believes a wiped store that there is no roster.
+  bool forgets_lost_roster = false;
+  // A request is granted again when it is replayed.
+  bool answers_old_question = false;
+  // The HMAC of a message is not checked.
+  bool trusts_any_message = false;
+  // The deadline moves before all peers have promised.
+  bool one_promise_suffices = false;
+  // A promise counts from its arrival.
+  bool promise_from_receipt = false;
+  // The leader overlooks that a roster which it has sent may have been stored.
+  bool asks_stored_roster_only = false;
+  // The leader changes the roster while its deadline rests on promises of the former peers.
+  bool lists_beyond_lease = false;
+  // The failsafe mode stays on although a candidate lacks it.
+  bool overlooks_missing_flag = false;
   // Followers do not wait for the leader's promotion.
   bool follows_unpromoted = false;
   // The leader is announced before its promotion has succeeded.

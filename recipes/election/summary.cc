@@ -182,6 +182,9 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   }
   add_paused_leader_findings(out, status);
   add_copies_findings(out, status);
+  if (status.failsafe && !status.failsafe->obstacle.empty()) {
+    out.problem("failsafe_off", "has its failsafe mode off: " + status.failsafe->obstacle);
+  }
   if (const auto all = running_with(status, &CandidateStatus::follow_fails); !all.empty()) {
     out.problem("follow_fails",
                 "has a failing follower: " + subject_and(all, "fails", "fail") +

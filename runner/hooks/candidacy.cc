@@ -54,6 +54,8 @@ void Candidacy::on_order(const election::Order& order) {
     port_.order_hooks(order);
     return;
   }
+  // The guardian has ended the term by itself, and the candidate is about to hear of that.
+  if (order.continues && !ending_.owes_demotion) return;
   if (!health_.on_order(order)) {
     if (follow_report_) port_.report(*follow_report_);
     return;

@@ -28,8 +28,9 @@
 namespace conclave::runner {
 namespace {
 
-// A packet to the hook guardian has four bytes: the serial of the latest order, and an order's
-// kind, reason and `insists`. A ToGuardian follows, whose kind `start` stands for that order.
+// A packet to the hook guardian has five bytes: the serial of the latest order, and an order's
+// kind, reason, `insists` and `continues`. A ToGuardian follows, whose kind `start` stands for that
+// order.
 // A packet from the guardian has a byte for the latest serial that it has read, a byte for an
 // election::Report, and a CommandEnd. Or else it has kHookEndMark in the place of the report, a
 // byte for a HookJob, and the lines of a HookReport.
@@ -135,13 +136,14 @@ class HookGuardian {
       machine_.abandon(BootClock::now());
       return true;
     }
-    auto body = decode_to_guardian(std::string_view(bytes).substr(4));
+    auto body = decode_to_guardian(std::string_view(bytes).substr(5));
     CONCLAVE_CHECK(body, "the supervisor is of the same program");
     serial_ = bytes[0];
     on_request({.kind = static_cast<election::Order::Kind>(bytes[1]),
                 .reason = static_cast<election::StopReason>(bytes[2]),
                 .valid_until = body.value().valid_until,
-                .insists = bytes[3] != 0},
+                .insists = bytes[3] != 0,
+                .continues = bytes[4] != 0},
                body.value());
     return true;
   }
@@ -350,7 +352,8 @@ Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
 
 bool GuardedHooks::send(const ToGuardian& body, const election::Order& order) {
   const std::string head{static_cast<char>(serial_), static_cast<char>(order.kind),
-                         static_cast<char>(order.reason), static_cast<char>(order.insists)};
+                         static_cast<char>(order.reason), static_cast<char>(order.insists),
+                         static_cast<char>(order.continues)};
   // An extension may be dropped, since the next one replaces it.
   const bool may_block = body.kind != ToGuardian::Kind::extend;
   return send_packet(connection_, head + encode(body), may_block) == 0;

@@ -35,6 +35,7 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
   using Kind = election::Order::Kind;
   switch (order.kind) {
     case Kind::lead:
+      if (order.continues && term_ != Term::leading) break;
       enter(Term::due, Urgency::patient);
       // A lost turn is valid until the earliest Instant, from which no margin can be subtracted.
       valid_until_ = std::max(order.valid_until, Instant{});

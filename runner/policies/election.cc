@@ -170,6 +170,11 @@ class ElectionPolicy final : CandidacyPort {
     set_deadline(config, session_options, options_, hooks_.has_value(), BootClock::now());
     const auto sessions = session::config_of(session_options);
     if (!sessions) return sessions.error();
+    // The guardians have been forked by now, so none keeps the port after this process has ended.
+    Result<std::unique_ptr<election::FailsafeLink>> link =
+        std::unique_ptr<election::FailsafeLink>();
+    if (request_.failsafe_address) link = election::listen_for_failsafe(*request_.failsafe_address);
+    if (!link) return link.error();
     if (!request_.hooks.on_demote.empty()) {
       const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
         config.inherits_demotion =
@@ -188,7 +193,7 @@ class ElectionPolicy final : CandidacyPort {
       return here.covers(runs_on) && mark->is_absent(pid);
     };
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
-                                            random_seed());
+                                            random_seed(), *std::move(link));
     core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });
     checks_.emplace(
         request_, processes_,

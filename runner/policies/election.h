@@ -37,6 +37,7 @@ struct ElectionRequest {
   std::optional<std::string> service{};  // of --register
   std::vector<FolderWatch> folders{};
   std::vector<HookFile> hook_files{};  // the programs of the hooks, as far as they are known
+  std::optional<std::string> failsafe_address{};
 
   bool has_check() const;
 };

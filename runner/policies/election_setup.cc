@@ -18,7 +18,7 @@ constexpr const char* kLeaderInstanceId = "leader";
 bool is_remembered(const ElectionRequest& request) {
   return !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
          !request.hooks.on_demote.empty() || !request.priority_from.empty() ||
-         request.candidate.never_leads;
+         request.candidate.never_leads || request.failsafe_address;
 }
 
 bool needs_hook_guardian(const ElectionRequest& request) {
@@ -91,6 +91,7 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   config.cleans_up = !request.hooks.on_demote.empty();
   config.has_guardian = has_hook_guardian;
   config.may_pause = config.remembers && options.command.empty();
+  config.has_command = !options.command.empty();
   config.ttl = options.ttl;
   config.requeue_delay = requeue_delay(options.ttl);
   if (has_hook_guardian || !options.command.empty()) {

@@ -43,6 +43,13 @@ constexpr Wording kWordings[] = {
     {Reason::better_absent, "better-absent", "it waits for a better candidate: "},
     {Reason::not_first, "not-first", "another candidate is ahead in the queue"},
     {Reason::own_position_stale, "own-position-stale", "it reads its position again"},
+    {Reason::not_on_roster, "not-on-roster",
+     "the last leader may still be in office in failsafe mode; make sure that it is down, and use "
+     "--force"},
+    {Reason::promised, "promised", "it may have promised the last leader not to lead yet"},
+    {Reason::release_awaited, "release-awaited",
+     "it waits until the other candidates' promises to the last leader have ended"},
+    {Reason::leader_returns, "leader-returns", "it passes the turn back to "},
     {Reason::position_awaited, "position-awaited", "it waits for the position of "},
     {Reason::history_awaited, "history-awaited", "it waits for the history that is known to "},
     {Reason::recovery_awaited, "recovery-awaited",

@@ -30,6 +30,9 @@ enum class Reason : std::uint8_t {
   behind,
   detaching,
   may_lack_writes,
+  // The last leader may be in office on promises, and nobody who would know is running. `--force`
+  // overrides this, too.
+  not_on_roster,
 
   // It has just come back, and waits for one TTL at most. Naming it in a hand-over ends the wait.
   better_absent,
@@ -42,10 +45,13 @@ enum class Reason : std::uint8_t {
   history_awaited,
   recovery_awaited,
   better_entering,
+  promised,
+  release_awaited,
 
   // It is first in the queue, and passes the turn on.
   hand_over,
   better_in_queue,
+  leader_returns,
 
   // A later release has stored a reason that this one does not know.
   unknown,

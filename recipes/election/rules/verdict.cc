@@ -36,6 +36,11 @@ bool is_last_leader(const Memory& memory, const Entry& entry) {
 
 // 1. Must the candidate stay out of the queue?
 
+bool is_forced(const Situation& at) {
+  const Signal* invitation = at.snapshot->invitation_for(at.own.key);
+  return invitation != nullptr && invitation->force && !CONCLAVE_PLANTED(ignores_force);
+}
+
 // Under --copies, a candidate leads only if it must have every acknowledged write.
 std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& holders) {
   if (at.memory.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
@@ -51,10 +56,7 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
 
 // Under a maximum lag, a candidate whose data may be too old does not lead, however long it waits.
 std::optional<Verdict> objection_to_data(const Situation& at) {
-  const Signal* invitation = at.snapshot->invitation_for(at.own.key);
-  const bool is_forced =
-      invitation != nullptr && invitation->force && !CONCLAVE_PLANTED(ignores_force);
-  if (!at.own.max_lag || is_forced) return std::nullopt;
+  if (!at.own.max_lag || is_forced(at)) return std::nullopt;
   const Term* last = at.memory.last_promoted();
   if (last != nullptr && last->is_disputed) return stay_out(Reason::disputed);
   std::optional<Holders> holders;
@@ -146,6 +148,9 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
     return stay_out(Reason::never_leads);
   }
   if (is_held_by_pause(*at.snapshot, at.memory, at.queue_key)) return stay_out(Reason::paused);
+  if (at.clearance.kind == Clearance::Kind::unlisted && !is_forced(at)) {
+    return stay_out(Reason::not_on_roster);
+  }
   if (std::optional<Verdict> objection = objection_to_data(at)) return objection;
   return objection_after_return(at);
 }
@@ -247,6 +252,24 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   return std::nullopt;
 }
 
+// In failsafe mode, the last leader may still be in office although its key is gone.
+std::optional<Verdict> wait_for_promises(const Situation& at) {
+  if (at.clearance.kind == Clearance::Kind::promised) {
+    return wait_for(Reason::promised, nullptr, at.clearance.until);
+  }
+  if (at.clearance.kind == Clearance::Kind::awaits_release)
+    return wait_for(Reason::release_awaited);
+  return std::nullopt;
+}
+
+// That leader, once it has entered the queue again behind the first. Null: none.
+const Place* returning_leader(const Snapshot& snapshot) {
+  for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
+    if (snapshot.queue[i].entry.value().carries_term) return &snapshot.queue[i];
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory,
@@ -288,6 +311,7 @@ const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::strin
 // A turn that was given is kept, so that changing ranks cannot pass it round for ever. But release
 // 0.2 gives the turn by rank alone, so the turn still goes on to a candidate that is in sync.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+  if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);
   const Place* better = better_than(snapshot, memory, ranking);
   if (better == nullptr || !snapshot.given || CONCLAVE_PLANTED(passes_given_turn)) return better;
@@ -305,6 +329,9 @@ Verdict decide(const Situation& situation) {
   }
 
   const bool chooses = at.stage == Stage::choosing;
+  if (const Place* leader = chooses ? returning_leader(*at.snapshot) : nullptr) {
+    return {Verdict::Kind::pass, Reason::leader_returns, leader->label()};
+  }
   if (std::optional<Verdict> wait = chooses ? reason_to_wait(at) : std::nullopt) return *wait;
 
   if (at.is_asked_to_pass) {
@@ -316,7 +343,7 @@ Verdict decide(const Situation& situation) {
   if (const Place* better = chooses ? better_in_queue(*at.snapshot, at.memory, at.own) : nullptr) {
     return {Verdict::Kind::pass, Reason::better_in_queue, better->label()};
   }
-  return {Verdict::Kind::lead};
+  return wait_for_promises(at).value_or(Verdict{Verdict::Kind::lead});
 }
 
 }  // namespace conclave::election

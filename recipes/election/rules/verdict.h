@@ -7,6 +7,7 @@
 #include <string>
 
 #include "conclave/base/clock.h"
+#include "conclave/election/failsafe/promise_keeper.h"
 #include "conclave/election/rules/reason.h"
 #include "conclave/election/standing/entries.h"
 
@@ -52,6 +53,7 @@ struct Situation {
   bool is_asked_to_pass = false;  // by a request for a hand-over that it can meet without a term
   bool is_behind = false;         // by more than its maximum lag
   bool position_moves = false;    // it has reported two different positions
+  Clearance clearance{};          // of the failsafe mode
   // The verdict to stay out that the last snapshot has led to. It holds until the next snapshot.
   std::optional<Verdict> last_objection{};
 

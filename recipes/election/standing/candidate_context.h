@@ -12,6 +12,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/election/failsafe/message.h"
 #include "conclave/election/standing/entries.h"
 #include "conclave/election/standing/role.h"
 #include "conclave/election/standing/snapshot_reader.h"
@@ -25,6 +26,13 @@ namespace conclave::election {
 struct Announcement {
   std::string key{};  // empty: none
   std::string value{};
+};
+
+// See failsafe/README.md.
+struct FailsafeConfig {
+  std::string address{};  // both as in FailsafeLink
+  std::string seed{};
+  Duration margin{};  // the session's
 };
 
 struct CandidateConfig {
@@ -67,6 +75,8 @@ struct CandidateConfig {
   bool has_guardian = false;  // the service takes Order::Kind::guard
   bool may_pause = false;     // the service takes Order::Kind::let_go
   bool never_leads = false;
+  bool has_command = false;                  // the leader runs a program that has the term's fence
+  std::optional<FailsafeConfig> failsafe{};  // CandidateCore sets it
   // With this the rank is a position that only grows.
   std::optional<std::int64_t> max_lag{};
   // The service acknowledges a write only when this many candidates have it; 0: that is not known.
@@ -101,6 +111,11 @@ struct ReadPosition {
 struct Remark {
   std::string text;
 };
+// Promises keep this leader in office until then, so its session is to stay open. It replaces the
+// last one.
+struct Vouch {
+  Instant until{};
+};
 // A fault that the candidate waits out.
 struct Trouble {
   Error error;
@@ -115,7 +130,7 @@ struct Finished {
 using CandidateAction =
     std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch, machine::StopWatch,
                  machine::SendGrant, machine::SendRevoke, OpenSession, CloseSession, Enter, Leave,
-                 Order, ReadPosition, Remark, Trouble, Finished>;
+                 Order, ReadPosition, Remark, Trouble, Finished, Datagram, Vouch>;
 
 // The pauses between two attempts at a session or a place in the queue.
 inline constexpr Duration kPauseAfterLoss = std::chrono::milliseconds(100);

@@ -16,18 +16,29 @@ CandidateConfig with_sessions(CandidateConfig config, bool opens_sessions) {
   return config;
 }
 
+CandidateConfig with_link(CandidateConfig config, const FailsafeLink* link, Duration margin) {
+  if (link != nullptr) config.failsafe = FailsafeConfig{link->address(), link->seed(), margin};
+  return config;
+}
+
 }  // namespace
 
 CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
-                             std::uint64_t seed)
+                             std::uint64_t seed, std::unique_ptr<FailsafeLink> link)
     : Driver(store),
       name_to_tidy_(config.remembers && !config.changing && !config.has_follow_hook ? config.name
                                                                                     : ""),
-      machine_(with_sessions(std::move(config), true)),
+      machine_(with_sessions(with_link(std::move(config), link.get(), sessions.margin), true)),
       sessions_(sessions),
-      random_(seed) {
+      random_(seed),
+      link_(std::move(link)) {
   // The machine revokes it, once the service is demoted.
   sessions_->leave_lost_lease = true;
+  // A candidate has to notice an outage well before the leader's deadline.
+  if (link_ &&
+      (sessions.renew_interval == Duration() || sessions.renew_interval > sessions.ttl / 10)) {
+    sessions_->renew_interval = sessions.ttl / 10;
+  }
 }
 
 CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config)
@@ -58,6 +69,13 @@ void CandidateCore::post(std::function<void(CandidateCore&)> call) {
 void CandidateCore::start(CandidateListener listener) {
   listener_ = std::move(listener);
   keep_alive();
+  if (link_) {
+    link_->start(executor(), machine::if_alive(*this, [this](const std::string& bytes) {
+                   if (stopped()) return;
+                   machine_.on_datagram(present(), bytes);
+                   run();
+                 }));
+  }
   machine_.on_timer(present());
   run();
 }
@@ -94,7 +112,7 @@ void CandidateCore::resign() {
 
 session::Moment CandidateCore::present() const {
   const bool valid = session_ && session_->valid();
-  return {executor().now(), valid ? session_->valid_until() : Instant{},
+  return {executor().now(), valid ? session_->renewed_until() : Instant{},
           executor().wall_clock_ms()};
 }
 
@@ -180,8 +198,14 @@ void CandidateCore::report(const Order& order) {
   listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
 }
 
+void CandidateCore::report(Vouch vouch) {
+  if (session_) session_->vouch(vouch.until);
+  listener_.vouched(vouch.until);
+}
+
 void CandidateCore::report(const Finished& finished) {
   stop();
+  link_.reset();
   on_turn_lost_.reset();
   turn_.reset();
   const auto tell = [told = std::exchange(listener_, {}).finished, finished] { told(finished); };

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "conclave/base/random.h"
+#include "conclave/election/failsafe/link.h"
 #include "conclave/election/standing/candidate_machine.h"
 #include "conclave/machine/driver.h"
 #include "conclave/session/session_core.h"
@@ -24,6 +25,7 @@ struct CandidateListener {
   std::function<void(const Error&)> trouble = [](const Error&) {};
   std::function<void(std::uint64_t serial)> read_position = [](std::uint64_t) {};
   std::function<void(const std::string& text)> remark = [](const std::string&) {};
+  std::function<void(Instant until)> vouched = [](Instant) {};  // see Vouch
 };
 
 // Runs a CandidateMachine with its sessions and turns. No call blocks.
@@ -32,9 +34,10 @@ struct CandidateListener {
 // until it has finished, so call quit() and answer each Order::Kind::lead with Report::demoted.
 class CandidateCore final : public machine::Driver<CandidateCore>, public session::SessionMember {
  public:
-  // Opens one session after the other. `seed` must never be the same for two candidates.
+  // Opens one session after the other. `seed` must never be the same for two candidates. A `link`
+  // turns the failsafe mode on, which needs CandidateConfig::remembers.
   CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
-                std::uint64_t seed);
+                std::uint64_t seed, std::unique_ptr<FailsafeLink> link = nullptr);
   // Ends with that session.
   CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config);
 
@@ -66,6 +69,8 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void report(ReadPosition read) { listener_.read_position(read.serial); }
   void report(const Remark& remark) { listener_.remark(remark.text); }
   void report(const Trouble& trouble) { listener_.trouble(trouble.error); }
+  void report(const Datagram& datagram) { link_->send(datagram); }
+  void report(Vouch vouch);
   void report(const Finished& finished);
 
   void on_opened(const Result<void>& opened);
@@ -83,6 +88,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   CandidateListener listener_;
   std::optional<session::SessionConfig> sessions_;  // nullopt: it opens none
   Random random_;
+  std::unique_ptr<FailsafeLink> link_;  // null: no failsafe mode
   std::shared_ptr<session::SessionCore> session_;
   std::uint64_t session_serial_ = 0;
   std::shared_ptr<session::Claim> turn_;

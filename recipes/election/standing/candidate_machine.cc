@@ -66,8 +66,12 @@ void CandidateMachine::advance(Moment moment) {
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
   prepare_hand_over();
   note_stop();
-  // The key of a lost session keeps the others back until the service has been demoted.
-  if (role_.has_stopped() || CONCLAVE_PLANTED(revokes_undemoted)) session_.end_former_sessions(now);
+  place_.set_carrying(carries_term());
+  // The key of a lost session keeps the others back until the service has been demoted, unless
+  // their promises do.
+  if (role_.has_stopped() || failsafe_.needs_no_lease() || CONCLAVE_PLANTED(revokes_undemoted)) {
+    session_.end_former_sessions(now);
+  }
   shorten_outage(now);
 
   // Wanting more of the election discards the snapshot, so no verdict rests on one that lacks it.
@@ -76,13 +80,14 @@ void CandidateMachine::advance(Moment moment) {
   note_wait(now, present);
   if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
+    failsafe_.drop_promises();
     role_.promote(place_.key(), place_.fence());
   }
 
   // A term may just have begun. A candidate follows only if it has not been promoted instead.
   take_stock(moment);
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot != nullptr && goes_on()) follow_or_detach(*snapshot);
+  if (snapshot != nullptr && goes_on()) follow_or_detach(now, *snapshot);
 
   // The writes come last, so that they describe the outcome of all steps above.
   write_to_store(now);
@@ -104,7 +109,7 @@ void CandidateMachine::shorten_outage(Instant now) {
   }
 }
 
-void CandidateMachine::follow_or_detach(const Snapshot& snapshot) {
+void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   const CandidateConfig& config = context_.config;
   const Memory& view = memory_.view();
   const Place* leader = role_.leader_to_follow(snapshot, view, place_.key());
@@ -117,6 +122,8 @@ void CandidateMachine::follow_or_detach(const Snapshot& snapshot) {
   const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
   const bool awaits_demotion = memory_.owes_demotion() && config.cleans_up;
   if (is_handed_over || awaits_demotion || position_.entry().is_detached) return;
+  // A leader that is in office on promises needs its replicas, and may get the next term.
+  if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
   role_.detach(view.terms.back().fence);
 }
 
@@ -144,6 +151,7 @@ void CandidateMachine::finish_if_due(Moment moment) {
 
 void CandidateMachine::take_stock(Moment moment) {
   memory_.update(moment);
+  failsafe_.advance(moment);
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     is_vacant_ = snapshot->acting_leader() == nullptr;
     is_drained_ = role_.entry().is_drained;
@@ -171,6 +179,7 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .is_asked_to_pass = place_.is_asked_to_pass(),
        .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
        .position_moves = position_.has_moved(),
+       .clearance = failsafe_.clearance(now),
        .last_objection = objection_,
        .now = now,
        .vacant_since = vacant_since_.value_or(now),
@@ -207,6 +216,7 @@ bool CandidateMachine::may_campaign() const {
 Entry CandidateMachine::entry() const {
   Entry entry = position_.entry();
   const PlaceState state = place_.state();
+  failsafe_.add_to(entry);
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.holds = pause_.kept_key();
   entry.wait_text = wait_text_;
@@ -278,10 +288,10 @@ void CandidateMachine::end_at_deadline(Instant now) {
 // The most urgent one.
 std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (role_.state() == RoleState::idle) return std::nullopt;
-  const bool holds = place_.state() == PlaceState::holding;
+  const bool holds = place_.state() == PlaceState::holding || carries_term();
   // A candidate that has given its key up has not lost it.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
-  if (!holds || session_.is_rolled_back()) return StopReason::lost;
+  if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
   // It was promoted in a wiped store, before the pause had been written back.
   const Term* paused = memory_.view().awaited_term();
   if (context_.config.remembers && paused != nullptr && paused->id != memory_.own_term()) {
@@ -289,11 +299,12 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   }
   const Term* own = memory_.view().find(memory_.own_term());
   if (own != nullptr && own->is_disputed) return StopReason::lost;
-  if (context_.is_out_of_time(moment)) return StopReason::out_of_time;
+  if (context_.is_out_of_time(failsafe_.with_promises(moment))) return StopReason::out_of_time;
   if (!role_.is_healthy() && !CONCLAVE_PLANTED(unhealthy_leader_stays))
     return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
-  if (role_.state() == RoleState::leading && place_.is_asked() && !awaits_preparation()) {
+  if (role_.state() == RoleState::leading && !carries_term() && place_.is_asked() &&
+      !awaits_preparation()) {
     return StopReason::hand_over;
   }
   return std::nullopt;
@@ -304,7 +315,7 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   const CandidateConfig& config = context_.config;
   // Following needs no session, and a store that is slow or full grants none.
   if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
-  if (config.preempts || config.max_lag) return Interest::entries;
+  if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
   // A leader that has to hand over must see when a successor is ready.
   if (is_drained_ && config.stays && place_.has_turn()) return Interest::entries;
   if (config.remembers && config.changing && is_vacant_) return Interest::entries;
@@ -442,6 +453,12 @@ void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
 
 void CandidateMachine::on_grant(Moment moment, const Result<Grant>& answer) {
   pause_.on_grant(moment.now, answer);
+  advance(moment);
+}
+
+void CandidateMachine::on_datagram(Moment moment, std::string_view bytes) {
+  if (finished_) return;
+  failsafe_.on_datagram(moment, bytes);
   advance(moment);
 }
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "conclave/election/failsafe/candidate_failsafe.h"
 #include "conclave/election/rules/verdict.h"
 #include "conclave/election/standing/candidate_context.h"
 #include "conclave/election/standing/candidate_memory.h"
@@ -15,8 +16,9 @@
 
 namespace conclave::election {
 
-// The machine of a candidate. It joins six parts: the session, the role of the service, the
-// memory of past terms, the position of the service's data, the place in the queue, and the pause.
+// The machine of a candidate. It joins seven parts: the session, the role of the service, the
+// memory of past terms, the position of the service's data, the place in the queue, the pause, and
+// the failsafe mode.
 // Each input goes to the part that it concerns. advance() then asks for the verdict
 // (rules/verdict.h), and lets all parts do whatever has become due.
 class CandidateMachine {
@@ -45,6 +47,7 @@ class CandidateMachine {
   void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
   void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
   void on_grant(Moment moment, const Result<Grant>& answer);
+  void on_datagram(Moment moment, std::string_view bytes);
   // A lease that was not revoked expires.
   void on_revoke(Moment, const Result<void>&) {}
   // Also starts it.
@@ -56,11 +59,12 @@ class CandidateMachine {
  private:
   void advance(Moment moment);
   void take_stock(Moment moment);
+  bool carries_term() const { return failsafe_.carries_term() && pause_.kept_key().empty(); }
   Verdict verdict(Instant now) const;
   void note_objection(Instant now);
   void note_wait(Instant now, const Verdict& verdict);
   void shorten_outage(Instant now);
-  void follow_or_detach(const Snapshot& snapshot);
+  void follow_or_detach(Instant now, const Snapshot& snapshot);
   bool may_campaign() const;
   void write_to_store(Instant now);
   void finish_if_due(Moment moment);
@@ -83,6 +87,7 @@ class CandidateMachine {
   CandidatePosition position_{context_, memory_, role_};
   CandidatePlace place_{context_, session_, memory_, position_, role_};
   CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
+  CandidateFailsafe failsafe_{context_, memory_, role_, place_};
   // Why the latest snapshot keeps a service out of the queue that could lead.
   std::optional<Verdict> objection_;
   bool is_vacant_ = true;    // nobody acted as leader in the latest snapshot

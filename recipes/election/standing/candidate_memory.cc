@@ -118,6 +118,10 @@ void CandidateMemory::on_promoted() {
   if (Term* own = view_.find(own_term_)) own->promoted = has_changed_ = true;
 }
 
+void CandidateMemory::on_re_elected() {
+  if (Term* own = view_.find(own_term_)) own->reason = kTermReElected;
+}
+
 void CandidateMemory::on_stopping(std::string reason) {
   if (own_term_ == 0 || !reason_.empty()) return;
   reason_ = std::move(reason);

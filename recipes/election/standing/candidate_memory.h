@@ -33,6 +33,8 @@ class CandidateMemory {
   void begin_term(session::Moment moment, const std::string& key, Fence fence, Rank position,
                   bool is_forced);
   void on_promoted();
+  // The own term is about to be continued by the next one, without a demotion.
+  void on_re_elected();
   // The first reason counts.
   void on_stopping(std::string reason);
   void on_demoted();

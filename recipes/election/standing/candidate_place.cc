@@ -38,7 +38,8 @@ bool CandidatePlace::is_asked() const {
 
 // A service that a pause has left promoted has to be demoted in a term before it hands over.
 bool CandidatePlace::is_asked_to_pass() const {
-  return is_asked() && !takes_back_ && !(state_ == State::resuming && is_lag_guarded());
+  return is_asked() && !takes_back_ && !carries_ &&
+         !(state_ == State::resuming && is_lag_guarded());
 }
 
 Situation::Stage CandidatePlace::stage() const {
@@ -63,7 +64,7 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
   const bool must_leave = !is_eligible && role_.has_stopped() && !keeps_place_for_now(verdict);
   switch (state_) {
     case State::out:
-      if (is_eligible && role_.has_stopped() && session_.may_enqueue() &&
+      if (is_eligible && (role_.has_stopped() || carries_) && session_.may_enqueue() &&
           context_.is_due_else_wake(moment.now, std::max(may_enter_at(), role_.rests_until()))) {
         enter();
       }
@@ -93,7 +94,14 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
   return false;
 }
 
+void CandidatePlace::set_carrying(bool carries) {
+  // The service is being demoted now, so it must not get the turn that this key waits for.
+  const bool has_ended = std::exchange(carries_, carries) && !carries;
+  if (has_ended && (state_ == State::waiting || state_ == State::deciding)) leave();
+}
+
 void CandidatePlace::on_session_opened(Instant now) {
+  if (carries_) return;
   // Half of the time until the deadline is left for the campaign.
   requeue_at_ = now + std::min(requeue_delay_, (deadline() - now) / 2);
 }
@@ -211,13 +219,17 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
     context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
   }
+  const bool carried = std::exchange(carries_, false);
+  if (carried) memory_.on_re_elected();
   memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
                      given.force);
   // Under a maximum lag the next choice depends on this term, so it is stored before it begins.
-  is_recording_ = !resumes && context_.config.max_lag && !memory_.is_stored();
+  is_recording_ = !resumes && !carried && context_.config.max_lag && !memory_.is_stored();
   if (is_recording_) return false;
   if (std::exchange(ends_unless_resumed_, false) || resumes) last_term_.reset();
-  if (!resumes) {
+  if (carried) {
+    ready_.key = key_;
+  } else if (!resumes) {
     ready_ = {.key = key_,
               .by_operator = given.by_operator,
               .round = given.round,

@@ -57,6 +57,9 @@ class CandidatePlace {
 
   // No former leader can be at work any more; see CandidateConfig::requeue_delay.
   void end_requeue_delay() { requeue_at_ = {}; }
+  // Whether the service is still promoted although its key is gone (failsafe/README.md). The
+  // candidate then enters the queue at once, and no choice is made when it gets the turn.
+  void set_carrying(bool carries);
 
   void on_session_opened(Instant now);
   void on_session_lost();
@@ -76,7 +79,7 @@ class CandidatePlace {
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
   // Whether its term goes on after a pause or a cancelled hand-over, without a new choice.
   bool resumes() const {
-    return state_ == State::resuming || (state_ == State::waiting && takes_back_);
+    return carries_ || state_ == State::resuming || (state_ == State::waiting && takes_back_);
   }
   // Whether its latest key is one that a pause has kept, and the promotion has not succeeded yet.
   bool takes_back() const {
@@ -134,6 +137,7 @@ class CandidatePlace {
   std::int64_t caught_up_request_ = 0;  // the revision of a request whose successor has all data
   Instant has_turn_since_{};
   bool takes_back_ = false;
+  bool carries_ = false;
   bool is_recording_ = false;         // it has chosen itself, and waits until its term is stored
   bool ends_unless_resumed_ = false;  // it does not stay, and its hand-over may be cancelled
 

@@ -78,14 +78,18 @@ Entry CandidateRole::entry(Entry entry) const {
 }
 
 void CandidateRole::promote(const std::string& key, Fence fence) {
-  CONCLAVE_CHECK(state_ == State::idle || CONCLAVE_PLANTED(stands_undemoted),
+  const bool continues = state_ == State::leading && context_.config.failsafe;
+  CONCLAVE_CHECK(state_ == State::idle || continues || CONCLAVE_PLANTED(stands_undemoted),
                  "a service is promoted only after its last demotion has succeeded");
   state_ = State::promoting;
   preparation_.forget();
   end_guard();
   following_.on_promotion();
-  context_.actions.emplace_back(
-      Order{.kind = Order::Kind::lead, .key = key, .value = context_.config.value, .fence = fence});
+  context_.actions.emplace_back(Order{.kind = Order::Kind::lead,
+                                      .key = key,
+                                      .value = context_.config.value,
+                                      .fence = fence,
+                                      .continues = continues});
 }
 
 void CandidateRole::prepare(std::int64_t request, const std::string& successor) {

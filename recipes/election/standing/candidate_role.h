@@ -36,7 +36,7 @@ class CandidateRole {
   void on_report(Instant now, Report report);
   void lift_penalty_if_due(Instant now);
 
-  // Only while idle.
+  // Only while idle, or while leading on promises.
   void promote(const std::string& key, Fence fence);
   // Orders the preparation for that hand-over, unless it has begun. Only while leading.
   void prepare(std::int64_t request, const std::string& successor);

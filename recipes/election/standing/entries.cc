@@ -73,7 +73,8 @@ Keys::Keys(std::string_view name)
       request(signals + "request"),
       given(signals + "given"),
       memory(signals + "memory"),
-      records(root + "m/") {}
+      records(root + "m/"),
+      roster(signals + "roster") {}
 
 std::string Keys::entry(LeaseId lease, std::uint32_t id) const {
   return entries + hex(static_cast<std::uint64_t>(lease)) + "-" + hex(id);
@@ -149,6 +150,10 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("copies", copies);
   codec.if_set("upstreams", upstreams);
   codec.if_set("detached", is_detached);
+  codec.if_set("failsafe", failsafe_address);
+  codec.if_set_unbounded("failsafe_run", failsafe_run);
+  codec.if_set_unbounded("released_roster", released_roster);
+  codec.if_set("carries_term", carries_term);
 }
 
 std::string Entry::encode() const {
@@ -249,6 +254,10 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     if (kv.key == keys.given) snapshot.given = signal_about(snapshot, kv);
     // The keys are sorted, so the request comes after the two above.
     if (kv.key == keys.request) take_request(snapshot, kv);
+    if (kv.key == keys.roster) {
+      snapshot.roster = Roster::decode(kv.value);
+      snapshot.roster_revision = kv.mod_revision;
+    }
     if (kv.key == keys.memory) {
       snapshot.memory = Memory::decode(kv.value);
       snapshot.memory_revision = kv.mod_revision;

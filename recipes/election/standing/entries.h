@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/election/failsafe/roster.h"
 #include "conclave/election/rules/reason.h"
 #include "conclave/election/service/notes.h"
 #include "conclave/election/standing/memory.h"
@@ -26,6 +27,7 @@ namespace conclave::election {
 //   +elect/<name>/s/given          the turn was passed or handed over: a Signal
 //   +elect/<name>/s/memory         the last terms and a pause, without a lease: a Memory
 //   +elect/<name>/s/drain/<candidate>   a rollout has drained its machine, without a lease: a Drain
+//   +elect/<name>/s/roster         whom the leader asks in failsafe mode, without a lease: a Roster
 //   +elect/<name>/m/<candidate>    a candidate's *record*: its last Entry, without a lease
 //
 // A request and a given turn have no lease, because a put on another's lease needs the rights to
@@ -50,7 +52,7 @@ struct Keys {
   // It is the same for all processes of a candidate, also if the cluster does not remember them.
   std::string drain(const Entry& entry) const;
   // The keys that outlast all candidates, apart from the records.
-  std::vector<std::string> lasting() const { return {memory, request, given}; }
+  std::vector<std::string> lasting() const { return {memory, request, given, roster}; }
 
   std::string queue;
   std::string root;
@@ -61,6 +63,7 @@ struct Keys {
   std::string given;
   std::string memory;
   std::string records;
+  std::string roster;
   std::string drains = signals + "drain/";
 };
 
@@ -120,6 +123,12 @@ struct Entry {
   std::vector<std::string> upstreams{};
   bool is_detached = false;  // its service acknowledges nothing to any leader
 
+  // Of the failsafe mode; see failsafe/README.md.
+  std::string failsafe_address{};  // empty: it lacks the mode
+  std::int64_t failsafe_run = 0;
+  std::int64_t released_roster = 0;  // it promises that roster's leader no more, and owes nothing
+  bool carries_term = false;         // its key has expired, and it is still in office on promises
+
   // Of the key from which it was read.
   std::string key{};
   std::int64_t revision = 0;
@@ -128,6 +137,7 @@ struct Entry {
 
   Rank current_rank() const { return is_outdated ? std::nullopt : rank; }
   bool has_lost_data() const { return !is_outdated && position < highest_position; }
+  Peer peer() const { return {candidate, failsafe_address, failsafe_run}; }
   void set_reason(Reason why, std::string_view other = {});
   bool waits_for_better() const { return is_wait_for_absent(reason); }
   bool is_held_by_max_lag() const { return is_about_data(reason); }
@@ -217,6 +227,8 @@ struct Snapshot {
   std::int64_t memory_revision = 0;        // 0: there is none
   std::map<std::string, Entry> records{};  // by Entry::candidate
   std::map<std::string, Drain> drains{};   // by the last part of the key
+  std::optional<Roster> roster{};
+  std::int64_t roster_revision = 0;  // of its key, whatever it says; 0: there is none
 
   // `queue_kvs`: the keys below "<name>/" by create revision. `own_kvs`: those below Keys::root.
   static Snapshot of(const Keys& keys, std::int64_t revision,

@@ -43,6 +43,8 @@ struct Term : TermRecord {
 // The reasons that others note when they find that a leader's key is gone.
 inline constexpr std::string_view kTermLost = "lost";
 inline constexpr std::string_view kTermUnknown = "unknown";
+// The leader has stayed in office on promises, and the next term is its own.
+inline constexpr std::string_view kTermReElected = "re-elected";
 
 struct Pause {
   std::int64_t since_ms = 0;

@@ -22,7 +22,7 @@ enum class StopReason : std::uint8_t {
 
 struct Order {
   enum class Kind : std::uint8_t {
-    lead,    // promote; it comes again only after Report::demoted or `let_go`
+    lead,    // promote; it comes again after Report::demoted or `let_go`, or with `continues`
     stop,    // demote; it comes again if the reason becomes more urgent
     follow,  // it replaces an earlier one that is still due
     // Nobody leads, or the election is paused. An attempt to follow is terminated, and the service
@@ -57,6 +57,9 @@ struct Order {
   Instant valid_until{};  // of `guard`; for the hook guardian, also of `lead`
   // Of `clean_up`. If it is false, a few failures end the order with Report::demotion_given_up.
   bool insists = true;
+  // Of `lead`: the service is promoted already, and gets a new term without a demotion. A service
+  // that has begun its demotion by itself ignores the order. One demotion ends both terms.
+  bool continues = false;
 };
 
 enum class Report : std::uint8_t {

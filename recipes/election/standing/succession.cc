@@ -41,6 +41,11 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
 bool has_followed(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
   if (!entry.must_follow || last == nullptr || entry.synced == last->id) return true;
+  // A leader that was elected again without a demotion has kept its followers.
+  for (const Term* term = last; term != memory.terms.data(); --term) {
+    if (term[-1].reason != kTermReElected || term[-1].candidate != last->candidate) break;
+    if (entry.synced == term[-1].id) return true;
+  }
   // It may have led that term with an earlier release, which has no candidate ids.
   return last->candidate.empty()
              ? last->leader == entry.process.label && last->host == entry.process.host

@@ -99,6 +99,56 @@ TEST_F(CandidateTest, AFinishedElectionKeepsKeysForEverOnlyIfTheyCouldDecideSome
   EXPECT_EQ(lasting_keys(), 0);
 }
 
+std::string free_address() {
+  return "127.0.0.1:" + std::to_string(test::free_port());
+}
+
+TEST_F(CandidateTest, InFailsafeModeALeaderOutlastsTheStoreAndItsLease) {
+  std::atomic<const Leadership*> latest = nullptr;
+  std::atomic<int> demotions = 0;
+  CandidateOptions options{.session = {.ttl = std::chrono::seconds(5)},
+                           .failsafe_address = free_address()};
+  options.on_leader = [&](const Leadership& term, const std::stop_token&) {
+    latest = &term;
+    return Result<void>();
+  };
+  options.on_demote = [&] {
+    ++demotions;
+    return Result<void>();
+  };
+  const Candidate a = stand("a", options);
+  ASSERT_TRUE(comes_to_lead(a));
+  options.failsafe_address = free_address();
+  const Candidate b = stand("b", options);
+  ASSERT_TRUE(wait_until([&] { return Election::status(store_, "db")->failsafe.value().is_on; }));
+  const QueueState queue = Election::list(store_, "db").value();
+
+  const Leadership* first = latest;
+  store_.set_away(true);
+  const Instant lease_ends_by = BootClock::now() + std::chrono::seconds(5);
+  ASSERT_TRUE(wait_until([&] { return BootClock::now() > lease_ends_by; }));
+  ASSERT_TRUE(a.leads());
+  EXPECT_TRUE(first->valid());
+
+  store_.executor().post([&] {
+    store_.set_away(false);
+    for (const Contender& contender : queue.contenders) {
+      store_.revoke(contender.lease, Instant::max(), [](const Result<void>&) {});
+    }
+  });
+  ASSERT_TRUE(wait_until([&] { return latest != first; }));
+  EXPECT_EQ(demotions, 0);
+  EXPECT_TRUE(a.leads());
+  EXPECT_GT(latest.load()->fence(), first->fence());
+}
+
+TEST_F(CandidateTest, RefusesAFailsafeAddressThatNobodyCouldUse) {
+  for (const char* address : {"7400", "127.0.0.1:0", "0.0.0.0:7400", "[::]:7400"}) {
+    EXPECT_EQ(Candidate::start(store_, "db", "a", {.failsafe_address = address}).error().code,
+              Errc::invalid_argument);
+  }
+}
+
 TEST(CandidateName, TellsCandidatesApartThatShareAValue) {
   election::Snapshot snapshot;
   for (const auto& [value, host] : {std::pair("vip", "web1"), std::pair("vip", "web2"),

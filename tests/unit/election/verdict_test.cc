@@ -55,6 +55,7 @@ struct Row {
   bool is_paused = false;
   bool is_first_term = false;
   std::optional<Signal> given{};  // how b got the turn
+  Clearance::Kind failsafe = Clearance::Kind::clear;
 };
 
 const std::vector<Row>& rows() {
@@ -86,6 +87,23 @@ const std::vector<Row>& rows() {
        .machines = {{"b", 990}},
        .verdict = "stay out: the election is paused",
        .is_paused = true},
+
+      // --failsafe
+      {.when = "b has promised a not to lead, and an operator forces it",
+       .machines = {{"b", 990}},
+       .verdict = "wait: it may have promised the last leader not to lead yet",
+       .given = Signal{.by_operator = true, .entry = "b", .force = true},
+       .failsafe = Clearance::Kind::promised},
+      {.when = "a did not ask b for promises, but c",
+       .machines = {{"b", 990}, {"c", 980}},
+       .verdict =
+           "wait: it waits until the other candidates' promises to the last leader have ended",
+       .failsafe = Clearance::Kind::awaits_release},
+      {.when = "all whom a asked are gone, and an operator forces b",
+       .machines = {{"b", 990}},
+       .verdict = "lead",
+       .given = Signal{.by_operator = true, .entry = "b", .force = true},
+       .failsafe = Clearance::Kind::unlisted},
 
       // --max-lag
       {"b is far behind, and there is no --max-lag", {{"b", 10}}, "lead"},
@@ -317,6 +335,7 @@ std::string verdict_of_b(const Row& row) {
        .queue_key = snapshot.find("b") != nullptr ? "b" : "",
        .is_behind = row.max_lag && !row.is_first_term &&
                     lag_of(own.position.value_or(0), kLastLeadersPosition) > row.max_lag,
+       .clearance = {row.failsafe},
        .now = Instant{} + row.waited});
   const char* const kinds[] = {"stay out: ", "wait: ", "pass: ", "lead"};
   return kinds[static_cast<int>(verdict.kind)] + verdict.sentence();

@@ -1,0 +1,165 @@
+#include "conclave/election/failsafe/candidate_failsafe.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/base/digest.h"
+
+namespace conclave::election {
+
+CandidateFailsafe::CandidateFailsafe(CandidateContext& context, const CandidateMemory& memory,
+                                     const CandidateRole& role, const CandidatePlace& place)
+    : context_(context), memory_(memory), role_(role), place_(place) {
+  if (const std::optional<FailsafeConfig>& config = context.config.failsafe) {
+    const auto run = static_cast<std::int64_t>(digest_of(derive_secret(config->seed, 0)) >> 1 | 1);
+    self_ = {context.candidate, config->address, run};
+  }
+}
+
+// Renewals are sent every tenth of the TTL, and an answer may take another tenth.
+Instant CandidateFailsafe::overdue_at(session::Moment moment) const {
+  const CandidateConfig& config = context_.config;
+  return moment.valid_until + config.failsafe.value().margin - config.ttl + config.ttl / 5;
+}
+
+void CandidateFailsafe::advance(session::Moment moment) {
+  if (!context_.config.failsafe) return;
+  if (!keeper_) keeper_.emplace(self_, moment.now);
+  if (const Snapshot* snapshot = context_.reader.snapshot()) {
+    keeper_->observe(*snapshot, memory_.view());
+  }
+  // The leader is on its own roster, and does not release it before its demotion.
+  const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
+  const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
+  released_roster_ = is_due ? roster : 0;
+  context_.wake_at(clearance(moment.now).until);
+  attend_term(moment);
+}
+
+void CandidateFailsafe::attend_term(session::Moment moment) {
+  if (role_.state() != CandidateRole::State::leading) {
+    end_seeking();
+    if (role_.has_stopped()) drop_promises();
+    return;
+  }
+  if (place_.state() != CandidatePlace::State::holding) {
+    // If the lease was being renewed, somebody has deleted the key in order to end the term.
+    if (seeker_) carries_ = needs_no_lease();
+    seeker_.reset();
+    const std::vector<Term>& terms = memory_.view().terms;
+    if (terms.empty() || terms.back().id != memory_.own_term()) carries_ = false;
+    return;
+  }
+  const CandidateConfig& config = context_.config;
+  const FailsafeConfig& failsafe = config.failsafe.value();
+  if (!seeker_) {
+    seeker_.emplace(Roster{.term = memory_.own_term(),
+                           .secret = derive_secret(failsafe.seed, ++promotions_),
+                           .ttl = std::chrono::floor<std::chrono::milliseconds>(config.ttl),
+                           .leader = self_},
+                    failsafe.margin, config.has_command);
+  }
+  renewed_until_ = std::max(renewed_until_, moment.valid_until);
+  is_overdue_ = context_.is_due_else_wake(moment.now, overdue_at(moment));
+  if (!is_overdue_ && std::exchange(rests_on_promises_, false)) {
+    context_.actions.emplace_back(Remark{"the lease is renewed again"});
+  }
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot != nullptr && snapshot->is_head(place_.key())) {
+    seeker_->observe(moment.now, *snapshot);
+    write_roster(moment, *snapshot);
+  }
+  ask_if_due(moment);
+}
+
+void CandidateFailsafe::end_seeking() {
+  const bool is_out_of_time = role_.stop_reason() == StopReason::out_of_time;
+  if (seeker_ && is_out_of_time && !role_.has_stopped()) {
+    const std::string peer = seeker_->weakest_peer();
+    context_.actions.emplace_back(
+        Remark{peer.empty() ? "the failsafe mode was off"
+                            : "the candidate at " + peer + " has given no promise in time"});
+  }
+  seeker_.reset();
+  carries_ = rests_on_promises_ = false;
+}
+
+void CandidateFailsafe::drop_promises() {
+  carries_ = false;
+  renewed_until_ = {};
+  if (std::exchange(promised_until_, {}) != Instant{}) context_.actions.emplace_back(Vouch{});
+}
+
+// The term is stored first, so that whoever reads the roster can also tell when it is over.
+void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& snapshot) {
+  if (is_overdue_ || !memory_.is_stored()) return;
+  // The answer does not matter: a watch brings the next snapshot if any write has succeeded.
+  if (snapshot.roster_revision == written_over_ &&
+      !context_.is_due_else_wake(moment.now, write_at_)) {
+    return;
+  }
+  const std::optional<Roster> roster = seeker_.value().take_roster_to_write(moment.valid_until);
+  if (!roster) return;
+  written_over_ = snapshot.roster_revision;
+  write_at_ = moment.now + kPauseAfterRefusal;
+  context_.wake_at(write_at_);
+  Txn txn;
+  txn.compares = {created_at(place_.key(), place_.fence().revision),
+                  modified_at(context_.keys.roster, written_over_)};
+  txn.success.emplace_back(Put{.key = context_.keys.roster, .value = roster->encode()});
+  context_.send(moment.now, std::move(txn));
+}
+
+// Datagrams may be lost and peers may refuse, so it asks many times before the deadline.
+void CandidateFailsafe::ask_if_due(session::Moment moment) {
+  using Kind = FailsafeMessage::Kind;
+  const Duration interval = context_.config.ttl / (is_overdue_ ? 20 : 4);
+  if (!context_.is_due_else_wake(moment.now, asked_at_ + interval)) return;
+  asked_at_ = moment.now;
+  context_.wake_at(asked_at_ + interval);
+  for (Datagram& one : seeker_.value().ask(moment.now, is_overdue_ ? Kind::request : Kind::probe)) {
+    context_.actions.emplace_back(std::move(one));
+  }
+}
+
+void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view bytes) {
+  if (!keeper_) return;
+  if (!seeker_) {
+    const bool reaches_cluster = moment.now < overdue_at(moment);
+    std::optional<Datagram> answer = keeper_->answer(moment.now, bytes, reaches_cluster);
+    if (answer) context_.actions.emplace_back(*std::move(answer));
+    return;
+  }
+  // A deadline that has passed never moves.
+  if (context_.is_out_of_time(with_promises(moment))) return;
+  seeker_->on_answer(moment.now, bytes);
+  if (seeker_->promised_until() <= promised_until_) return;
+  promised_until_ = seeker_->promised_until();
+  context_.actions.emplace_back(Vouch{promised_until_});
+  if (is_overdue_ && !std::exchange(rests_on_promises_, true)) {
+    context_.actions.emplace_back(
+        Remark{"the lease cannot be renewed; leading on the promises of the other candidates"});
+  }
+}
+
+session::Moment CandidateFailsafe::with_promises(session::Moment moment) const {
+  // A lease protects nothing while it has no key at the head of the queue.
+  moment.valid_until = carries_ ? promised_until_ : std::max(moment.valid_until, promised_until_);
+  return moment;
+}
+
+Clearance CandidateFailsafe::clearance(Instant now) const {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!keeper_ || snapshot == nullptr || carries_term()) return {};
+  return keeper_->clearance(now, *snapshot, memory_.view());
+}
+
+void CandidateFailsafe::add_to(Entry& entry) const {
+  entry.failsafe_address = self_.address;
+  entry.failsafe_run = self_.run;
+  entry.released_roster = released_roster_;
+  entry.carries_term = carries_term();
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "conclave/election/failsafe/promise_keeper.h"
+#include "conclave/election/failsafe/promise_seeker.h"
+#include "conclave/election/standing/candidate_context.h"
+#include "conclave/election/standing/candidate_memory.h"
+#include "conclave/election/standing/candidate_place.h"
+#include "conclave/election/standing/candidate_role.h"
+
+namespace conclave::election {
+
+// The part of a candidate's machine that runs the failsafe mode; see README.md. It decides when the
+// two sides speak, and what their promises mean for the candidate's own term. Without
+// CandidateConfig::failsafe it does nothing.
+class CandidateFailsafe {
+ public:
+  CandidateFailsafe(CandidateContext& context, const CandidateMemory& memory,
+                    const CandidateRole& role, const CandidatePlace& place);
+
+  // Call it after the memory has taken the newest snapshot, and before any verdict.
+  void advance(session::Moment moment);
+  void on_datagram(session::Moment moment, std::string_view bytes);
+  // A promotion begins, for which only the lease counts.
+  void drop_promises();
+
+  // `moment`, with the deadline of this candidate's term in place of the lease's.
+  session::Moment with_promises(session::Moment moment) const;
+  // Whether the service leads on promises that outlast its lease.
+  bool needs_no_lease() const {
+    return role_.state() == CandidateRole::State::leading && promised_until_ > renewed_until_;
+  }
+  // Whether the service stays promoted although the term's key is gone, and is to get a new term.
+  bool carries_term() const { return carries_ && role_.state() == CandidateRole::State::leading; }
+  Clearance clearance(Instant now) const;
+  void add_to(Entry& entry) const;
+
+ private:
+  // A renewal is overdue from this time on.
+  Instant overdue_at(session::Moment moment) const;
+  void attend_term(session::Moment moment);
+  void ask_if_due(session::Moment moment);
+  void write_roster(session::Moment moment, const Snapshot& snapshot);
+  void end_seeking();
+
+  CandidateContext& context_;
+  const CandidateMemory& memory_;
+  const CandidateRole& role_;
+  const CandidatePlace& place_;
+  Peer self_;
+
+  std::optional<PromiseKeeper> keeper_;  // from the first advance() on
+  std::int64_t released_roster_ = 0;
+
+  std::optional<PromiseSeeker> seeker_;  // while the service leads with a key
+  std::uint64_t promotions_ = 0;
+  Instant renewed_until_{};   // the latest validity of the lease that it has seen in this term
+  Instant promised_until_{};  // the deadline that promises have given this term
+  bool is_overdue_ = false;
+  bool rests_on_promises_ = false;  // and has said so in the log
+  bool carries_ = false;
+  Instant asked_at_{};
+  Instant write_at_{};
+  std::int64_t written_over_ = -1;  // the revision that the last write has compared
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,113 @@
+#include "conclave/election/failsafe/promise_keeper.h"
+
+#include <algorithm>
+
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+// Whether promises no longer keep that term's leader in office: it has been demoted, or another
+// term has been promoted, which may be the same leader's.
+bool is_out_of_office(const Memory& memory, TermId id) {
+  const Term* term = memory.find(id);
+  if (term == nullptr) return false;
+  const Term* last = memory.last_promoted();
+  return term->demoted || (last != nullptr && last > term);
+}
+
+// A term is stored before its roster, so a term that is not remembered is long over.
+bool may_be_in_office(const Memory& memory, TermId id) {
+  return memory.find(id) != nullptr && !is_out_of_office(memory, id);
+}
+
+bool has_turn(const Snapshot& snapshot, TermId id) {
+  return snapshot.head() != nullptr && snapshot.head()->term() == id;
+}
+
+bool is_released(const Snapshot& snapshot, const Roster& roster) {
+  return std::ranges::any_of(snapshot.records, [&](const auto& record) {
+    return record.second.released_roster == roster.id();
+  });
+}
+
+bool has_listed_process(const Snapshot& snapshot, const Roster& roster) {
+  return std::ranges::any_of(snapshot.running(),
+                             [&](const Entry* entry) { return roster.lists(entry->peer()); });
+}
+
+}  // namespace
+
+void PromiseKeeper::observe(const Snapshot& snapshot, const Memory& memory) {
+  const TermId stored = snapshot.roster ? snapshot.roster->term : 0;
+  if (roster_ && !roster_->peers.empty() && roster_->term != stored &&
+      may_be_in_office(memory, roster_->term) && !CONCLAVE_PLANTED(forgets_lost_roster)) {
+    lost_term_ = roster_->term;
+  }
+  if (lost_term_ == stored || !may_be_in_office(memory, lost_term_)) lost_term_ = 0;
+  roster_ = snapshot.roster;
+  if (roster_ && !has_turn(snapshot, roster_->term)) ended_roster_ = roster_->id();
+}
+
+std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view bytes,
+                                              bool reaches_cluster) {
+  using Kind = FailsafeMessage::Kind;
+  if (!roster_) return std::nullopt;
+  std::optional<FailsafeMessage> message = FailsafeMessage::open(bytes, roster_->secret);
+  if (!message || !message->is_question() || message->run != self_.run) return std::nullopt;
+  const bool is_known_leader = std::exchange(asking_roster_, roster_->id()) == roster_->id();
+  if (is_known_leader && message->asked_at <= last_asked_at_ &&
+      !CONCLAVE_PLANTED(answers_old_question)) {
+    return std::nullopt;
+  }
+  last_asked_at_ = message->asked_at;
+  const bool promises = message->kind == Kind::request &&
+                        (!reaches_cluster || CONCLAVE_PLANTED(promises_with_cluster)) &&
+                        (!has_seen_end() || CONCLAVE_PLANTED(promises_after_term));
+  if (promises) {
+    promised_term_ = roster_->term;
+    promised_until_ = now + roster_->ttl;
+  }
+  message->kind = promises ? Kind::promise : Kind::refusal;
+  return Datagram{roster_->leader.address, message->seal(roster_->secret)};
+}
+
+Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
+                                   const Memory& memory) const {
+  using Kind = Clearance::Kind;
+  // While that term has the turn, the queue keeps everybody else from leading.
+  const auto has_lost_turn = [&](TermId term) { return term != 0 && !has_turn(snapshot, term); };
+  if (now < promised_until_ && has_lost_turn(promised_term_) &&
+      !is_out_of_office(memory, promised_term_) && !CONCLAVE_PLANTED(breaks_promise)) {
+    return {Kind::promised, promised_until_};
+  }
+  if (has_lost_turn(lost_term_)) return {Kind::unlisted};
+  if (!roster_ || roster_->peers.empty() || !has_lost_turn(roster_->term) ||
+      !may_be_in_office(memory, roster_->term) || is_released(snapshot, *roster_)) {
+    return {};
+  }
+  if (roster_->lists(self_)) {
+    const Instant until = predecessor_promised_until();
+    return now < until ? Clearance{Kind::promised, until} : Clearance{};
+  }
+  if (CONCLAVE_PLANTED(unlisted_leads)) return {};
+  return {has_listed_process(snapshot, *roster_) ? Kind::awaits_release : Kind::unlisted};
+}
+
+std::int64_t PromiseKeeper::roster_to_release(const Memory& memory) const {
+  if (!roster_ || !has_seen_end() || roster_->peers.empty() || !roster_->lists(self_)) return 0;
+  return may_be_in_office(memory, roster_->term) ? roster_->id() : 0;
+}
+
+Instant PromiseKeeper::release_at() const {
+  if (CONCLAVE_PLANTED(releases_early)) return {};
+  return std::max(promised_until_, predecessor_promised_until());
+}
+
+// An earlier process of the leader may likewise have been given promises just before it ended.
+Instant PromiseKeeper::predecessor_promised_until() const {
+  if (!roster_ || CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
+  return started_at_ + roster_->ttl;
+}
+
+}  // namespace conclave::election

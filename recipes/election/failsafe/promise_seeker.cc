@@ -1,0 +1,121 @@
+#include "conclave/election/failsafe/promise_seeker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+// A candidate that would ignore the roster. One that is not running may only be cut off.
+std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) {
+  if (CONCLAVE_PLANTED(overlooks_missing_flag)) return std::nullopt;
+  for (const Place& place : snapshot.queue) {
+    if (!place.entry) return place.label();
+  }
+  for (const Entry* entry : snapshot.running()) {
+    if (entry->failsafe_address.empty()) return entry->process.label;
+  }
+  for (const auto& [candidate, record] : snapshot.records) {
+    if (record.failsafe_address.empty()) return record.process.label;
+  }
+  return std::nullopt;
+}
+
+// The entry of a process that was killed stays for a TTL, but its successor has written later.
+std::vector<Peer> running_peers(const Snapshot& snapshot, const Peer& leader) {
+  std::map<std::pair<std::string, std::string>, const Entry*> newest;
+  for (const Entry* entry : snapshot.running()) {
+    if (entry->failsafe_address.empty() || entry->peer().is_same_candidate(leader)) continue;
+    const Entry*& known = newest[{entry->failsafe_address, entry->candidate}];
+    if (known == nullptr || known->revision < entry->revision) known = entry;
+  }
+  std::vector<Peer> peers;
+  peers.reserve(newest.size());
+  for (const auto& [name, entry] : newest) peers.push_back(entry->peer());
+  return peers;
+}
+
+}  // namespace
+
+PromiseSeeker::PromiseSeeker(Roster blank, Duration margin, bool has_command)
+    : wanted_(std::move(blank)), margin_(margin), has_command_(has_command) {}
+
+void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
+  observed_at_ = now;
+  // Each write compares the revision, so no earlier write can succeed once that has changed.
+  if (std::exchange(stored_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
+    stored_ = snapshot.roster;
+    is_recorded_ = stored_ && stored_->secret == wanted_.secret && !stored_->peers.empty();
+    may_record_nobody_ = false;
+    const std::vector<Peer> peers = is_recorded_ ? stored_.value().peers : std::vector<Peer>();
+    std::erase_if(contacts_, [&](const auto& contact) {
+      return std::ranges::find(peers, contact.first, &Peer::run) == peers.end();
+    });
+    add_contacts(now, peers);
+  }
+  const std::optional<std::string> outsider = candidate_without_failsafe(snapshot);
+  wanted_.peers.clear();
+  if (!has_command_ && !outsider) wanted_.peers = running_peers(snapshot, wanted_.leader);
+  wanted_.subject = has_command_ ? "" : outsider.value_or("");
+  wanted_.fault = has_command_            ? FailsafeFault::has_command
+                  : outsider              ? FailsafeFault::lacks_flag
+                  : wanted_.peers.empty() ? FailsafeFault::alone
+                                          : FailsafeFault::none;
+  for (const Peer& peer : wanted_.peers) {
+    const auto contact = contacts_.find(peer.run);
+    if (contact == contacts_.end() || now < contact->second.heard_at + wanted_.ttl) continue;
+    wanted_.fault = FailsafeFault::silent;
+    wanted_.subject = peer.address;
+  }
+}
+
+std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until) {
+  if (stored_ == wanted_) return std::nullopt;
+  // A candidate that the new roster lists has promised nothing, and leads when the lease ends.
+  if (renewed_until < promised_until_ && !CONCLAVE_PLANTED(lists_beyond_lease)) return std::nullopt;
+  if (!CONCLAVE_PLANTED(asks_stored_roster_only)) {
+    add_contacts(observed_at_, wanted_.peers);
+    may_record_nobody_ = may_record_nobody_ || wanted_.peers.empty();
+  }
+  return wanted_;
+}
+
+void PromiseSeeker::add_contacts(Instant now, const std::vector<Peer>& peers) {
+  for (const Peer& peer : peers) contacts_.try_emplace(peer.run, Contact{peer.address, now});
+}
+
+std::vector<Datagram> PromiseSeeker::ask(Instant now, FailsafeMessage::Kind kind) {
+  std::vector<Datagram> questions;
+  if (!is_on()) return questions;
+  questions.reserve(contacts_.size());
+  for (const auto& [run, contact] : contacts_) {
+    questions.push_back({contact.address, FailsafeMessage{kind, run, now}.seal(wanted_.secret)});
+  }
+  return questions;
+}
+
+void PromiseSeeker::on_answer(Instant now, std::string_view bytes) {
+  const std::optional<FailsafeMessage> answer = FailsafeMessage::open(bytes, wanted_.secret);
+  if (!answer || answer->is_question() || !contacts_.contains(answer->run)) return;
+  Contact& contact = contacts_.at(answer->run);
+  const Instant asked_at = CONCLAVE_PLANTED(promise_from_receipt) ? now : answer->asked_at;
+  contact.heard_at = std::max(contact.heard_at, asked_at);
+  if (answer->kind != FailsafeMessage::Kind::promise || !is_on()) return;
+  contact.promised_at = std::max(contact.promised_at, asked_at);
+  Instant all_since = contact.promised_at;
+  for (const auto& [run, other] : contacts_) {
+    if (!CONCLAVE_PLANTED(one_promise_suffices)) all_since = std::min(all_since, other.promised_at);
+  }
+  if (all_since == Instant{}) return;
+  promised_until_ = std::max(promised_until_, all_since + wanted_.ttl - margin_);
+}
+
+std::string PromiseSeeker::weakest_peer() const {
+  if (!is_on()) return {};
+  const auto since = [](const auto& contact) { return contact.second.promised_at; };
+  return std::ranges::min_element(contacts_, {}, since)->second.address;
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,529 @@
+// The failsafe mode: random faults never bring two leaders, and an outage costs no term.
+
+#include <algorithm>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/standing/hand_over.h"
+#include "conclave/election/standing/pause.h"
+
+#include "tests/election_sim/failsafe_site.h"
+#include "tests/recipes_sim/recipe_process.h"
+#include "tests/recipes_sim/seeds.h"
+#include "tests/recipes_sim/store_faults.h"
+
+namespace conclave::sim {
+namespace {
+
+using namespace std::chrono_literals;
+using election::FailsafeFault;
+
+class RandomFailsafeRun final : public FailsafeSite {
+ public:
+  explicit RandomFailsafeRun(std::uint64_t seed)
+      : FailsafeSite(seed, 2 + static_cast<int>(seed % 3), 3s) {
+    const bool ttls_differ = world.chance(1, 5);
+    const bool has_max_lag = world.chance(1, 4);
+    for (FailsafeHost& host : hosts) {
+      if (ttls_differ) host.config.ttl = world.between(2s, 5s);
+      host.config.changing = has_max_lag;
+      if (has_max_lag) host.config.max_lag = 10;
+    }
+    // The cluster knows this one before the faults begin. Another may join at any time.
+    hosts.front().has_flag = !world.chance(1, 12);
+    if (hosts.size() > 2 && world.chance(1, 2)) {
+      hosts.back().starts_at = world.now() + world.between(2s, 25s);
+    }
+    for (int kind = 0; kind <= static_cast<int>(Fault::full); ++kind) {
+      if (kind == 0 || world.chance(1, 2)) faults_.push_back(static_cast<Fault>(kind));
+    }
+  }
+
+  SimReport run() {
+    tend_hosts();
+    advance(hosts.front().config.max_lag ? 6s : 1s);
+    const auto perhaps = [this](std::uint64_t most) {
+      return world.chance(1, 3) ? below(most) : 0;
+    };
+    link_faults = {perhaps(50), perhaps(60), perhaps(40), perhaps(100)};
+    failing_promotions = perhaps(30);
+    if (world.chance(1, 3)) set_weather(draw_weather(world));
+    repeat(100ms, 4s, [this] { befall(any_of(faults_), any_of(hosts)); });
+    advance(30s);
+    ending = true;
+    link_faults = {};
+    failing_promotions = 0;
+    set_weather({});
+    for (int i = 0; i < 90 && !failed() && !is_whole(); ++i) advance(1s);
+    if (!failed() && !is_whole()) fail("the site does not become whole again");
+    return report;
+  }
+
+ private:
+  enum class Fault : std::uint8_t {
+    split,
+    outage,
+    flapping,
+    cut,
+    cut_link,
+    restart,
+    kill,
+    crash,
+    quit,
+    freeze,
+    illness,
+    hand_over,
+    pause,
+    full,
+  };
+
+  void set_weather(const Weather& next) {
+    weather = next;
+    for (FailsafeHost& host : hosts) {
+      if (host.process != nullptr) host.process->client().set_weather(next);
+    }
+  }
+
+  bool is_whole() {
+    const FailsafeHost* acting = leader();
+    if (acting == nullptr || is_paused_ || !snapshot().is_head(acting->acts_on)) return false;
+    const bool all_follow = std::ranges::all_of(hosts, [&](const FailsafeHost& host) {
+      return &host == acting || host.follows == acting->acts_on;
+    });
+    const std::optional<election::Roster>& roster = snapshot().roster;
+    return all_follow &&
+           (!hosts.front().has_flag ||
+            (roster && roster->term == election::term_id(acting->acts_on) &&
+             roster->peers.size() == hosts.size() - 1 && roster->fault == FailsafeFault::none));
+  }
+
+  void befall(Fault fault, FailsafeHost& victim) {
+    const Duration length = world.between(500ms, 10s);
+    switch (fault) {
+      case Fault::split:
+        // Some come back to the store long before the others.
+        for (FailsafeHost& host : hosts) {
+          cut_from_store(host, world.chance(1, 2) ? length : world.between(0ms, length));
+        }
+        return;
+      case Fault::outage:
+        return world.chance(1, 2) ? restart_store(server, length) : server.go_away(length);
+      case Fault::flapping:
+        for (Duration at = 0s; at < length;) {
+          const Duration away = world.between(200ms, 2500ms);
+          world.after(at, [this, away] { server.go_away(away); });
+          at += away + world.between(1ms, 300ms);
+        }
+        return;
+      case Fault::cut:
+        return cut_from_store(victim, length);
+      case Fault::cut_link:
+        return cut_link(victim, any_of(hosts), length);
+      case Fault::hand_over:
+        return operate<election::HandOverMachine>(
+            election::HandOverConfig{.successor = victim.config.value});
+      case Fault::pause:
+        if (std::exchange(is_paused_, true)) return;
+        return operate<election::PauseMachine>(election::PauseConfig{}, [this, length](bool) {
+          world.after(length, [this] { resume(); });
+        });
+      case Fault::full:
+        return fill_store(server, length / 2);
+      default:
+        if (victim.process != nullptr) strike(fault, victim, length);
+    }
+  }
+
+  void strike(Fault fault, FailsafeHost& victim, Duration length) {
+    FailsafeProcess* process = victim.process;
+    if (fault == Fault::freeze) return process->freeze(length / 2);
+    if (fault == Fault::illness) {
+      process->set_healthy(false);
+      return world.after(length, [process] { process->set_healthy(true); });
+    }
+    victim.starts_at = world.now() + (fault == Fault::restart ? 0s : length);
+    if (fault == Fault::quit) return process->quit();
+    fault == Fault::crash ? process->crash() : process->kill();
+  }
+
+  // A request for the pause that has timed out may still arrive, so it resumes until none can.
+  void resume(int times = 2) {
+    operate<election::PauseMachine>(
+        election::PauseConfig{.resumes = true}, [this, times](bool succeeded) {
+          const int left = times - (succeeded ? 1 : 0);
+          if (left == 0) is_paused_ = false;
+          if (left > 0) world.after(succeeded ? 7s : 1s, [this, left] { resume(left); });
+        });
+  }
+
+  std::vector<Fault> faults_;
+  bool is_paused_ = false;
+};
+
+SimReport run_random_failsafe(std::uint64_t seed) {
+  return RandomFailsafeRun(seed).run();
+}
+
+TEST(FailsafeSimulation, HoldsUnderFaults) {
+  expect_no_violation(100, run_random_failsafe,
+                      {"terms carried over", "runs with a leader that has only promises"});
+}
+
+// The cases below find the other planted bugs, for which chance would need many seeds.
+TEST(FailsafeSimulation, FindsPlantedBugs) {
+  expect_bugs_found(400, run_random_failsafe,
+                    {{PLANTED_BUG(election, breaks_promise), "two leaders"},
+                     {PLANTED_BUG(election, unlisted_leads), "two leaders"}});
+}
+
+// Three candidates without faults, for longer than a TTL. host-0 leads.
+class CalmFailsafeSite final : public FailsafeSite {
+ public:
+  static constexpr Duration kTtl = 10s;
+
+  explicit CalmFailsafeSite(std::uint64_t seed, std::int64_t copies = 0)
+      : FailsafeSite(seed, 3, kTtl) {
+    hosts[1].starts_at = hosts[2].starts_at = world.now() + 1s;
+    for (FailsafeHost& host : hosts) {
+      host.config.changing = seed % 2 == 0 || copies != 0;
+      if (host.config.changing) host.config.max_lag = 0;
+      host.config.copies = copies;
+    }
+    tend_hosts();
+    advance(2 * kTtl + world.between(0s, kTtl));
+    if (leader() != &hosts[0]) hand_over_to(hosts[0], false);
+    advance(2s);
+    for (FailsafeHost& host : hosts) host.promotions = host.demotions = host.detachments = 0;
+  }
+
+  void expect(bool holds, const std::string& what) {
+    if (!holds) fail("not true: " + what);
+  }
+  void hand_over_to(const FailsafeHost& host, bool force) {
+    operate<election::HandOverMachine>(
+        election::HandOverConfig{.successor = host.config.value, .force = force});
+  }
+  void lose_for_good(FailsafeHost& host) {
+    host.starts_at = Instant::max();
+    host.process->crash();
+  }
+  void expect_followed() {
+    for (const FailsafeHost& host : hosts) {
+      expect(&host == &hosts[0] || host.follows == hosts[0].acts_on, "everybody follows");
+    }
+  }
+};
+
+void expect_failsafe_case(const std::function<void(CalmFailsafeSite&)>& play,
+                          const std::vector<PlantedBug>& bugs = {}) {
+  const SeedRun run = [&](std::uint64_t seed) {
+    CalmFailsafeSite site(seed);
+    play(site);
+    return site.report;
+  };
+  expect_no_violation(4, run, {});
+  expect_bugs_found(4, run, bugs);
+}
+
+TEST(FailsafeCase, NothingHappensIfTheLeaseOutlastsTheOutage) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    restart_store(site.server, 60s);
+    site.advance(90s);
+    site.expect(site.hosts[0].promotions + site.hosts[0].demotions == 0, "no hook runs");
+    site.expect(site.snapshot().is_head(site.hosts[0].acts_on), "it has its key");
+  });
+}
+
+TEST(FailsafeCase, ASlowAndLossyLinkSuffices) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    site.link_faults = {.lost = 5, .usual = 1200ms};
+    restart_store(site.server, 40s);
+    site.advance(60s);
+    site.expect(site.hosts[0].demotions == 0, "it is not demoted");
+  });
+}
+
+TEST(FailsafeCase, TheLeaderEntersAgainIfItsLeaseHasExpired) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    FailsafeHost& leader = site.hosts[0];
+    for (int outage = 1; outage <= 2; ++outage) {
+      const Fence before = leader.fence;
+      for (FailsafeHost& host : site.hosts) {
+        site.cut_from_store(host, 30s + site.world.between(0s, 2s));
+      }
+      site.advance(40s);
+      site.expect(leader.demotions == 0, "it is not demoted");
+      site.expect(leader.promotions == outage && leader.fence > before, "it has a new fence");
+      site.expect_followed();
+    }
+    site.hand_over_to(site.hosts[1], false);
+    site.advance(2s);
+    site.expect(site.leader() == &site.hosts[1], "no promise delays a hand-over");
+  });
+}
+
+TEST(FailsafeCase, TheLeaderEntersAgainIfTheOutageEndsWithAWipedStore) {
+  for (const bool has_same_id : {false, true}) {
+    expect_failsafe_case([has_same_id](CalmFailsafeSite& site) {
+      site.server.go_away(30s);
+      site.advance(29s);
+      site.has_lost_store = true;
+      wipe_store(site.server, has_same_id);
+      site.advance(30s);
+      site.expect(site.hosts[0].promotions == 1 && site.hosts[0].demotions == 0, "it goes on");
+      site.expect_followed();
+    });
+  }
+}
+
+TEST(FailsafeCase, UnderCopiesNobodyDetachesFromALeaderThatHasPromises) {
+  const SeedRun run = [](std::uint64_t seed) {
+    CalmFailsafeSite site(seed, 2);
+    site.cut_from_store(site.hosts[0], 32s);
+    site.server.go_away(30s);
+    site.advance(50s);
+    site.expect(site.hosts[0].promotions == 1 && site.hosts[0].demotions == 0, "it goes on");
+    site.expect(site.hosts[1].detachments + site.hosts[2].detachments == 0, "nobody detaches");
+    site.cut_from_store(site.hosts[0], 90s);
+    site.server.go_away(30s);
+    site.advance(50s);
+    site.expect(site.leader() != nullptr && site.leader()->detachments > 0,
+                "a replica detaches and leads once its promise has ended");
+    return site.report;
+  };
+  expect_no_violation(4, run, {});
+}
+
+TEST(FailsafeCase, AFollowerThatHasMissedTheNewTermStaysInSync) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    site.cut_from_store(site.hosts[0], 30s);
+    site.cut_from_store(site.hosts[1], 32s);
+    site.cut_from_store(site.hosts[2], 32s);
+    site.advance(31900ms);
+    site.expect(site.hosts[0].promotions == 1, "it has a new term");
+    site.lose_for_good(site.hosts[0]);
+    site.hosts[1].process->freeze(15s);
+    site.hosts[2].process->freeze(15s);
+    site.advance(45s);
+    site.expect(site.leader() != nullptr, "a follower leads");
+  });
+}
+
+TEST(FailsafeCase, ALeaderThatAloneIsCutOffFailsOverInTheUsualTime) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.link_faults.forged = 100;
+        site.cut_from_store(site.hosts[0], 60s);
+        site.advance(CalmFailsafeSite::kTtl + 2s);
+        site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
+      },
+      {{PLANTED_BUG(election, promises_with_cluster)},
+       {PLANTED_BUG(election, trusts_any_message), "without a promise"}});
+}
+
+TEST(FailsafeCase, TheLeaderIsDemotedIfOnePeerFallsSilent) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        restart_store(site.server, 60s);
+        site.advance(20s);
+        site.cut_link(site.hosts[2], site.hosts[0], 15s);
+        site.advance(CalmFailsafeSite::kTtl);
+        site.expect(site.leader() == nullptr, "it is demoted");
+        site.advance(25s);
+        site.expect(site.leader() == nullptr, "a deadline that has passed does not move");
+        site.advance(30s);
+        site.expect(site.leader() != nullptr, "somebody leads when the cluster is back");
+      },
+      {{PLANTED_BUG(election, one_promise_suffices)}});
+}
+
+TEST(FailsafeCase, ReplayedMessagesAchieveNothing) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.link_faults.replayed = 100;
+        site.server.go_away(60s);
+        site.advance(20s);
+        site.expect(site.leader() == &site.hosts[0], "the leader is in office");
+        site.lose_for_good(site.hosts[1]);
+        site.advance(20s);
+      },
+      {{PLANTED_BUG(election, answers_old_question), "replayed"},
+       {PLANTED_BUG(election, promise_from_receipt), "without a promise"}});
+}
+
+TEST(FailsafeCase, ANewProcessKeepsThePromiseOfItsPredecessor) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.cut_from_store(site.hosts[0], 60s);
+        site.cut_from_store(site.hosts[2], 60s);
+        site.cut_from_store(site.hosts[1], 30s);
+        site.advance(30s);
+        site.hosts[1].process->kill();
+        site.advance(25s);
+        site.expect(site.leader() == &site.hosts[1], "the new process leads in the end");
+      },
+      {{PLANTED_BUG(election, forgets_predecessors_promise), "two leaders"}});
+}
+
+TEST(FailsafeCase, ALeaderWhoseKeyWasDeletedGetsNoPromise) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.has_lost_store = true;
+        site.hosts[1].process->set_healthy(false);
+        site.hosts[2].process->set_healthy(false);
+        site.cut_from_store(site.hosts[0], 60s);
+        site.apply(Delete{.key = site.hosts[0].acts_on});
+        site.advance(500ms);
+        site.server.go_away(60s);
+        site.advance(CalmFailsafeSite::kTtl);
+        site.expect(site.leader() == nullptr, "it is demoted");
+      },
+      {{PLANTED_BUG(election, promises_after_term)}});
+}
+
+TEST(FailsafeCase, TheLeaderAlsoAsksWhomItMayJustHaveListed) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.cut_from_store(site.hosts[2], 20s);
+        site.advance(19s);
+        const Instant limit = site.world.now() + 20s;
+        while (site.snapshot().roster.value().peers.size() < 2 && site.world.step(limit)) {
+        }
+        site.cut_from_store(site.hosts[0], 60s);
+        site.cut_from_store(site.hosts[1], 60s);
+        site.advance(25s);
+        site.expect(site.leader() == &site.hosts[2], "the newly listed one leads");
+      },
+      {{PLANTED_BUG(election, asks_stored_roster_only)}});
+}
+
+TEST(FailsafeCase, AnUnlistedCandidateWaitsUntilThePromisesHaveEnded) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.hosts[1].process->set_healthy(false);
+        site.cut_from_store(site.hosts[2], 35s);
+        site.advance(20s);
+        site.cut_from_store(site.hosts[0], 90s);
+        site.cut_from_store(site.hosts[1], 30s);
+        site.advance(50s);
+        site.expect(site.leader() == &site.hosts[2], "the unlisted one leads in the end");
+      },
+      {{PLANTED_BUG(election, releases_early), "two leaders"}});
+}
+
+TEST(FailsafeCase, TheModeIsOffWhileAnAbsentCandidateLacksIt) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.hosts[2].has_flag = false;
+        site.hosts[2].process->quit();
+        site.advance(5s);
+        site.cut_from_store(site.hosts[2], 40s);
+        site.advance(20s);
+        site.cut_from_store(site.hosts[0], 60s);
+        site.cut_from_store(site.hosts[1], 60s);
+        site.advance(40s);
+      },
+      {{PLANTED_BUG(election, overlooks_missing_flag), "two leaders"}});
+}
+
+// The model of the store cannot take writes while it delays renewals, so this case has no store.
+TEST(FailsafeCase, TheRosterChangesOnlyWhileTheLeaseOutlastsThePromises) {
+  const SeedRun run = [](std::uint64_t) {
+    const Instant now{1h};
+    election::PromiseSeeker seeker({.term = 7, .secret = "secret", .ttl = 10s}, 1s, false);
+    election::Snapshot snapshot;
+    snapshot.ineligible.push_back({.failsafe_address = "b:1", .failsafe_run = 1});
+    seeker.observe(now, snapshot);
+    snapshot.roster = seeker.take_roster_to_write(now + 8s);
+    snapshot.roster_revision = 1;
+    snapshot.ineligible.push_back({.failsafe_address = "c:1", .failsafe_run = 2});
+    seeker.observe(now, snapshot);
+    const election::FailsafeMessage promise{election::FailsafeMessage::Kind::promise, 1, now};
+    seeker.on_answer(now, promise.seal("secret"));
+    SimReport report;
+    if (seeker.take_roster_to_write(now + 8s)) report.violations.emplace_back("it lists c early");
+    if (!seeker.take_roster_to_write(now + 9s)) report.violations.emplace_back("it never lists c");
+    return report;
+  };
+  expect_bugs_found(1, run, {{PLANTED_BUG(election, lists_beyond_lease), "early"}});
+}
+
+TEST(FailsafeCase, ForceDoesNotOverrideAPromise) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    site.cut_from_store(site.hosts[0], 60s);
+    site.server.go_away(30s);
+    site.advance(31s);
+    site.hand_over_to(site.hosts[1], true);
+    site.advance(3s);
+    site.expect(site.leader() == &site.hosts[0], "the leader is still in office");
+    site.advance(15s);
+    site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
+  });
+}
+
+TEST(FailsafeCase, AnUnlistedCandidateNeedsForceIfAllOthersAreGone) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    site.cut_from_store(site.hosts[2], 20s);
+    site.advance(19s);
+    site.lose_for_good(site.hosts[0]);
+    site.lose_for_good(site.hosts[1]);
+    site.advance(40s);
+    site.expect(site.leader() == nullptr, "nobody leads");
+    site.hand_over_to(site.hosts[2], true);
+    site.advance(3s);
+    site.expect(site.leader() == &site.hosts[2], "the forced one leads");
+  });
+}
+
+TEST(FailsafeCase, AnUnlistedCandidateLeadsOnTheWordOfAListedOne) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    site.hosts[1].process->set_healthy(false);
+    site.cut_from_store(site.hosts[2], 20s);
+    site.advance(15s);
+    site.lose_for_good(site.hosts[0]);
+    site.advance(30s);
+    site.expect(site.leader() == &site.hosts[2], "the unlisted one leads");
+  });
+}
+
+TEST(FailsafeCase, ACandidateRemembersARosterThatTheStoreHasLost) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        site.cut_from_store(site.hosts[2], 40s);
+        site.advance(20s);
+        site.cut_from_store(site.hosts[0], 60s);
+        site.cut_from_store(site.hosts[1], 60s);
+        site.advance(15s);
+        site.has_lost_store = true;
+        wipe_store(site.server, false);
+        site.advance(60s);
+        site.expect(site.hosts[0].demotions == 0, "the leader is not demoted");
+        site.expect_followed();
+      },
+      {{PLANTED_BUG(election, forgets_lost_roster), "two leaders"}});
+}
+
+TEST(FailsafeCase, TheRosterSaysWhyTheModeWouldFail) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    const auto expect_fault = [&](FailsafeFault fault, const std::string& subject) {
+      site.advance(2 * CalmFailsafeSite::kTtl);
+      const election::Roster roster = site.snapshot().roster.value();
+      site.expect(roster.fault == fault && roster.subject == subject,
+                  "the roster names " + subject);
+    };
+    site.cut_link(site.hosts[0], site.hosts[1], 2 * CalmFailsafeSite::kTtl);
+    expect_fault(FailsafeFault::silent, "host-1");
+    expect_fault(FailsafeFault::none, "");
+    site.lose_for_good(site.hosts[1]);
+    site.lose_for_good(site.hosts[2]);
+    expect_fault(FailsafeFault::alone, "");
+    site.hosts[2].has_flag = false;
+    site.hosts[2].starts_at = {};
+    expect_fault(FailsafeFault::lacks_flag, "host-2");
+  });
+}
+
+}  // namespace
+}  // namespace conclave::sim
