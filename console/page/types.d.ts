@@ -23,8 +23,13 @@ interface Contender extends Process {
   position: number; holds: boolean; shared: boolean; detached: boolean; key: string; fence: string; lease: string;
 }
 interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number })[] }
-interface Candidate extends Contender { value: string; takes_part: boolean; priority: string; condition: string }
-interface Term { value: string; fence: string; began_ms: number; ended_ms: number; reason: string; demoted: boolean; position: string }
+interface Candidate extends Contender {
+  value: string; takes_part: boolean; priority: string; last_position: string; lag: string; condition: string;
+}
+interface Term {
+  value: string; host: string; fence: string; began_ms: number; ended_ms: number; reason: string; demoted: boolean;
+  position: string;
+}
 interface Election extends Item {
   may: boolean; has_leader: boolean; paused: boolean; remembers: boolean; count: number; successor: string;
   candidates: Candidate[]; aside: Candidate[]; absent: Candidate[]; terms: Term[];

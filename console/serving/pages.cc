@@ -73,12 +73,16 @@ Json candidate_json(const ElectionStatus& status, const CandidateStatus& candida
   out["value"] = page_text(candidate.contender.value.substr(0, kCandidateValueBytesMax));
   out["takes_part"] = candidate.takes_part;
   out["priority"] = candidate.priority ? std::to_string(*candidate.priority) : "";
+  // "position" is the place in the queue.
+  out["last_position"] = candidate.position ? std::to_string(*candidate.position) : "";
+  out["lag"] = candidate.lag ? std::to_string(*candidate.lag) : "";
   out["condition"] = label_text(condition_text(status, candidate));
   return out;
 }
 
 Json term_json(const TermRecord& term) {
   return {{"value", page_text(term.leader)},
+          {"host", label_text(term.host)},
           {"fence", std::to_string(term.fence.revision)},
           {"began_ms", term.began_ms},
           {"ended_ms", term.ended_ms},

@@ -131,6 +131,19 @@ class Pages(Acting):
         self.sees("Is paused, so there is no failover")
         self.fits_narrow_screens()
 
+    def test_an_elections_positions_and_bars(self) -> None:
+        self.visit("elections")
+        for value, position in [("first", 1000), ("second", 700)]:
+            self.conclave("elect", "db", value, "--stay", "--priority-from", f"echo {position}")
+            self.sees(str(position), "tbody")
+            self.sees("Leader first")
+        self.sees("lag 300", "td[data-title=Position]")
+        self.do("elect", "db", "--step-down")
+        self.sees("hand-over", "tbody")
+        bars = "return [...document.querySelectorAll('.track i')].map((bar) => bar.getBoundingClientRect())"
+        self.until("two bars of which the first ends before the second begins",
+                   lambda: len(shown := self.browser.run(bars)) == 2 and shown[0]["right"] <= shown[1]["left"] + 0.5)
+
     def test_rollouts(self) -> None:
         def shown(*names: str) -> list[object]:
             state = self.item("rollouts", MARKUP)
