@@ -18,6 +18,7 @@ namespace conclave {
 namespace {
 
 constexpr std::int64_t kNamesPerPage = 5000;
+constexpr std::int64_t kValuesPerPage = 200;
 
 CandidateStatus candidate_status(Contender contender, const election::Entry& entry,
                                  const election::Memory& memory, std::int64_t since_ms) {
@@ -188,8 +189,9 @@ std::optional<std::string> election_of_lasting_record(const KeyValue& kv) {
 Result<std::set<std::string>> elections_among(
     Store& store, Get get,
     std::optional<std::string> (*name_of)(const KeyValue&) = election_of_any) {
-  get.keys_only = true;
-  get.limit = kNamesPerPage;
+  // A read of keys alone may leave out their leases.
+  get.keys_only = name_of == election_of_any;
+  get.limit = get.keys_only ? kNamesPerPage : kValuesPerPage;
   std::set<std::string> names;
   for (;;) {
     const Result<GetResult> page = session::read(store, get);

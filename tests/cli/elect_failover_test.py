@@ -105,6 +105,13 @@ class OnConclaved(Candidates):
         self.do("elect", "db", "--resume")
         self.serves("db", B)
 
+    def test_the_list_shows_only_the_finished_elections_that_keep_their_keys(self) -> None:
+        self.do("elect", "job", A, "--on-demote", "true", "--", "true")
+        self.do("elect", "data", A, "--priority-from", "echo 7", "--", "true")
+        self.assertEqual([one["name"] for one in self.shown("elect", "--list")["finished"]], ["data"])
+        self.do("elect", "data", "--forget", A)
+        self.assertNotIn("finished", self.shown("elect", "--list"))
+
     def test_step_down_and_history(self) -> None:
         self.replica(A, 1000)
         self.choose_first_leader()
