@@ -193,7 +193,8 @@ HostStep RolloutHostMachine::work() {
     }
   }
   const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty() &&
-                      !CONCLAVE_PLANTED(skips_drain);
+                      !CONCLAVE_PLANTED(skips_drain) &&
+                      !(CONCLAVE_PLANTED(resumes_unconfirmed) && !is_new);
   was_in_service_ = run_.may_undo_drain;
   if (runs_command && !drains) run_.begin_command(boot());
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
