@@ -5,7 +5,7 @@ file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standi
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
           failover_checker.cc failover_data_test.cc failover_sim_test.cc replica.cc
-          failover_copies_test.cc failover_waiting_test.cc synchronous_replication.cc
+          failover_copies_test.cc failover_drain_test.cc failover_waiting_test.cc synchronous_replication.cc
           failsafe_sim_test.cc failsafe_site.cc
           model_guardian.cc ${standing}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc

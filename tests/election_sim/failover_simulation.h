@@ -262,6 +262,13 @@ class FailoverSimulation final : public Simulation {
     advance(10s);
     return *refusal;
   }
+  void set_drained(const Replica& replica, bool is_drained) {
+    const std::string key = election::Keys(kElectionName)
+                                .drain({.process = {.label = replica.config.value,
+                                                    .host = replica.config.process.host}});
+    is_drained ? apply(Put{.key = key, .value = "host=" + replica.config.value + "\n"})
+               : apply(Delete{.key = key});
+  }
   void wipe() { lose_store(true); }
   // It leads as etcdctl does, once it is the head of the queue.
   void add_foreigner(Duration ttl) {
