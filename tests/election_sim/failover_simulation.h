@@ -136,12 +136,15 @@ class FailoverSimulation final : public Simulation {
   // Keeps the seed's weather and failing hooks, unless start_calm() follows.
   void use_copies(std::int64_t copies) {
     replication_.emplace(*this, replicas_, copies);
+    const bool loses_data = world.chance(1, 4);
     for (Replica& replica : replicas_) {
       replica.config.copies = copies;
       replica.config.max_lag = election::kAnyLag;
+      // If only such a replica has kept the last writes, nobody may lead without an operator.
+      if (loses_data) replica.config.never_leads = false;
     }
     // A loss of data needs a site that is whole, which the other incidents seldom leave.
-    if (world.chance(1, 4)) {
+    if (loses_data) {
       incidents_ = {Incident::stall, Incident::data_loss, Incident::data_loss, Incident::data_loss,
                     Incident::power_cut};
       return;
@@ -150,7 +153,7 @@ class FailoverSimulation final : public Simulation {
     for (const Incident kind :
          {Incident::illness, Incident::hand_over, Incident::step_down, Incident::maintenance,
           Incident::quit, Incident::cold_start, Incident::cut, Incident::restart, Incident::full,
-          Incident::power_cut, Incident::data_loss}) {
+          Incident::power_cut}) {
       if (world.chance(1, 2)) incidents_.push_back(kind);
     }
   }
