@@ -30,6 +30,12 @@ bool is_deletion(const Event& event) {
   return event.type == Event::Type::erase;
 }
 
+// A turn that enters with its own key adopts that key from a holder who still relies on it, such
+// as a paused leader. It must not remove the key because of a refusal, so it asks again.
+bool outlasts(const Error& error, const TurnConfig& config, const std::string& key) {
+  return is_transient(error.code) || (config.enters_with == key && error.code != Errc::not_found);
+}
+
 }  // namespace
 
 TurnMachine::TurnMachine(TurnConfig config)
@@ -76,7 +82,7 @@ void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
 void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
   if (!answer) {
     const Error& error = answer.error();
-    if (!is_transient(error.code)) {
+    if (!outlasts(error, config_, key())) {
       const bool lease_gone = error.code == Errc::not_found;
       spoilt_ = true;
       if (uncertain_ || error.code == Errc::resource_exhausted) remove_own_keys();
@@ -142,7 +148,7 @@ void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
 void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
   if (!answer) {
     // etcd 3.4 refuses all transactions while it is full, also those that only read.
-    if (is_transient(answer.error().code) || machine::is_store_full(answer.error()) ||
+    if (outlasts(answer.error(), config_, key()) || machine::is_store_full(answer.error()) ||
         phase_ == Phase::holding) {
       return retry(moment.now, answer.error());
     }

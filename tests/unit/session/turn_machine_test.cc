@@ -343,6 +343,22 @@ TEST_F(TurnMachineTest, AnEntryThatFoundNoSpaceIsRemovedAllTheSame) {
   EXPECT_TRUE(last<RemoveKey>());
 }
 
+TEST_F(TurnMachineTest, AnAdoptedKeyOutlastsARefusal) {
+  start();
+  TurnConfig config;
+  config.enters_with = machine_->key();
+  for (const Errc code : {Errc::resource_exhausted, Errc::permission_denied}) {
+    start(config);
+    answer(Error{code, "refused"});
+    EXPECT_FALSE(last<RemoveKey>());
+    EXPECT_FALSE(last<Ended>());
+    now_ += 5s;
+    machine_->on_timer(now());
+    collect();
+    EXPECT_TRUE(last<SendTxn>());
+  }
+}
+
 TEST_F(TurnMachineTest, ARefusalIsPassedOnAndALostLeaseIsALostSession) {
   start();
   answer(Error{Errc::permission_denied, "permission denied"});
