@@ -54,7 +54,8 @@ function termLanes(terms) {
 /** @param {Term} term @param {Term[]} terms */
 function termRow(term, terms) {
   const doubt = term.ended_ms > 0 && !term.demoted && "No finished demotion is recorded";
-  return [nameAmong(term, terms), term.fence, time(term.began_ms), time(term.ended_ms), stacked(term.reason, doubt), term.position];
+  const reason = stacked(term.reason, doubt);
+  return [nameAmong(term, terms), term.fence, time(term.began_ms), time(term.ended_ms), reason, term.position];
 }
 
 /** @param {Election} election */
