@@ -129,8 +129,8 @@ void check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines
     zones.insert(host.zone);
     const std::string meaning(other_meaning(host));
     if (meaning.empty() || !file.doubt_about_zones.empty()) continue;
-    file.doubt_about_zones =
-        about_zone(lines[i], host.zone, "looks like " + meaning + ", not a zone" + advice);
+    const std::string doubt = "looks like " + meaning + ", not a zone";
+    file.doubt_about_zones = about_zone(lines[i], host.zone, doubt + advice);
   }
   if (zones.size() != file.hosts.size() || !file.doubt_about_zones.empty()) return;
   const auto is_numbered = [](const HostsFile::Host& host) {

@@ -231,6 +231,7 @@ class EventReader {
 
   bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
     std::vector<KeyValue> timers;
+    timers.reserve(timers_.size());
     for (const auto& [key, kv] : timers_) timers.push_back(kv);
     const std::lock_guard lock(seen.mutex);
     seen.watch.observe(timers, now);

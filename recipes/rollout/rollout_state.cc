@@ -77,8 +77,8 @@ void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
 void take_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   const bool has_deadline = plan.deadline.count() != 0;
-  const bool are_due = wave_needs_rechecks(plan, snapshot.tally) && !snapshot.plan->aborted &&
-                       are_rechecks_due(snapshot, now_ms);
+  const bool are_due = wave_needs_rechecks(plan, snapshot.tally) &&
+                       !snapshot.plan.value().aborted && are_rechecks_due(snapshot, now_ms);
   const std::int64_t deadline_ms =
       snapshot.ended_ms + (plan.soak + (has_deadline ? plan.deadline : kUsualRecheckTime)).count();
   const bool are_late = has_deadline && snapshot.has_recheck_timer

@@ -45,7 +45,7 @@ bool MonitorAnswer::take_line(std::string_view line) {
     return false;
   }
   health = word == "ok" ? Health::ok : word == "fail" ? Health::fail : Health::check;
-  position = number ? std::optional<std::int64_t>(*number) : std::nullopt;
+  position = number;
   return true;
 }
 
@@ -62,6 +62,7 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
   const UniqueFd own_input(::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   const UniqueFd own_output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   if (!own_input.valid() || !own_output.valid()) return errno_error("cannot make a pipe", errno);
+  // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): the loop has opened both pipes
   ::dup2(questions.read_end.get(), STDIN_FILENO);
   ::dup2(answers.write_end.get(), STDOUT_FILENO);
   auto guarded = GuardedCommand::prepare(

@@ -136,7 +136,8 @@ Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
     std::erase_if(all.folders, [&](const HookFolder& earlier) {
       const std::string why = why_replaced(earlier, *folder);
       if (why.empty()) return false;
-      all.warnings.push_back("--hooks " + path + " replaces " + earlier.given + ", because " + why);
+      all.warnings.push_back("--hooks " + path + " replaces " + earlier.given + ", because ");
+      all.warnings.back() += why;
       return true;
     });
     all.folders.push_back(*std::move(folder));

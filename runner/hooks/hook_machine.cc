@@ -225,8 +225,8 @@ void HookMachine::advance(Instant now) {
   }
   if (!hook_) start_due_hook(now);
   if (hook_ && hook_->force == HookAction::Kind::start && has_come(now, hook_->limit)) {
-    hook_->has_timed_out = true;
-    force(*hook_, HookAction::Kind::terminate);
+    hook_.value().has_timed_out = true;
+    force(hook_.value(), HookAction::Kind::terminate);
   }
 }
 

@@ -47,8 +47,10 @@ std::string RolloutHostMachine::keep_former_name(Disk& disk, RolloutHostOptions&
     const bool was_host_name = (*run)->machine_id.starts_with(id + "-");
     if (!was_host_name || RolloutRun::files(disk, options.rollout, id).run_name() != file) continue;
     if (without_domain(id) != without_domain(request.id)) {
-      return id + " has not finished its run; if that is this host's former name, run this line " +
-             "once with --id " + id;
+      const std::string cause = id +
+                                " has not finished its run; if that is this host's former name, "
+                                "run this line once with --id ";
+      return cause + id;
     }
     request.id = id;
     request.machine = (*run)->machine_id;

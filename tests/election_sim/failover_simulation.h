@@ -396,7 +396,7 @@ class FailoverSimulation final : public Simulation {
 
   // The promise ends where all copies are destroyed, so the losses come one at a time.
   void lose_data(Replica& victim) {
-    if (in_maintenance_ || operations_ > 0 || !replication_->is_whole() ||
+    if (in_maintenance_ || operations_ > 0 || !replication_.value().is_whole() ||
         checker_.quiet_for() < 3s || snapshot().queue.size() + 1 < replicas_.size()) {
       return;
     }

@@ -406,7 +406,7 @@ Instance Agent::instance_of(const Service& service) const {
 }
 
 Agent::Change Agent::publish(Instant now, Service& service) {
-  const Instance instance = instance_of(service);
+  Instance instance = instance_of(service);
   const std::optional<Instance>& before = service.announced;
   Change change;
   if (before && (before->service != instance.service || before->id != instance.id)) {

@@ -48,6 +48,7 @@ Result<Value> parse_object(std::string_view text, int depth_max) {
 
 bool is_blank(const Value& value) {
   if (value.is_structured()) return std::all_of(value.begin(), value.end(), is_blank);
+  // NOLINTNEXTLINE(readability-container-size-empty): empty() is false for every JSON string
   return value.is_null() || value == "" || value == false || value == 0;
 }
 
