@@ -182,7 +182,7 @@ void note_ignored(const std::string& path, const std::vector<Argument>& argument
     }
   }
   if (ignored.empty()) return;
-  gatherer.note("only what stands in " + path +
+  gatherer.note("only what is set in " + path +
                 " counts, as with etcd; ignored: " + joined(ignored, ", "));
 }
 

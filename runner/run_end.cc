@@ -78,13 +78,13 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
   };
   if (end.cause == EndCause::abandoned && !handed_over.empty()) {
     return report(ExitStatus::lost,
-                  "handing over " + handed_over + "; " + command + " has been ended");
+                  "handing over " + handed_over + "; " + command + " was terminated");
   }
   const std::string fate = command + (!end.started       ? " was not started"
                                       : end.out_of_reach ? " runs on as another user"
-                                                         : " has been ended");
+                                                         : " was terminated");
   if (is_cut_off(end)) {
-    const std::string cause = lost.empty() ? "no answer from the store in time" : "lost " + lost;
+    const std::string cause = lost.empty() ? "no answer from the cluster in time" : "lost " + lost;
     return report(ExitStatus::lost, cause + "; " + fate);
   }
   if (end.cause == EndCause::abandoned) {

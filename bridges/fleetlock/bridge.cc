@@ -337,7 +337,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     const bool answers = read || read.error().reason == ErrorReason::missing_right;
     const std::string reason = answers ? "" : read.error().message;
     if (answers != std::exchange(answered, answers)) {
-      options.log.warn(answers ? "the store is back" : "gives no permits: " + reason);
+      options.log.warn(answers ? "the cluster is reachable again" : "gives no permits: " + reason);
     }
     server.post([&health, answers, reason] { health = {answers, reason}; });
   }

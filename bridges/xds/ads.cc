@@ -457,7 +457,7 @@ void Ads::close(StreamId id) {
 
 void Ads::end(StreamId id, Error why) {
   if (!streams_.contains(id)) return;
-  warn(streams_.at(id), "is ended: " + why.message);
+  warn(streams_.at(id), "is disconnected: " + why.message);
   close(id);
   ++counts_.ended;
   ended_.emplace_back(id, std::move(why));

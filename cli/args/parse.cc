@@ -285,7 +285,7 @@ class Parser {
     } catch (const options::unknown_option& error) {
       std::string hint;
       if (arguments_.verb != nullptr && arguments_.verb->takes_command) {
-        hint = " (flags of the command stand after --)";
+        hint = " (flags of the command go after --)";
       }
       if (arguments_.verb == nullptr) flags_.push_back({.name = "version"});
       // The value is cut off: it may be a password.
@@ -465,7 +465,7 @@ class Parser {
       }
       arguments_.command.insert(arguments_.command.end(), after_dashes_.begin(),
                                 after_dashes_.end());
-      if (has_dashes_ && after_dashes_.empty()) return wrong("no command stands after --");
+      if (has_dashes_ && after_dashes_.empty()) return wrong("no command follows --");
     } else {
       operands.insert(operands.end(), after_dashes_.begin(), after_dashes_.end());
     }

@@ -16,7 +16,8 @@ using namespace etcdserverpb;  // NOLINT: a file of calls with this package's me
 Error with_advice(Error error) {
   if (error.reason == ErrorReason::cluster_unhealthy) {
     error.message +=
-        ": a member is away, or has been connected to the others for less than 5 s; see conclave "
+        ": a member is unreachable, or has been connected to the others for less than 5 s; see "
+        "conclave "
         "endpoint health --cluster";
   } else if (error.reason == ErrorReason::quorum_at_risk) {
     error.message += ": without it, the cluster would lose its quorum";

@@ -26,7 +26,7 @@ Result<std::string> source(Client& client, const std::vector<std::string>& endpo
     if (read) return endpoint;
     last = read.error();
   }
-  last.message = "no endpoint has a quorum behind it (" + last.message +
+  last.message = "no endpoint is in contact with a majority (" + last.message +
                  "); to save what one member has, name it alone with --endpoints";
   return last;
 }
@@ -50,7 +50,7 @@ Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile
       // The timeout applies to each chunk, not to the whole call. If it expires, the server has
       // stopped responding.
       if (error.code == Errc::timed_out) {
-        error = {Errc::unavailable, "the store has not answered within --command-timeout"};
+        error = {Errc::unavailable, "the cluster has not answered within --command-timeout"};
       }
       return file.size() == 0 ? error : broken_off(std::move(error));
     }

@@ -86,7 +86,7 @@ Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const WatchF
   const auto read = client.get(Get{.key = flags.request.key, .count_only = true},
                                {.timeout = std::chrono::milliseconds(100)});
   if (!read) return read.error();
-  return Error{Errc::timed_out, "the store has not confirmed the watch within --command-timeout"};
+  return Error{Errc::timed_out, "the cluster has not confirmed the watch within --command-timeout"};
 }
 
 // Prints the events and runs the handler, if not null, for each. Returns the exit status if the

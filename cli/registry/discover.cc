@@ -94,7 +94,8 @@ int run_discover(const Arguments& arguments) {
   }
   if (shows_one_service && view->service(service)->instances().empty()) {
     return fail({Errc::not_found,
-                 "nobody offers " + service + printable(selector_text(options.selector)) +
+                 "no instance is registered for " + service +
+                     printable(selector_text(options.selector)) +
                      (missing.empty() ? "" : ", except for " + registry::missing_text(missing))});
   }
   OutageReport outages;

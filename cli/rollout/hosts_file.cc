@@ -172,7 +172,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
     if (!header) return header.error();
     std::optional<HostsLayout>& layout = *header;
     if (layout && first_name_line != 0) {
-      return wrong_hosts_line(first_name_line, "this line stands above the header in line " +
+      return wrong_hosts_line(first_name_line, "this line is above the header in line " +
                                                    std::to_string(number) +
                                                    "; move it down, or begin it with #");
     }

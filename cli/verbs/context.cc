@@ -172,7 +172,7 @@ void set_login(const Arguments& arguments, const std::string& prefix, ClientOpti
                                  ? "restart with the current password"
                                  : "write the current password into " + options.password_file;
   options.on_login_refused = [user = printable(options.user), remedy](const Error& error) {
-    say("the store refuses the login of " + user + " (" + error.message + "); " + remedy);
+    say("the cluster refuses the login of " + user + " (" + error.message + "); " + remedy);
   };
 }
 

@@ -29,7 +29,7 @@ constexpr Duration kTimeForAnswer = milliseconds(250);
 constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
 
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
-constexpr char kSilence[] = "the store has not answered in time";
+constexpr char kSilence[] = "the cluster has not answered in time";
 
 // Whether the call's deadline has passed, as the transport reports it and not the store.
 bool is_silence(const CallStatus& status) {

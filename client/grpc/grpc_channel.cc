@@ -67,7 +67,7 @@ std::string suspicion_without_tls(std::string_view failure) {
   const bool is_closed =
       failure.ends_with("Socket closed") || failure.ends_with("Connection reset by peer");
   return is_closed && failure.starts_with("failed to connect")
-             ? "if the store uses TLS, write https://"
+             ? "if the server uses TLS, write https://"
              : "";
 }
 

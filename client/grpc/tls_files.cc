@@ -160,11 +160,11 @@ bool TlsFiles::refresh() {
 std::string TlsFiles::suspicion(std::string_view failure) const {
   if (problem_) return problem_->message;
   if (failure.ends_with("certificate verify failed")) {
-    return "the store's certificate has expired, or is from no authority in " +
+    return "the server's certificate has expired, or is from no authority in " +
            (options_.ca_file.empty() ? "this system's list" : options_.ca_file);
   }
   if (failure.ends_with("alert handshake failure") || failure.ends_with("wrong curve")) {
-    return "the store may want a client certificate, or be limited to TLS 1.2 with a curve or "
+    return "the server may want a client certificate, or be limited to TLS 1.2 with a curve or "
            "cipher "
            "that this client does not offer: allow TLS 1.3 there, or give it an RSA or P-256 key";
   }
@@ -173,14 +173,14 @@ std::string TlsFiles::suspicion(std::string_view failure) const {
   const bool is_closed = failure.ends_with("Endpoint read failed") ||
                          failure.ends_with("Connection reset by peer") ||
                          failure.ends_with("Socket closed") || failure.ends_with("Broken pipe");
-  if (!certificate) return is_closed ? "the store may want a client certificate" : "";
+  if (!certificate) return is_closed ? "the server may want a client certificate" : "";
   if (const std::string fault = time_fault(texts_.certificate); !fault.empty()) {
     return "the certificate " + options_.cert_file + " " + fault;
   }
   if ((X509_get_extended_key_usage(certificate.get()) & (XKU_ANYEKU | XKU_SSL_CLIENT)) == 0) {
     return "the certificate " + options_.cert_file + " is not for clients: it lacks clientAuth";
   }
-  return is_closed ? "the store may have refused the certificate " + options_.cert_file : "";
+  return is_closed ? "the server may have refused the certificate " + options_.cert_file : "";
 }
 
 }  // namespace conclave::client

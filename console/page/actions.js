@@ -94,7 +94,7 @@ function ask(question) {
 export function actionButton(may, question) {
   if (!state.frame || state.frame.refusal) return null;
   const hindrance = !may ? "Your user has no right to do this"
-    : state.frame.trouble || state.offline ? "Not while the store is out of reach" : "";
+    : state.frame.trouble || state.offline ? "Not while the cluster is unreachable" : "";
   return h("button", {
     type: "button", disabled: hindrance !== "", title: hindrance || question.title, onclick: () => ask(question),
   }, question.verb);

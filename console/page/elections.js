@@ -24,8 +24,8 @@ function candidateRow(election, one) {
   const head = election.candidates[0];
   const leads = one === head && election.has_leader;
   const role = leads ? badge("leader") : one === head ? badge("starting", "Promoting")
-    : one.position > 0 ? badge("waiting", "Stands by")
-      : badge("skipped", election.absent.includes(one) ? "Absent" : "Not standing");
+    : one.position > 0 ? badge("waiting", "Standby")
+      : badge("skipped", election.absent.includes(one) ? "Absent" : "Not campaigning");
   return [
     role,
     stacked(one.value, one.condition),

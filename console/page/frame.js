@@ -64,7 +64,7 @@ function outage() {
   const { frame, offline } = state;
   if (!offline && !frame?.trouble) return null;
   return h(".outage", { role: "alert" }, icon("warn"), h("", null,
-    h("b", null, offline ? "The console is out of reach" : "The store does not answer"),
+    h("b", null, offline ? "The console is unreachable" : "The cluster does not answer"),
     h("p", null, frame?.loaded && "This is the last known state. ", "The page goes on by itself when it is back."),
     h("p.remark", null, offline ? capital(offline) : frame?.trouble)),
   !offline && h("span", { "aria-hidden": "true" }, since(frame?.trouble_since_ms ?? 0)));

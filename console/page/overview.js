@@ -26,7 +26,7 @@ function attention(page, problems) {
     problems > 0
       ? h("header", null, h("h2", null, "Needs attention", h("span.count", null, number(problems))))
       : h("header.calm", null, h("span.sign", { class: isStale ? "warn" : "good" }, icon(isStale ? "info" : "good")),
-        h("h2", null, isStale ? "Nothing needed attention when the store last answered" : calm)),
+        h("h2", null, isStale ? "Nothing needed attention when the cluster last answered" : calm)),
     page.findings.map(findingRow),
     more(page.findings.length, page.total));
 }

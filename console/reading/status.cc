@@ -186,7 +186,7 @@ Result<std::vector<std::string>> read_item_names(Client client, const summary::R
   std::thread reading(std::move(task));
   if (names.wait_for(timeout) == std::future_status::timeout) {
     reading.detach();
-    return Error{Errc::timed_out, "the store does not answer"};
+    return Error{Errc::timed_out, "the cluster does not answer"};
   }
   reading.join();
   return names.get();

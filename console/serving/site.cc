@@ -54,7 +54,7 @@ http::Response error_answer(const Error& error) {
     case Errc::permission_denied:
       return http::text_response(403, error.message);
     case Errc::unavailable:
-      return http::text_response(503, "the store does not answer: " + error.message);
+      return http::text_response(503, "the cluster does not answer: " + error.message);
     case Errc::timed_out:
     case Errc::cancelled:
     case Errc::unknown_outcome:
@@ -439,7 +439,7 @@ class Site {
   http::Response health() const {
     // It serves its last view, so a balancer should not take it out while the store is unreachable.
     const std::string reason = anonymous_->informer.with_model([](const Model& model) {
-      return model.error() && !model.needs_login ? "the store does not answer" : "";
+      return model.error() && !model.needs_login ? "the cluster does not answer" : "";
     });
     return answer_of(200, {{"health", "true"}, {"reason", reason}});
   }

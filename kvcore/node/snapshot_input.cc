@@ -81,10 +81,10 @@ Result<void> SnapshotInput::prepare(Use use) {
   // Our format begins with the kind of its head.
   if (!is_of_etcd && !beginning_.empty() && beginning_.front() != '\1') {
     if (beginning_.size() < kBeginningBytes) {
-      return Error{Errc::corrupt, "this is no snapshot, or it is damaged: it ends at byte " +
+      return Error{Errc::corrupt, "this is not a snapshot, or it is damaged: it ends at byte " +
                                       std::to_string(beginning_.size())};
     }
-    return Error{Errc::corrupt, "this is no snapshot, or it is damaged at byte 0 to 19"};
+    return Error{Errc::corrupt, "this is not a snapshot, or it is damaged at byte 0 to 19"};
   }
   if (!size_ && (is_of_etcd || use == Use::feed_twice)) {
     if (Result<void> copied = copy_to_temporary_file(); !copied) return copied;

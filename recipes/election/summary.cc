@@ -280,7 +280,7 @@ std::string vacancy_text(const ElectionStatus& status) {
   const CandidateList held = running_with(status, is_held);
   if (held.empty() && !status.max_lag && !is_awaited(status)) {
     return status.aside.empty() ? "there is no candidate"
-                                : "no candidate is fit to stand" + causes_text(status);
+                                : "no candidate is ready to lead" + causes_text(status);
   }
   std::vector<std::string> missing;
   for (const auto* group : {&status.absent, &status.aside}) {
@@ -301,7 +301,7 @@ std::string vacancy_text(const ElectionStatus& status) {
   }
   if (!missing.empty()) parts.push_back("missing: " + joined(missing, ", "));
   for (const CandidateStatus* one : held) parts.push_back("waiting: " + described(status, *one));
-  return parts.empty() ? "no candidate is fit to stand" : joined(parts, "; ");
+  return parts.empty() ? "no candidate is ready to lead" : joined(parts, "; ");
 }
 
 summary::Summary summarize(ElectionRecord election) {
@@ -315,7 +315,7 @@ summary::Summary summarize(ElectionRecord election) {
     out.line = {"led by ", summary::Name{leader_name(status)},
                 summary::Age{leader.age ? election.terms.back().began_ms : 0},
                 summary::Count{std::ssize(status.candidates) - 1, "standing by"},
-                summary::Count{std::ssize(status.aside), "not standing"}};
+                summary::Count{std::ssize(status.aside), "not campaigning"}};
     out.fields = {{"leader", leader.value}, {"fence", leader.fence.revision}};
   } else {
     out.line = {"no leader"};

@@ -162,7 +162,7 @@ Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::s
   if (!state.view) {
     if (stop.stop_requested()) return Error{Errc::cancelled, "opening the directory was cancelled"};
     CONCLAVE_CHECK(!told || state.problem, "a live directory has a view");
-    Error error = state.problem.value_or(Error{Errc::timed_out, "no answer from the store"});
+    Error error = state.problem.value_or(Error{Errc::timed_out, "no answer from the cluster"});
     error.message += no_copy;
     return error;
   }

@@ -91,7 +91,7 @@ Result<void> RegistrationCore::wait(const std::stop_token& stop, std::optional<I
     if (stop.stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
     const std::string why = standing_.problem ? ": " + standing_.problem->message : "";
     return Error{Errc::timed_out,
-                 (was_registered_ ? "the store does not confirm " + name
+                 (was_registered_ ? "the cluster does not confirm " + name
                                   : "the store does not have " + name + " yet") +
                      why,
                  standing_.problem ? standing_.problem->reason : ErrorReason::none};
@@ -111,9 +111,9 @@ Result<void> RegistrationCore::wait_withdrawn(Instant deadline) {
   });
   if (told) return {};
   const std::string why =
-      standing_.problem ? standing_.problem->message : "no answer from the store";
-  return Error{Errc::timed_out,
-               why + "; " + instance_.service + "/" + instance_.id + " ends with its lease"};
+      standing_.problem ? standing_.problem->message : "no answer from the cluster";
+  return Error{Errc::timed_out, why + "; " + instance_.service + "/" + instance_.id +
+                                    " is removed when its lease expires"};
 }
 
 }  // namespace conclave::registry

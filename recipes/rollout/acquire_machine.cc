@@ -461,7 +461,7 @@ void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
 
 Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
   if (pending_ == Request::admission || attempt_.is_in_doubt) {
-    return Error{Errc::unknown_outcome, "the store has not answered, so " + request_.id +
+    return Error{Errc::unknown_outcome, "the cluster has not answered, so " + request_.id +
                                             " may hold a permit of " + keys_.name + ": ask again"};
   }
   if (giving_up_ && giving_up_->is_cancelled)
@@ -472,7 +472,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
   if (refusal_) return RolloutAdmission{.refusal = *refusal_};
   if (phase_ != Phase::direct)
     return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
-  return Error{Errc::unavailable, "no answer from the store in time"};
+  return Error{Errc::unavailable, "no answer from the cluster in time"};
 }
 
 // A host without a permit waits for the end of its lease, so that it leaves no key in a queue.

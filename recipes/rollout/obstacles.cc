@@ -115,7 +115,7 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
   const Holder* own = snapshot.own();
   if (request.standing_only && !version.empty() && (own == nullptr || !own->version.empty())) {
     return RolloutRefusal{Reason::not_standing,
-                          keys.name + " is no standing plan: it has the version " + version};
+                          keys.name + " is not a standing plan: it has the version " + version};
   }
   const Record& record = snapshot.record;
   const auto is_this_machine = [&request](const std::string& former) {

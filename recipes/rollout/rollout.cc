@@ -436,7 +436,7 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
                problem && !machine::is_transient(problem->code)) {
       return *problem;
     } else if (std::exchange(is_away, problem.has_value()) != problem.has_value()) {
-      pass_note(wait, problem ? "waiting for the store: " + problem->message
+      pass_note(wait, problem ? "waiting for the cluster: " + problem->message
                               : "watching " + name_ + " again");
     }
   }

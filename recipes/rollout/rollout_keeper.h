@@ -65,9 +65,9 @@ std::string note_of(const Fact& fact) {
   return std::visit(
       []<class One>(const One& one) -> std::string {
         if constexpr (std::is_same_v<One, machine::Outage>) {
-          return "waiting for the store: " + one.error.message;
+          return "waiting for the cluster: " + one.error.message;
         }
-        if (std::is_same_v<One, machine::OutageOver>) return "the store is back";
+        if (std::is_same_v<One, machine::OutageOver>) return "the cluster is reachable again";
         const bool is_back = std::is_same_v<One, RolloutKeeper::Reinstated>;
         return is_back ? "the store had lost the permit, and has it again" : "";
       },

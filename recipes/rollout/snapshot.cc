@@ -119,7 +119,8 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
   std::vector<const KeyValue*> entries;
   for (const OpResult& result : answer.results) {
     const auto* got = std::get_if<GetResult>(&result);
-    if (got == nullptr) return Error{Errc::corrupt, "the store's answer does not fit"};
+    if (got == nullptr)
+      return Error{Errc::corrupt, "the server's answer does not match the request"};
     for (const KeyValue& kv : got->kvs) entries.push_back(&kv);
   }
   Snapshot snapshot{.revision = answer.revision, .id = id, .cluster = cluster};

@@ -139,7 +139,7 @@ Result<void, std::string> read_days(std::span<const std::string_view> words, Win
     const auto week =
         static_cast<std::size_t>(std::ranges::find(kWeekNames, word) - kWeekNames.begin());
     if (week < kWeekNames.size()) {
-      if (window.weekdays.any()) return std::string(given) + " must stand before all days";
+      if (window.weekdays.any()) return std::string(given) + " must come before all days";
       window.weeks.set(week % (kLastWeek + 1));
       continue;
     }

@@ -97,7 +97,7 @@ void PermitKeeper::give_up(machine::Clocks /*clocks*/, bool cancelled) {
   if (ended_) return;
   if (cancelled) return end(Error{Errc::cancelled, "the wait was interrupted"});
   const Error cause =
-      outage_.value_or(Error{Errc::unavailable, "no answer from the store in time"});
+      outage_.value_or(Error{Errc::unavailable, "no answer from the cluster in time"});
   end(Error{Errc::unavailable, cause.message, cause.reason});
 }
 

@@ -144,7 +144,7 @@ bool SessionMachine::expire(Instant now) {
   if (phase_ != Phase::open || now < valid_until() || CONCLAVE_PLANTED(ignore_expiry)) return false;
   Error reason{Errc::session_lost, "no renewal was acknowledged in time"};
   if (last_error_.reason == ErrorReason::login_refused) {
-    reason.message = "the store refuses the login that a renewal needs: " + last_error_.message;
+    reason.message = "the cluster refuses the login that a renewal needs: " + last_error_.message;
     reason.reason = last_error_.reason;
   }
   lose(now, std::move(reason));

@@ -120,7 +120,7 @@ class SessionMachine {
   std::uint64_t cluster_id_ = 0;  // of the cluster that granted the lease
   bool grant_unknown_ = false;    // some grant of lease_ was sent and not answered
   bool granted_ = false;
-  Error last_error_{Errc::timed_out, "no answer from the store"};
+  Error last_error_{Errc::timed_out, "no answer from the cluster"};
   Instant open_deadline_{};
   Instant close_deadline_{};
   Instant valid_until_ = Instant::min();

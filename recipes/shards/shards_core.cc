@@ -107,7 +107,7 @@ Result<void> ShardsCore::wait_out(Instant deadline) const {
   std::unique_lock lock(mutex_);
   if (!machine::wait_until(executor(), changed_, lock, {}, deadline,
                            [this] { return ended_.has_value(); })) {
-    return Error{Errc::timed_out, "the store has not answered in time"};
+    return Error{Errc::timed_out, "the cluster has not answered in time"};
   }
   if (ended_->code == Errc::session_lost) return *ended_;
   return {};

@@ -95,7 +95,7 @@ class Guardian {
       const Signalled killed = signal_family(SIGKILL);
       if (killed.out_of_reach && !end_.out_of_reach) {
         tell_in_passing("conclave: process " + std::to_string(*killed.out_of_reach) +
-                        " runs as another user and cannot be ended");
+                        " runs as another user and cannot be terminated");
       }
       end_.out_of_reach = killed.out_of_reach.has_value();
       in_vain_ = killed.is_in_vain();
@@ -128,7 +128,7 @@ class Guardian {
     if (names.empty()) return;
     names.copy(end_.leftovers.data(), end_.leftovers.size() - 1);
     tell_in_passing("conclave: " + command_.front() +
-                    " left processes behind, which are ended with it: " + names);
+                    " left processes behind, which are terminated with it: " + names);
   }
 
   void arm(Instant when) {

@@ -81,10 +81,10 @@ std::string hook_failure(HookJob job, const CommandEnd& end,
   const bool was_ended = end.cause != EndCause::none && end.cause != EndCause::leftovers;
   if (was_ended || end.signal != 0) return "was cut short";
   if (WIFSIGNALED(end.wait_status)) {
-    return "has ended by signal " + std::to_string(WTERMSIG(end.wait_status));
+    return "was killed by signal " + std::to_string(WTERMSIG(end.wait_status));
   }
   const int status = WEXITSTATUS(end.wait_status);
-  return status == 0 ? "" : "has ended with " + std::to_string(status);
+  return status == 0 ? "" : "exited with status " + std::to_string(status);
 }
 
 // Each hook and each run of the command gets a guardian of its own, which ends all its processes.

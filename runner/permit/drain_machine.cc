@@ -450,7 +450,7 @@ void DrainMachine::on_timer(machine::Clocks clocks) {
 void DrainMachine::give_up(machine::Clocks /*clocks*/, bool cancelled) {
   if (has_ended_) return;
   end(cancelled ? Error{Errc::cancelled, "the wait was interrupted"}
-                : Error{Errc::unavailable, "no answer from the store in time"});
+                : Error{Errc::unavailable, "no answer from the cluster in time"});
 }
 
 void DrainMachine::end(Result<void> result) {

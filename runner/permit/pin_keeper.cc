@@ -68,7 +68,8 @@ Result<PinKeeper::Evidence> PinKeeper::take_snapshot(machine::Clocks /*clocks*/,
   snapshot_ = {.revision = answer.revision};
   for (const OpResult& result : answer.results) {
     const auto* found = std::get_if<GetResult>(&result);
-    if (found == nullptr) return Error{Errc::refused, "the store's answer does not fit"};
+    if (found == nullptr)
+      return Error{Errc::refused, "the server's answer does not match the request"};
     for (const KeyValue& kv : found->kvs) take_entry(kv);
   }
   return Evidence{

@@ -32,7 +32,7 @@ PinnedHost::Keeper PinnedHost::finish(const RunResult& result) {
   for (const Result<void>& done : {read_checkpoint(), files_.save(run_.encode())}) {
     if (!done) host_.warn(done.error().message);
   }
-  if (in_outage_) host_.warn("waiting for the store, to record the result");
+  if (in_outage_) host_.warn("waiting for the cluster, to record the result");
   return make_keeper(PinKeeper::Goal::record);
 }
 
@@ -73,10 +73,10 @@ void PinnedHost::on_fact(const PinKeeper::Fact& fact) {
     host_.warn("the store had lost " + what_ + ", and has it again");
   } else if (const auto* outage = std::get_if<machine::Outage>(&fact)) {
     if (std::exchange(in_outage_, true)) return;
-    host_.tell(what_ + " is pinned, and stays held while the store is of no use (" +
+    host_.tell(what_ + " is pinned, and stays held while the cluster is unavailable (" +
                outage->error.message + ")");
   } else if (std::exchange(in_outage_, false) && !run_.result) {
-    host_.tell("the store is back");
+    host_.tell("the cluster is reachable again");
   }
 }
 

@@ -284,7 +284,7 @@ EndStep SemaphoreHostMachine::on_recorded(const Result<void>& recorded) {
   }
   const Error& error = recorded.error();
   if (!options_.permit.durable) {
-    host_.warn(what() + " ends with its lease only: " + error.message);
+    host_.warn(what() + " is released only when its lease expires: " + error.message);
     return EndStep::exit;
   }
   const bool is_revoked = error.code == Errc::not_held;

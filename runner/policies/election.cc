@@ -417,7 +417,7 @@ class ElectionPolicy final : CandidacyPort {
     using Kind = CandidacyEnd::Kind;
     const bool has_led = finished.last_term && (hooks_ || term_outcome_);
     if (has_led && finished.error && !is_cut_off_) {
-      remark(what_ + " ends with its lease only: " + finished.error->message);
+      remark(what_ + " is released only when its lease expires: " + finished.error->message);
     }
     if (term_outcome_) return *term_outcome_;
     const CandidacyEnd end = candidacy_.finish(has_led ? finished.last_term : std::nullopt);

@@ -68,7 +68,7 @@ Result<Outcome> hold_and_release(Supervisor& supervisor, MultiLock& lock, const 
     }
   }
   if (const Result<void> released = lock.release(); !released) {
-    remark(turn.what + " ends with its lease only: " + released.error().message);
+    remark(turn.what + " is released only when its lease expires: " + released.error().message);
   }
   return outcome;
 }

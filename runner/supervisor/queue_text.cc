@@ -14,10 +14,11 @@ std::string stray_text(const std::string& key) {
   // The keys of semaphores, jobs and services begin with "+".
   if (key.starts_with('+')) {
     return "  " + name +
-           " is no contender, but belongs to Conclave: names of locks and elections " +
+           " is not a holder or waiter, but a key of Conclave: names of locks and elections " +
            "cannot begin like this one";
   }
-  return "  " + name + " is no contender: it has no lease. etcdctl and Go wait for it for ever; " +
+  return "  " + name +
+         " is not a holder or waiter: it has no lease. etcdctl and Go wait for it for ever; " +
          "free them with: conclave del " + name;
 }
 

@@ -114,7 +114,7 @@ Result<HeldTurn, Outcome> Supervisor::acquire(const TurnPolicy& policy) {
         if (!command_ || can_start_command(*turn, options_.ttl, waiting.stop)) return {};
         // The store has stopped answering just now, and the turn was lost before it was of any use.
         policy.give_up();
-        return Error{Errc::session_lost, "no answer from the store in time"};
+        return Error{Errc::session_lost, "no answer from the cluster in time"};
       });
   if (waited.signal != 0) {
     if (waited.acquired) policy.give_up();

@@ -39,7 +39,7 @@ WaitMachine::Step WaitMachine::on_session(Instant now) {
   Step step{.pause = Duration(0)};
   full_.reset();
   if (std::exchange(told_unreachable_, false)) {
-    step.notice = "the store is back; queueing for " + what_;
+    step.notice = "the cluster is reachable again; queueing for " + what_;
   }
   if (std::exchange(has_lost_place_, false)) {
     step.pause = requeue_delay(ttl_, deadline_ ? *deadline_ - now : Duration::max());
@@ -60,7 +60,7 @@ WaitMachine::Step WaitMachine::on_no_session(Instant now, Error error) {
   is_after_outage_ = true;
   step.pause = kSessionPause;
   if (!std::exchange(told_unreachable_, true)) {
-    step.notice = "the store is away (" + error.message + "); waiting for it";
+    step.notice = "the cluster is unreachable (" + error.message + "); waiting for it";
   }
   return step;
 }
@@ -85,7 +85,7 @@ WaitMachine::Step WaitMachine::on_refusal(Instant now, Error error) {
   full_ = error;
   step.pause = kFullStorePause;
   if (!std::exchange(told_full_, true)) {
-    step.notice = "the store is full (" + error.message + "); waiting for room";
+    step.notice = "the store is full (" + error.message + "); waiting for free space";
   }
   return step;
 }

@@ -100,7 +100,7 @@ TEST_F(AbsenceTest, AnErrorSaysThatNoStoreHasAnswered) {
   Process& get =
       conclave(store.endpoints()[0], {"--user=ann:secret", "--command-timeout=300ms", "get", "k"});
   EXPECT_EQ(status_of(get), 122);
-  EXPECT_THAT(get.output(), ::testing::ContainsRegex("store has not answered|connect"));
+  EXPECT_THAT(get.output(), ::testing::ContainsRegex("cluster has not answered|connect"));
 }
 
 TEST_F(AbsenceTest, ACommandOutlivesAnAbsenceOfHalfItsTtl) {
@@ -126,7 +126,7 @@ TEST_F(AbsenceTest, AStoreThatIsAwayAtTheBeginningIsWaitedFor) {
   Process& lock = conclave(store.endpoints()[0], {"lock", "job", "--command-timeout", "300ms",
                                                   "--timeout", "60s", "--", "sh", "-c", "exit 7"});
   EXPECT_TRUE(wait_until([&] {
-    return lock.output().find("the store is away") != std::string::npos;
+    return lock.output().find("the cluster is unreachable") != std::string::npos;
   })) << lock.output();
   store.start(0);
   EXPECT_EQ(status_of(lock), 7) << lock.output();
@@ -149,12 +149,13 @@ TEST_F(AbsenceTest, AWaiterThatLostItsPlaceHoldsBackFromTheStoresReturn) {
   ASSERT_TRUE(wait_until([&] { return says_next("waiting for job"); })) << waiter.output();
   store.kill(0);
   ASSERT_TRUE(wait_until([&] { return says_next("queueing again"); })) << waiter.output();
-  ASSERT_TRUE(wait_until([&] { return says_next("the store is away"); })) << waiter.output();
+  ASSERT_TRUE(wait_until([&] { return says_next("the cluster is unreachable"); }))
+      << waiter.output();
   auto still_away = std::chrono::steady_clock::now();
   store.start(0);
   ASSERT_TRUE(wait_until([&] {
     const auto now = std::chrono::steady_clock::now();
-    if (says_next("the store is back")) return true;
+    if (says_next("the cluster is reachable again")) return true;
     still_away = now;
     return false;
   })) << waiter.output();

@@ -343,7 +343,7 @@ TEST_F(ClusterTest, AMemberWithoutAQuorumIsSavedOnlyOnRequest) {
   const std::string path = file("b.db");
   const Ended refused = run({"snapshot", "save", path, "--command-timeout", "1s"});
   EXPECT_NE(refused.status, 0);
-  EXPECT_THAT(refused.output, HasSubstr("no endpoint has a quorum behind it"));
+  EXPECT_THAT(refused.output, HasSubstr("no endpoint is in contact with a majority"));
   EXPECT_FALSE(std::filesystem::exists(path));
   EXPECT_FALSE(std::filesystem::exists(path + ".part"));
   const Words left{cluster_->endpoints()[2]};

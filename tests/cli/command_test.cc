@@ -53,7 +53,7 @@ TEST_F(CommandTest, AStoppedHolderLosesItsFamilyBeforeTheLockPasses) {
   EXPECT_EQ(status_of(next), 0) << next.output();
   holder.kill(SIGCONT);
   EXPECT_EQ(status_of(holder), 121);
-  EXPECT_THAT(holder.output(), HasSubstr("sh has been ended"));
+  EXPECT_THAT(holder.output(), HasSubstr("sh was terminated"));
 }
 
 TEST_F(CommandTest, TheCommandsEndPassesThrough) {
@@ -126,10 +126,10 @@ TEST_F(CommandTest, AWaiterOutlivesTheStoresAbsence) {
   Process& waiter = lock({"--ttl", "2", "--command-timeout", "1s"}, {"sh", "-c", "exit 7"});
   ASSERT_TRUE(wait_until([&] { return has_contender("2nd"); }));
   server_->kill(SIGSTOP);
-  const bool told = says(waiter, "the store is away");
+  const bool told = says(waiter, "the cluster is unreachable");
   server_->kill(SIGCONT);
   EXPECT_TRUE(told) << waiter.output();
-  EXPECT_TRUE(says(waiter, "the store is back; queueing")) << waiter.output();
+  EXPECT_TRUE(says(waiter, "the cluster is reachable again; queueing")) << waiter.output();
   ASSERT_TRUE(wait_until([&] { return run({"del", name_ + "/squatter"}).output == "1\n"; }));
   EXPECT_EQ(status_of(waiter), 7) << waiter.output();
 }

@@ -208,7 +208,7 @@ class OnConclaved(Folders):
         self.assertEqual(steps(A)[2:4], ["release", "demote"])
         self.touch(f"{A}.release.fails")
         self.remove(f"{A}.release.hangs")
-        self.logs("--on-demote has ended with 1")
+        self.logs("--on-demote exited with status 1")
         self.remove(f"{A}.release.fails")
         self.serves("db", B)
 

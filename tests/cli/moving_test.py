@@ -295,7 +295,7 @@ class Files(Servers):
         (self.folder / "packed").write_bytes(gzip.compress(SAMPLE.read_bytes()))
         self.assertIn("gzip -dc", self.refused("status", "packed"))
         self.assertIn("member/snap/db", self.refused("status", "."))
-        self.assertIn("no snapshot", self.refused("status", __file__))
+        self.assertIn("not a snapshot", self.refused("status", __file__))
 
     def test_what_exists_is_kept(self) -> None:
         (self.folder / "mine").mkdir()

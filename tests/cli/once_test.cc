@@ -69,7 +69,7 @@ TEST_F(OnceTest, WhoWaitsThroughAnOutageRepeatsARunThatDiedInIt) {
   ASSERT_TRUE(wait_until([&] { return runs(name_) == 1; })) << first.output();
   server_->kill(SIGSTOP);
   Process& second = ask(name_, "true", {"--ttl", "5", "--command-timeout", "1s"});
-  EXPECT_TRUE(says(second, "the store is away")) << second.output();
+  EXPECT_TRUE(says(second, "the cluster is unreachable")) << second.output();
   first.kill(SIGKILL);
   server_->kill(SIGCONT);
   EXPECT_EQ(status_of(second), 0) << second.output();

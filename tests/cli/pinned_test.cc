@@ -56,7 +56,7 @@ TEST_F(PinnedTest, CommandCheckpointAndCheckOutlastAnOutage) {
   server_->kill(SIGSTOP);
   ASSERT_TRUE(says(host, "is pinned, and stays held")) << host.output();
   touch("away");
-  ASSERT_TRUE(says(host, "waiting for the store, to record the result")) << host.output();
+  ASSERT_TRUE(says(host, "waiting for the cluster, to record the result")) << host.output();
   EXPECT_EQ(contents("got"), "half");
   EXPECT_TRUE(appears("checked"));
   server_->kill(SIGCONT);
@@ -190,7 +190,7 @@ TEST_F(PinnedTest, ARunThatHangsIsEndedUnderEachVerb) {
     words.insert(words.end(), {"--max-runtime", "100ms", "--", "sleep", "1000"});
     const Ended ended = run(words);
     EXPECT_EQ(ended.status, 124);
-    EXPECT_EQ(ended.output, "conclave: --max-runtime has passed; sleep has been ended\n");
+    EXPECT_EQ(ended.output, "conclave: --max-runtime has passed; sleep was terminated\n");
   }
   EXPECT_THAT(run({"once", "--list", name_}).output, HasSubstr("failed (124)"));
   EXPECT_EQ(run({"lock", name_, "--max-runtime", "0", "--", "true"}).status, 123);

@@ -69,7 +69,7 @@ TEST_F(ProcessTest, ProcessesLeftBehindAreNamed) {
   const Ended named =
       run({"lock", name_, "--", "sh", "-c", "sleep 1000 & echo $! > " + file("pid")});
   EXPECT_EQ(named.status, 0);
-  EXPECT_THAT(named.output, HasSubstr("sh left processes behind, which are ended with it: " +
+  EXPECT_THAT(named.output, HasSubstr("sh left processes behind, which are terminated with it: " +
                                       pid_in("pid") + " (sleep)"));
   EXPECT_FALSE(runs(pid_in("pid")));
   const Ended left = run({"lock", name_, "--leave-running", "--", "sh", "-c",
@@ -138,7 +138,7 @@ TEST_F(ProcessTest, ProcessesThatCannotBeEndedDoNotBlockTheEnd) {
             server_->endpoint(), "lock", name_, "--", "sh", "-c", script},
       file("holder"));
   ASSERT_TRUE(wait_until([&] {
-    return holder.output().find("cannot be ended") != std::string::npos;
+    return holder.output().find("cannot be terminated") != std::string::npos;
   })) << holder.output();
   EXPECT_TRUE(has_contender("1st"));
   holder.kill(SIGTERM);

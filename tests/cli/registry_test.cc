@@ -59,7 +59,7 @@ TEST_F(RegistryCommandTest, ServicesComeAndGo) {
   EXPECT_EQ(status_of(b), 0) << b.output();
   const Ended nobody = run({"discover", name_});
   EXPECT_EQ(nobody.status, 1);
-  EXPECT_EQ(nobody.output, "Error: nobody offers " + name_ + "\n");
+  EXPECT_EQ(nobody.output, "Error: no instance is registered for " + name_ + "\n");
 }
 
 TEST_F(RegistryCommandTest, AReloadTakesNoInstanceOutOfService) {
@@ -147,7 +147,7 @@ TEST_F(RegistryCommandTest, AConfigurationFollowsItsService) {
   // The check refuses this one.
   serve("c");
   ASSERT_TRUE(wait_until([&] {
-    return gateway.output().find("--check has ended with 1") != std::string::npos;
+    return gateway.output().find("--check exited with status 1") != std::string::npos;
   })) << gateway.output();
   EXPECT_EQ(contents("out"), "10.0.0.2:80 ");
   EXPECT_EQ(contents("loaded"), "10.0.0.1:80 10.0.0.2:80 10.0.0.2:80 ");
@@ -208,7 +208,7 @@ TEST_F(RegistryCommandTest, AConfigurationTakesThePlaceOfTheOldOne) {
   EXPECT_EQ(fs::status(file("real")).permissions(), fs::perms::owner_read | fs::perms::group_read);
   const Ended unloaded = render("newer", {"--exec", "false"});
   EXPECT_EQ(unloaded.status, 1);
-  EXPECT_EQ(unloaded.output, "Error: --exec has ended with 1\n");
+  EXPECT_EQ(unloaded.output, "Error: --exec exited with status 1\n");
   EXPECT_EQ(contents("real"), "newer");
 
   fs::remove(file("out"));
@@ -379,7 +379,7 @@ TEST_F(AwayStoreTest, WhoGoesOnWaitsForIt) {
   for (const Words& words : lines) waiting.push_back(&at_store(words));
   for (const Process* process : waiting) {
     EXPECT_TRUE(
-        says(*process, process == waiting.back() ? "does not answer" : "waiting for the store"))
+        says(*process, process == waiting.back() ? "does not answer" : "waiting for the cluster"))
         << process->output();
   }
   for (const Words& words :

@@ -207,7 +207,7 @@ class OnConclaved(Fleet):
         host = self.host("a", f"{BLOCK}; {CONCLAVE} checkpoint put late; {NOTE_CHECKPOINT}", "--ttl", 1)
         self.until("its start", self.lines)
         self.stop_store()
-        self.until("the outage", lambda: "waiting for the store" in self.recent())
+        self.until("the outage", lambda: "waiting for the cluster" in self.recent())
         (self.folder / "go").touch()
         self.until("its result", lambda: "phase=ending" in next(self.folder.glob("a/*.run")).read_text())
         host.kill()

@@ -100,7 +100,7 @@ TEST_F(Tls, AClientWithoutItIsToldSo) {
   Client plain = unwrap(Client::connect({.endpoints = {"127.0.0.1" + port}}));
   EXPECT_TRUE(test::wait_until([&] {
     const auto got = plain.get("k", {.timeout = std::chrono::milliseconds(500)});
-    return !got && got.error().message.ends_with("if the store uses TLS, write https://");
+    return !got && got.error().message.ends_with("if the server uses TLS, write https://");
   }));
 }
 

@@ -380,13 +380,13 @@ class Faults(Acting):
         self.assertEqual([(one["name"], one["kind"]) for one in self.status()[1]["attention"]], [(leader, "unreachable")])
 
         self.kill_members()
-        self.sees("The store does not answer")
+        self.sees("The cluster does not answer")
         self.sees("after-leader")
         self.start_members()
         self.goes_on("after-restart")
 
         console.kill()
-        self.sees("The console is out of reach")
+        self.sees("The console is unreachable")
         self.start_console()
         self.goes_on("after-console")
 

@@ -147,7 +147,7 @@ class Rollouts(StatusRig):
         self.until("the watch", lambda: "watching os" in self.recent())
         self.member.kill()
         self.member.wait()
-        self.until("the outage", lambda: "waiting for the store" in self.recent())
+        self.until("the outage", lambda: "waiting for the cluster" in self.recent())
         self.start(*self.member.args)
         self.until("its end", lambda: "watching os again" in (self.folder / "log").read_text())
 

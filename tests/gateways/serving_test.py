@@ -66,7 +66,7 @@ class Serving(Rig):
             ads.subscribe(good, f"web{number}")
             ads.subscribe(bad, "db")
             ads.send_part_of_a_request(bad, 20 << 20)
-            self.until("its end", lambda: self.recent().count("is ended: the unfinished requests") == number)
+            self.until("its end", lambda: self.recent().count("is disconnected: the unfinished requests") == number)
             self.do("put", f"+svc/web{number}/a/instance", "address=127.0.0.7:80")
             self.assertTrue(ads.receives(good, b"127.0.0.7"))
 

@@ -207,7 +207,7 @@ bool RunnerProcess::is_lost() const {
 
 // If too little of the lease is left, the supervisor waits until the lease is renewed or lost.
 void RunnerProcess::start_command() {
-  if (is_lost()) return on_no_turn({Errc::session_lost, "no answer from the store in time"});
+  if (is_lost()) return on_no_turn({Errc::session_lost, "no answer from the cluster in time"});
   const Instant now = executor_.now();
   const bool limited = !simulation_.ending && world_.chance(1, 6);
   KillSchedule schedule(session_config_.ttl, host_.pinned ? Instant::max() : lock_->valid_until(),

@@ -198,7 +198,7 @@ class Source {
       });
       if (std::exchange(has_reported_problem_, problem.has_value()) != problem.has_value()) {
         tell_(problem ? "the keys cannot be read, and may be out of date: " + problem->message
-                      : "the store answers again");
+                      : "the cluster answers again");
         // Another store may have taken its place, and the follower's samples would take a while.
         if (!problem && follower_) follower_->reload();
       }
@@ -267,7 +267,7 @@ class Source {
       }
       if (!problem) continue;
       if (!machine::is_transient(problem->code)) return *problem;
-      if (!std::exchange(is_reported, true)) tell_("waiting for the store: " + problem->message);
+      if (!std::exchange(is_reported, true)) tell_("waiting for the cluster: " + problem->message);
     }
     return Error{Errc::cancelled, "interrupted"};
   }

@@ -321,12 +321,12 @@ class RenderedFile final : public OutputFile {
       if (stop_.stop_requested()) return Error{Errc::cancelled, flag + " was interrupted"};
       if (!end.started) return Error{Errc::refused, flag + " cannot be run"};
       if (BootClock::now() >= deadline) {
-        return Error{too_long, flag + " took longer than --exec-timeout, and was ended"};
+        return Error{too_long, flag + " took longer than --exec-timeout, and was terminated"};
       }
       const int status = WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status)
                                                     : 128 + WTERMSIG(end.wait_status);
       if (status != 0)
-        return Error{Errc::refused, flag + " has ended with " + std::to_string(status)};
+        return Error{Errc::refused, flag + " exited with status " + std::to_string(status)};
     }
     return {};
   }

@@ -104,9 +104,10 @@ std::string upgrade_advice(const Core& core) {
   for (const Member& member : blocking_members(core)) {
     const std::string name = member.name.empty() ? "" : " (" + member.name + ")";
     const bool is_old = core.peer_levels.last(member.id) == kFirstLevel;
-    advice += (advice.empty() ? ": " : "; ") + std::string(is_old ? "upgrade" : "start") +
-              " member " + hex(member.id) + name +
-              (is_old ? ", which has level 1" : ", whose level is not known while it is away");
+    advice +=
+        (advice.empty() ? ": " : "; ") + std::string(is_old ? "upgrade" : "start") + " member " +
+        hex(member.id) + name +
+        (is_old ? ", which has level 1" : ", whose level is not known while it is unreachable");
   }
   if (advice.empty()) advice = ": the leader does not know that all members have level 2";
   return std::string(api::text_of(api::Refusal::upgrade_needed).text) + advice;

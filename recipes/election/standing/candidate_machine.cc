@@ -282,7 +282,7 @@ void CandidateMachine::end_at_deadline(Instant now) {
   context_.end(
       session_.is_connected()
           ? Error{Errc::timed_out, "the wait for " + context_.config.name + " timed out"}
-          : Error{Errc::unavailable, warning.empty() ? "no answer from the store" : warning});
+          : Error{Errc::unavailable, warning.empty() ? "no answer from the cluster" : warning});
 }
 
 // The most urgent one.

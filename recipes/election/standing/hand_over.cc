@@ -71,11 +71,12 @@ void HandOverMachine::step(Clocks clocks, const Snapshot& snapshot) {
 
 void HandOverMachine::time_out() {
   if (is_stored_) {
-    end(Error{Errc::timed_out, "timed out: the hand-over has not ended yet; the request stands"});
+    end(Error{Errc::timed_out,
+              "timed out: the hand-over has not ended yet; the request remains in effect"});
   } else if (may_be_stored_ || is_sending()) {
-    end(Error{Errc::unknown_outcome, "no answer from the store; the request may have arrived"});
+    end(Error{Errc::unknown_outcome, "no answer from the cluster; the request may have arrived"});
   } else {
-    fail(Errc::unavailable, "no answer from the store");
+    fail(Errc::unavailable, "no answer from the cluster");
   }
 }
 
@@ -122,8 +123,9 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     return;
   }
   if (const Place* obstacle = obstacle_before(snapshot, successor_key_)) {
-    const std::string who = obstacle == &head ? "the leader " + head.label()
-                                              : obstacle->label() + ", which stands ahead,";
+    const std::string who = obstacle == &head
+                                ? "the leader " + head.label()
+                                : obstacle->label() + ", which is ahead in the queue,";
     return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
                                     "an older release, or has no right to " + keys_.root);
   }
@@ -183,7 +185,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     return fail(Errc::not_found, why);
   }
   if (best == nullptr) {
-    return fail(Errc::not_found, config_.successor + " is not standing for " + config_.name +
+    return fail(Errc::not_found, config_.successor + " is not campaigning in " + config_.name +
                                      why_absent(snapshot, memory_, config_.successor));
   }
   for (const Place& place : snapshot.queue) {
@@ -261,12 +263,13 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
       if (is_entering && snapshot.invitation_for(invited_) != nullptr) return;
       if (!is_stored_) return ask(now, snapshot);
     }
-    const std::string what =
-        successor_had_turn_ ? " was given the turn and has not kept it: its promotion has failed"
-                              ", or its term has ended at once"
-                            : " does not lead: it or the leader has left the queue meanwhile";
-    const std::string next =
-        snapshot.queue.empty() ? "nobody leads" : "the turn is with " + snapshot.queue[0].label();
+    const std::string what = successor_had_turn_
+                                 ? " was chosen but does not lead: its promotion has failed"
+                                   ", or its term has ended at once"
+                                 : " does not lead: it or the leader has left the queue meanwhile";
+    const std::string next = snapshot.queue.empty()
+                                 ? "nobody leads"
+                                 : "the next candidate is " + snapshot.queue[0].label();
     return end(Error{Errc::refused, config_.successor + what + "; " + next});
   }
   const std::optional<Signal>& request = snapshot.request;
@@ -303,13 +306,13 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
   if (outcome == kRequestCancelled ||
       (!has_request && leader.entry && leader.entry->reason == Reason::demotion_fails)) {
     return "the demotion of " + leader.label() +
-           " has failed; it keeps the turn, and repeats the demotion";
+           " has failed; no other candidate leads while it repeats the demotion";
   }
   if (outcome == kRequestRefused || snapshot.find(successor_key_) == nullptr) {
     return config_.successor + " has left the queue; the leader stays";
   }
   return "the request is gone without an answer, as happens when the store is full; " +
-         leader.label() + " keeps the turn";
+         leader.label() + " stays the leader";
 }
 
 void HandOverMachine::on_written(const Result<TxnResult>& answer) {

@@ -58,9 +58,10 @@ void PauseMachine::step(Clocks clocks, const Snapshot& snapshot) {
 }
 
 void PauseMachine::time_out() {
-  end(has_begun_ ? Error{Errc::timed_out,
-                         "timed out: the leader has not confirmed yet; the request stands"}
-                 : Error{Errc::unavailable, "no answer from the store; nothing was done"});
+  end(has_begun_
+          ? Error{Errc::timed_out,
+                  "timed out: the leader has not confirmed yet; the request remains in effect"}
+          : Error{Errc::unavailable, "no answer from the cluster; nothing was done"});
 }
 
 void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
@@ -106,7 +107,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   // This is judged again while the leader waits, because its last reading may be a moment old.
   if (const std::string why = config_.force ? "" : why_data_would_be_lost(snapshot); !why.empty()) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
-    return end(Error{Errc::refused, why + "; the pause stands"});
+    return end(Error{Errc::refused, why + "; the election stays paused"});
   }
   const Term* term = snapshot.memory.paused_term();
   const bool is_promoted = term != nullptr && !term->demoted;
@@ -119,7 +120,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
     return end(Error{Errc::refused,
                      "the leader " + term->leader + " has no process on " + term->host +
                          ", and its service was never demoted; start that candidate again, or "
-                         "stop its service and resume with --force; the pause stands"});
+                         "stop its service and resume with --force; the election stays paused"});
   }
   Txn txn;
   if (!pause->key.empty()) txn.success.emplace_back(Delete{.key = pause->key});
@@ -146,7 +147,7 @@ void PauseMachine::on_written(const Result<TxnResult>& answer) {
 }
 
 void PauseMachine::give_up(Clocks, bool) {
-  end(Error{Errc::cancelled, has_begun_ ? "the wait was cancelled; the request may stand"
+  end(Error{Errc::cancelled, has_begun_ ? "the wait was cancelled; the request may be in effect"
                                         : "cancelled; nothing was done"});
 }
 

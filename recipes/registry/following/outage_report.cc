@@ -31,7 +31,7 @@ bool is_cut_off(const DirectoryStatus& status) {
 
 std::optional<std::string> OutageReport::update(Instant now, const DirectoryStatus& status) {
   if (!is_unreachable(status)) {
-    if (std::exchange(is_told_, false)) return "the store answers again";
+    if (std::exchange(is_told_, false)) return "the cluster answers again";
     if (std::exchange(reloads_, status.reloads) != status.reloads) {
       return "the store was restored, replaced or compacted meanwhile; all services were read "
              "again";
@@ -45,7 +45,7 @@ std::optional<std::string> OutageReport::update(Instant now, const DirectoryStat
       is_told_ ? std::min<Duration>(interval_ * 2, kLongestReportInterval) : kFirstReportInterval;
   next_at_ = now + interval_;
   is_told_ = true;
-  return "the store does not answer; what is known of it is " + age_text(status.age) + " old";
+  return "the cluster does not answer; what is known of it is " + age_text(status.age) + " old";
 }
 
 Result<Directory> open_with_retries(Store& store, DirectoryOptions options, const WarningSink& tell,
@@ -56,7 +56,7 @@ Result<Directory> open_with_retries(Store& store, DirectoryOptions options, cons
     Result<Directory> directory = Directory::open(store, options, stop);
     if (directory || stop.stop_requested()) return directory;
     if (!machine::is_transient(directory.error().code)) return directory;
-    if (!told) tell("waiting for the store: " + directory.error().message);
+    if (!told) tell("waiting for the cluster: " + directory.error().message);
   }
 }
 

@@ -17,7 +17,7 @@ constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
 
 Error error_of_wait(Error error, Duration waited) {
   if (error.code != Errc::unavailable || waited >= kLongestRoundTrip) return error;
-  return {Errc::timed_out, "the wait timed out before the store had answered"};
+  return {Errc::timed_out, "the wait timed out before the cluster had answered"};
 }
 
 Claim::Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys)

@@ -5,7 +5,7 @@
 namespace conclave::session {
 
 Error malformed_answer() {
-  return {Errc::refused, "the store's answer does not fit the question"};
+  return {Errc::refused, "the server's answer does not match the request"};
 }
 
 void ClaimMachine::send(Instant now, Txn txn) {

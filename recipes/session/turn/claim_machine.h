@@ -147,7 +147,7 @@ class ClaimMachine {
   Phase phase_ = Phase::idle;
   bool pending_ = false;   // the answer to the latest request has not come yet
   bool answered_ = false;  // the store has answered the last request
-  Error last_error_{Errc::unavailable, "no answer from the store"};
+  Error last_error_{Errc::unavailable, "no answer from the cluster"};
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
   bool settled_ = false;

@@ -148,7 +148,7 @@ TEST_F(ArgumentsTest, WordsAfterTwoDashesAreTheCommand) {
   ASSERT_TRUE(arguments);
   EXPECT_THAT(arguments->command, ElementsAre("true", "now"));
   EXPECT_THAT(complaint({"run", "deploy", "--"}), HasSubstr("no command"));
-  EXPECT_THAT(complaint({"run", "deploy", "sh", "-c", "x"}), HasSubstr("stand after --"));
+  EXPECT_THAT(complaint({"run", "deploy", "sh", "-c", "x"}), HasSubstr("go after --"));
   EXPECT_THAT(parse({"put", "--", "-key", "-value"})->operands, ElementsAre("-key", "-value"));
 }
 

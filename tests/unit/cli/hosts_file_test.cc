@@ -109,7 +109,7 @@ TEST(HostsFile, RefusesWhatIsAmbiguousAndNamesTheLine) {
            {"web1 a\nweb1 b\n", "line 2: 'web1' is also in line 1, with another zone"},
            {"web1\nWeb1\n", "line 2: 'Web1' is also in line 1, with other capitals"},
            {"id,name\n1,web1\n", "line 1: the columns 'id' and 'name' could both be meant"},
-           {"web1\nhost,zone\nweb2,a\n", "line 1: this line stands above the header in line 2"},
+           {"web1\nhost,zone\nweb2,a\n", "line 1: this line is above the header in line 2"},
            {"host,note\nweb1,\"a\nb\"\nweb2,a,b\n", "line 4: this line has more columns"},
            {"host,zone\nweb1;a\n", "line 2: 'web1;a' is not the name of one host"},
            {"host,zone\n,a\n", "line 2: the host's name must not be empty"},

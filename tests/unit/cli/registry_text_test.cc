@@ -69,12 +69,12 @@ TEST(RegistryText, AnAbsenceOfTheStoreIsToldNowAndThen) {
                           {.live = true, .age = std::chrono::seconds(age_s)});
   };
   EXPECT_EQ(told(0, 6), std::nullopt);
-  EXPECT_EQ(told(10, 9), "the store does not answer; what is known of it is 9 s old");
+  EXPECT_EQ(told(10, 9), "the cluster does not answer; what is known of it is 9 s old");
   EXPECT_EQ(told(39, 38), std::nullopt);
-  EXPECT_EQ(told(40, 39), "the store does not answer; what is known of it is 39 s old");
+  EXPECT_EQ(told(40, 39), "the cluster does not answer; what is known of it is 39 s old");
   EXPECT_EQ(told(99, 98), std::nullopt) << "the interval grows";
-  EXPECT_EQ(told(200, 199), "the store does not answer; what is known of it is 3 min old");
-  EXPECT_EQ(told(201, 0), "the store answers again");
+  EXPECT_EQ(told(200, 199), "the cluster does not answer; what is known of it is 3 min old");
+  EXPECT_EQ(told(201, 0), "the cluster answers again");
   EXPECT_EQ(told(202, 0), std::nullopt);
   EXPECT_NE(OutageReport().update(Instant(), {.live = false}), std::nullopt) << "only a copy";
 }

@@ -143,7 +143,8 @@ TEST(QueueText, AKeyWithoutALeaseIsNamedWithTheWayOut) {
   QueueState queue;
   queue.strays = {"deploy/state"};
   const std::string line =
-      "  deploy/state is no contender: it has no lease. etcdctl and Go wait for it for ever; free "
+      "  deploy/state is not a holder or waiter: it has no lease. etcdctl and Go wait for it for "
+      "ever; free "
       "them with: conclave del deploy/state";
   EXPECT_EQ(queue_text("deploy", queue), "deploy: free\n" + line + "\n");
   EXPECT_EQ(queue_json("deploy", queue),

@@ -183,7 +183,7 @@ TEST_F(CallerTest, MutationThatTimesOutSaysWhatItHasWaitedFor) {
   answer(CallStatus{4, "Deadline Exceeded"});
   ASSERT_TRUE(put_);
   EXPECT_EQ(put_->error().message,
-            "a:1: Deadline Exceeded: the store has not answered in time, and may still carry the "
+            "a:1: Deadline Exceeded: the cluster has not answered in time, and may still carry the "
             "request out");
 }
 

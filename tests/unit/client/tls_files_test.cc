@@ -72,7 +72,7 @@ TEST_F(TlsFilesTest, AConnectionThatIsClosedAtOnceSuggestsTheClientsCertificate)
   const TlsFiles with = TlsFiles::read(save(made.pem(), made.pem(), made.key_pem())).value();
   const TlsFiles without = TlsFiles::read({}).value();
   for (const char* failure : {"x: Endpoint read failed", "x: Connection reset by peer"}) {
-    EXPECT_EQ(without.suspicion(failure), "the store may want a client certificate");
+    EXPECT_EQ(without.suspicion(failure), "the server may want a client certificate");
     EXPECT_THAT(with.suspicion(failure), testing::ContainsRegex("refused the certificate .*/cert"));
   }
   EXPECT_EQ(without.suspicion("x: Connection refused"), "");

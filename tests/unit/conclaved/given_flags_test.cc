@@ -206,7 +206,7 @@ TEST_F(ConfigFile, CountsAlone) {
   EXPECT_EQ(given.values.size(), 1U);
   EXPECT_EQ(text(given, "name"), "a");
   EXPECT_EQ(given.notices,
-            std::vector<std::string>{"only what stands in " + path +
+            std::vector<std::string>{"only what is set in " + path +
                                      " counts, as with etcd; ignored: --data-dir, --name, "
                                      "ETCD_MAX_TXN_OPS"});
 }

@@ -195,7 +195,7 @@ TEST_F(CandidateTest, AHandOverWhoseRequestVanishesBlamesNoDemotion) {
   ASSERT_FALSE(done);
   EXPECT_EQ(done.error().message,
             "the hand-over is cancelled: the request is gone without an answer, as happens when "
-            "the store is full; a keeps the turn");
+            "the store is full; a stays the leader");
 }
 
 TEST(Candidate, CloseReportsAFailedDemotionAlthoughTheStoreIsGone) {

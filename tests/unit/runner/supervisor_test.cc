@@ -40,12 +40,12 @@ TEST(WaitMachine, AnOutageIsWaitedOutAndToldOnce) {
   EXPECT_EQ(machine.on_no_turn(kStart, {Errc::session_lost, "expired"}).notice,
             "lost the place in the queue for the lock l (expired); queueing again");
   EXPECT_EQ(machine.on_no_session(kStart, unreachable_error()).notice,
-            "the store is away (no answer); waiting for it");
+            "the cluster is unreachable (no answer); waiting for it");
   const WaitMachine::Step again = machine.on_no_session(kStart + 24h, unreachable_error());
   EXPECT_TRUE(again.pause);
   EXPECT_EQ(again.notice, "");
   const WaitMachine::Step back = machine.on_session(kStart + 25h);
-  EXPECT_EQ(back.notice, "the store is back; queueing for the lock l");
+  EXPECT_EQ(back.notice, "the cluster is reachable again; queueing for the lock l");
   EXPECT_EQ(back.pause, 2s) << "the store may have been wiped";
   EXPECT_TRUE(machine.is_after_outage());
 }
