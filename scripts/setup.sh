@@ -46,6 +46,7 @@ case "$what" in
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     if [ "$what" = chaos ]; then packages+=(python3-pip); fi
     packages+=(python3-etcd3gw) # for the manual
+    packages+=(universal-ctags) # to compare the public headers with those of the releases
     packages+=(chromium chromium-driver fonts-inter) # for the console
     ;;
   package)
