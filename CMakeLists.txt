@@ -64,6 +64,7 @@ if(CONCLAVE_SERVER)
     bridges/fleetlock
     bridges/dns
     bridges/mirror
+    bridges/pipe
     bridges/render
     bridges/xds
     console

@@ -17,18 +17,24 @@ constexpr std::chrono::hours kLongestTtl(8760);
 
 }  // namespace
 
+Result<std::chrono::seconds> ttl_of(const Arguments& arguments) {
+  const std::chrono::milliseconds ttl = arguments.duration("ttl");
+  if (ttl < std::chrono::seconds(1)) return usage_error("--ttl is at least 1 s");
+  if (ttl > kLongestTtl) return usage_error("--ttl is at most 8760h (a year)");
+  return std::chrono::ceil<std::chrono::seconds>(ttl);
+}
+
 Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments) {
   const auto given = [&](std::string_view flag) {
     return arguments.takes(flag) && arguments.has(flag);
   };
-  const std::chrono::milliseconds ttl = arguments.duration("ttl");
-  if (ttl < std::chrono::seconds(1)) return usage_error("--ttl is at least 1 s");
-  if (ttl > kLongestTtl) return usage_error("--ttl is at most 8760h (a year)");
+  const Result<std::chrono::seconds> ttl = ttl_of(arguments);
+  if (!ttl) return ttl.error();
   runner::SupervisorOptions options{
       .client_options = [&arguments] { return client_options(arguments); },
       .command_line = arguments.command_line,
       .command = arguments.command,
-      .ttl = std::chrono::ceil<std::chrono::seconds>(ttl),
+      .ttl = *ttl,
       .request_timeout = arguments.duration("command-timeout"),
       .quiet = arguments.is_set("quiet")};
   if (given("timeout")) options.timeout = arguments.duration("timeout");

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <chrono>
+
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/permit/settling.h"
 #include "conclave/runner/supervisor/supervisor.h"
@@ -33,6 +35,9 @@ inline constexpr Flag kMaxRuntimeFlag{.name = "max-runtime",
                                       .help =
                                           "terminate COMMAND after this time (SIGTERM, then "
                                           "SIGKILL 2 s later), and exit with status 124"};
+
+// Reads --ttl. Errors: invalid_argument.
+Result<std::chrono::seconds> ttl_of(const Arguments& arguments);
 
 // Reads the flags that the supervised verbs share, as far as the verb has them. `arguments` must
 // outlive the result. Errors: invalid_argument, naming the flag.

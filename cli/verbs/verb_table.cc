@@ -37,6 +37,7 @@ std::span<const Verb> snapshot_save_verbs();
 std::span<const Verb> snapshot_file_verbs();
 std::span<const Verb> alarm_verbs();
 std::span<const Verb> account_verbs();
+std::span<const Verb> pipe_verbs();
 std::span<const Verb> completion_verbs();
 std::span<const Verb> version_verbs();
 
@@ -61,6 +62,7 @@ std::span<const Verb> all_verbs() {
     add("The cluster", {endpoint_verbs(), member_verbs(), snapshot_save_verbs(),
                         snapshot_file_verbs(), alarm_verbs()});
     add("Users and rights", {account_verbs()});
+    add("Other languages", {pipe_verbs()});
     add("This program", {completion_verbs(), version_verbs()});
     return all;
   }();

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <array>
+#include <functional>
+#include <map>
+#include <memory>
+#include <stop_token>
+#include <string>
+
+#include "conclave/base/os/work_thread.h"
+#include "conclave/client/client.h"
+#include "conclave/pipe/output.h"
+#include "conclave/pipe/request.h"
+#include "conclave/pipe/serve.h"
+
+namespace conclave::pipe_bridge {
+
+// A request that has no answer yet.
+struct Call {
+  RequestId id = 0;
+  std::string op{};
+  std::string name{};      // of its lock, election, semaphore or service
+  std::stop_token stop{};  // fires when the sender releases the request, or the input ends
+};
+
+Json json_of(const Error& error);
+
+// What all operations share: the client, the output, and the requests that have no answer yet.
+//
+// Threads: as everything in this room but Output, it is used by the client's loop thread only.
+class Calls {
+ public:
+  Calls(const ServeOptions& options, Client& client, Output& output)
+      : options_(options), client_(client), output_(output) {}
+
+  const ServeOptions& options() const { return options_; }
+  Client& client() const { return client_; }
+  Executor& executor() const { return client_.store().executor(); }
+  Output& output() const { return output_; }
+  Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
+
+  Call begin(RequestId id, std::string op);
+  // Exactly once for each call.
+  void answer(const Call& call, Result<Json> result);
+  bool is_open(RequestId id) const { return open_.contains(id); }
+  // False: no such call is open.
+  bool cancel(RequestId id);
+  // Cancels all calls, and runs `done` when each has its answer.
+  void cancel_all(std::function<void()> done);
+
+  // For the few calls of the library that only have a blocking form. Runs `work` on another thread,
+  // and then the task that it returns on the loop thread.
+  void run_blocking(std::function<Executor::Task()> work);
+  // From the main thread, once no further request can arrive.
+  void join_workers();
+
+ private:
+  struct Worker {
+    std::unique_ptr<WorkThread> thread;  // started when it is first needed
+    int jobs = 0;
+  };
+
+  const ServeOptions& options_;
+  Client& client_;
+  Output& output_;
+  std::map<RequestId, std::stop_source> open_;
+  std::function<void()> all_answered_;
+  std::array<Worker, 16> workers_;
+};
+
+}  // namespace conclave::pipe_bridge

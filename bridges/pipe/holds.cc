@@ -1,0 +1,292 @@
+#include "conclave/pipe/holds.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/overloaded.h"
+#include "conclave/runner/guardian/deadline.h"
+#include "conclave/runner/supervisor/wait_machine.h"
+#include "conclave/semaphore/semaphore.h"
+#include "conclave/session/turn/claim.h"
+
+namespace conclave::pipe_bridge {
+namespace {
+
+template <class From, class To>
+Handler<From> converting(Handler<To> done) {
+  return [done = std::move(done)](Result<From> got) {
+    if (!got) return done(got.error());
+    done(To(*std::move(got)));
+  };
+}
+
+Error silence_of(const ClientOptions& client) {
+  std::string endpoints;
+  for (const std::string& each : client.endpoints)
+    endpoints += (endpoints.empty() ? "" : ",") + each;
+  return {Errc::unavailable, "no answer from " + endpoints};
+}
+
+}  // namespace
+
+SessionOptions session_options(const ServeOptions& options) {
+  return {.ttl = options.ttl,
+          .renew_interval = renew_interval_for(options.ttl),
+          .open_timeout = options.client.request_timeout};
+}
+
+struct Holds::Wait {
+  Call call;
+  std::string what;
+  Attempt attempt;
+  std::optional<Duration> heartbeat;
+  Instant began;
+  runner::WaitMachine machine;  // so that a wait outlasts outages as that of the command does
+};
+
+Holds::Holds(Calls& calls)
+    : calls_(calls),
+      open_error_(silence_of(calls.options().client)),
+      waits_(std::make_shared<machine::WaitList>(calls.executor())) {}
+
+Result<void> Holds::lock(Call& call, Request& request) {
+  call.name = request.needed_text("name");
+  const MutexOptions options{.label = request.text("label").value_or("")};
+  const bool shared = request.flag("shared");
+  const auto attempt = [name = call.name, options, shared](Session& session, AsyncOptions wait,
+                                                           Handler<Handle> done) {
+    SharedMutex mutex(session, name, options);
+    Handler<ReadWriteLock> locked = converting<ReadWriteLock>(std::move(done));
+    if (shared) return mutex.async_acquire_shared(std::move(wait), std::move(locked));
+    mutex.async_acquire(std::move(wait), std::move(locked));
+  };
+  return acquire(call, request, "the lock ", attempt);
+}
+
+Result<void> Holds::campaign(Call& call, Request& request) {
+  call.name = request.needed_text("name");
+  const auto attempt = [name = call.name, value = request.needed_text("value")](
+                           Session& session, AsyncOptions wait, Handler<Handle> done) {
+    Election(session, name)
+        .async_campaign(value, std::move(wait), converting<Leadership>(std::move(done)));
+  };
+  return acquire(call, request, "the leadership of ", attempt);
+}
+
+Result<void> Holds::semaphore(Call& call, Request& request) {
+  call.name = request.needed_text("name");
+  SemaphoreOptions options{.label = request.text("label").value_or("")};
+  if (const auto limit = request.number("limit")) options.limit = SemaphoreLimit{.total = {*limit}};
+  const std::int64_t weight = request.number("weight").value_or(1);
+  const auto attempt = [this, name = call.name, options, weight](
+                           Session& session, const AsyncOptions& wait, Handler<Handle> done) {
+    Semaphore semaphore(session, name, options);
+    const PermitOptions permit{.weight = weight, .stop = wait.stop, .deadline = wait.deadline};
+    Handler<Permit> admitted = converting<Permit>(std::move(done));
+    if (wait.deadline.value_or(Instant::max()) > calls_.executor().now()) {
+      return semaphore.async_acquire(permit, std::move(admitted));
+    }
+    calls_.run_blocking([semaphore, permit, admitted]() mutable -> Executor::Task {
+      auto got = std::make_shared<Result<Permit>>(semaphore.try_acquire(permit));
+      return [got, admitted] { admitted(std::move(*got)); };
+    });
+  };
+  return acquire(call, request, "a permit of ", attempt);
+}
+
+Result<void> Holds::acquire(const Call& call, Request& request, const char* kind, Attempt attempt) {
+  const std::optional<Duration> timeout = request.duration("timeout_ms");
+  const std::optional<Duration> heartbeat = request.duration("heartbeat_ms");
+  if (Result<void> good = request.check(); !good) return good;
+  if (heartbeat == Duration(0)) return Error{Errc::invalid_argument, "heartbeat must be above 0"};
+  if (Result<void> good = calls_.options().check_name(call.name); !good) return good;
+  const std::string what = kind + call.name;
+  const Instant now = calls_.executor().now();
+  await_session(std::make_shared<Wait>(Wait{
+      call, what, std::move(attempt), heartbeat, now, {what, calls_.options().ttl, now, timeout}}));
+  return {};
+}
+
+void Holds::await_session(const WaitPointer& wait) {
+  if (!session_ || !session_->valid()) open_session();
+  const auto without_session = [this, wait](const Error& error) {
+    const auto step = wait->machine.on_no_session(calls_.executor().now(), error);
+    calls_.output().warn(step.notice);
+    go_on(wait, step.error, step.pause);
+  };
+  const auto attempt = [this, wait, without_session, openings = openings_] {
+    if (session_ && session_->valid()) {
+      queue(wait);
+    } else if (openings_ != openings) {
+      without_session(open_error_);
+    } else {
+      return false;
+    }
+    return true;
+  };
+  const auto give_up = [this, wait, without_session](const Error& error) {
+    without_session(error.code == Errc::cancelled ? error : open_error_);
+  };
+  waits_->add({.stop = wait->call.stop,
+               .deadline = wait->machine.tries_once() ? std::nullopt : wait->machine.deadline(),
+               .attempt = attempt,
+               .fail = give_up});
+}
+
+void Holds::open_session() {
+  if (std::exchange(is_opening_, true)) return;
+  // Ticks must not extend the holds of the former session.
+  static_cast<void>(valid_until_ns());
+  session_.reset();
+  const auto opened = [this](Result<Session> session) {
+    is_opening_ = false;
+    ++openings_;
+    open_error_ = session ? silence_of(calls_.options().client) : session.error();
+    if (session) session_ = std::make_shared<Session>(*std::move(session));
+    waits_->wake();
+  };
+  Session::async_open(calls_.client(), session_options(calls_.options()), {}, opened);
+}
+
+void Holds::queue(const WaitPointer& wait) {
+  const auto step = wait->machine.on_session(calls_.executor().now());
+  calls_.output().warn(step.notice);
+  if (step.pause > Duration(0)) return go_on(wait, open_error_, step.pause);
+  const auto ended = [this, wait, session = session_](Result<Handle> got) {
+    if (wait->call.stop.stop_requested()) {
+      // The destructor of a handle that has come too late releases it.
+      return fail(*wait, {Errc::cancelled, "the wait was cancelled"});
+    }
+    if (got) {
+      Hold hold{*std::move(got), wait->what, session, wait->heartbeat};
+      if (session == session_ && session->valid()) return keep(*wait, std::move(hold));
+      got = Error{Errc::session_lost, "no answer from the cluster in time"};
+    }
+    if (got.error().code == Errc::invalid_argument) return fail(*wait, got.error());
+    const auto next = wait->machine.on_no_turn(calls_.executor().now(), got.error());
+    calls_.output().warn(next.notice);
+    go_on(wait, next.error, next.pause);
+  };
+  wait->attempt(*session_, {.stop = wait->call.stop, .deadline = wait->machine.deadline()}, ended);
+}
+
+// Ends the wait with `error`, unless there is a pause and time is left after it.
+void Holds::go_on(const WaitPointer& wait, const Error& error, std::optional<Duration> pause) {
+  if (!pause) return fail(*wait, error);
+  const Instant end =
+      std::min(calls_.executor().now() + *pause, wait->machine.deadline().value_or(Instant::max()));
+  const auto paused = [this, wait, error](const Error& cause) {
+    if (cause.code == Errc::cancelled) return fail(*wait, cause);
+    if (wait->machine.is_over(calls_.executor().now())) return fail(*wait, error);
+    calls_.executor().post([this, wait] { await_session(wait); });
+  };
+  // The list must not change while it calls us.
+  calls_.executor().post([this, stop = wait->call.stop, end, paused] {
+    waits_->add({.stop = stop, .deadline = end, .attempt = [] { return false; }, .fail = paused});
+  });
+}
+
+void Holds::fail(const Wait& wait, Error error) {
+  error = session::error_of_wait(std::move(error), calls_.executor().now() - wait.began);
+  if (error.code == Errc::would_block) error = {Errc::timed_out, "it is taken"};
+  error.message = "cannot get " + wait.what + ": " + error.message;
+  calls_.answer(wait.call, std::move(error));
+}
+
+void Holds::keep(const Wait& wait, Hold hold) {
+  const RequestId id = wait.call.id;
+  Json answer = std::visit(Overloaded{[](const Permit& permit) {
+                                        return Json{{"slot", permit.slot()}};
+                                      },
+                                      [](const auto& turn) {
+                                        return Json{{"fence", turn.fence().revision}};
+                                      }},
+                           hold.handle);
+  answer["valid_until_ns"] = hold.session->valid_until().time_since_epoch().count();
+  Hold& kept = held_.emplace(id, std::move(hold)).first->second;
+  calls_.answer(wait.call, std::move(answer));
+  expect_heartbeat(id, kept);
+  const auto on_lost = [this, id](const Result<void>& lost) {
+    // The sender may have used the id again meanwhile.
+    const auto found = held_.find(id);
+    if (!lost || found == held_.end()) return;
+    if (!std::visit([](const auto& each) { return each.valid(); }, found->second.handle)) lose(id);
+  };
+  std::visit([&](const auto& handle) { handle.async_lost({}, on_lost); }, kept.handle);
+}
+
+void Holds::expect_heartbeat(RequestId id, Hold& hold) {
+  if (!hold.heartbeat) return;
+  Executor& executor = calls_.executor();
+  executor.cancel(hold.heartbeat_timer);
+  hold.heartbeat_timer = executor.run_at(executor.now() + *hold.heartbeat,
+                                         [this, id] { lose(id, "no heartbeat came in time"); });
+}
+
+Result<void> Holds::heartbeat(Call& call, Request& request) {
+  const RequestId id = request.needed_number("of");
+  if (Result<void> good = request.check(); !good) return good;
+  const auto found = held_.find(id);
+  if (found == held_.end()) return Error{Errc::not_held, "that request holds nothing"};
+  expect_heartbeat(id, found->second);
+  calls_.answer(call, Json::object());
+  return {};
+}
+
+void Holds::lose(RequestId id, const std::string& cause) {
+  const Hold& hold = held_.at(id);
+  const std::string why = !cause.empty()          ? cause
+                          : hold.session->valid() ? "somebody has removed its key"
+                                                  : "the session has ended";
+  // The holder hears of it before the next one can get in.
+  calls_.output().send(
+      {{"event", "lost"}, {"of", id}, {"message", "lost " + hold.what + ": " + why}});
+  give_back(id, [](const Result<void>&) {});
+}
+
+void Holds::give_back(RequestId id, Handler<void> done) {
+  auto entry = held_.extract(id);
+  calls_.executor().cancel(entry.mapped().heartbeat_timer);
+  // The handle lives until the answer, so that its destructor has nothing left to do.
+  const auto handle = std::make_shared<Handle>(std::move(entry.mapped().handle));
+  const auto released = [handle, done = std::move(done)](Result<void> end) {
+    done(std::move(end));
+  };
+  std::visit([&](auto& each) { each.async_release(released); }, *handle);
+}
+
+void Holds::release(const Call& call, RequestId id) {
+  give_back(id, [this, call](const Result<void>& released) {
+    calls_.answer(call, released ? Result<Json>(Json::object()) : released.error());
+  });
+}
+
+Result<GuardedTxn> Holds::txn(RequestId id) const {
+  const auto found = held_.find(id);
+  if (found == held_.end()) return Error{Errc::not_held, "the hold has ended; nothing was written"};
+  return std::visit([](const auto& handle) { return handle.txn(); }, found->second.handle);
+}
+
+std::int64_t Holds::valid_until_ns() {
+  // Read first: a hold that is valid after this line was valid with this time.
+  const Instant until = session_ ? session_->valid_until() : Instant();
+  std::vector<RequestId> lost;
+  for (const auto& [id, hold] : held_) {
+    if (!std::visit([](const auto& each) { return each.valid(); }, hold.handle)) lost.push_back(id);
+  }
+  for (const RequestId id : lost) lose(id);
+  return std::max(until, Instant()).time_since_epoch().count();
+}
+
+void Holds::close(std::function<void()> done) {
+  waits_->close();
+  for (const auto& [id, hold] : held_) calls_.executor().cancel(hold.heartbeat_timer);
+  if (!session_) return done();
+  // Revoking the lease removes all keys in one step, before the handles would one by one.
+  session_->async_close([done = std::move(done)](const Result<void>&) { done(); });
+  held_.clear();
+}
+
+}  // namespace conclave::pipe_bridge

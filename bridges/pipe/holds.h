@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "conclave/election/election.h"
+#include "conclave/lock/shared_mutex.h"
+#include "conclave/machine/wait_list.h"
+#include "conclave/pipe/calls.h"
+#include "conclave/semaphore/permit.h"
+#include "conclave/session/session.h"
+
+namespace conclave::pipe_bridge {
+
+SessionOptions session_options(const ServeOptions& options);
+
+// Locks, leaderships and permits, each under the id of the request that asked for it. They share
+// one session, which is opened again when a request finds it lost.
+class Holds {
+ public:
+  explicit Holds(Calls& calls);
+
+  // The operations of the same names. After an error the call has yet to be answered.
+  Result<void> lock(Call& call, Request& request);
+  Result<void> campaign(Call& call, Request& request);
+  Result<void> semaphore(Call& call, Request& request);
+  Result<void> heartbeat(Call& call, Request& request);
+
+  bool has(RequestId id) const { return held_.contains(id); }
+  void release(const Call& call, RequestId id);
+  // Errors: not_held.
+  Result<GuardedTxn> txn(RequestId id) const;
+  // Reports the holds that are lost, and returns until when all others are valid.
+  std::int64_t valid_until_ns();
+  // Ends all holds at once.
+  void close(std::function<void()> done);
+
+ private:
+  using Handle = std::variant<ReadWriteLock, Leadership, Permit>;
+  // One attempt to get a hold. A deadline that has passed asks for a single try.
+  using Attempt = std::function<void(Session&, AsyncOptions, Handler<Handle>)>;
+  struct Wait;
+  using WaitPointer = std::shared_ptr<Wait>;
+  struct Hold {
+    Handle handle;
+    std::string what;  // "the lock deploy"
+    std::shared_ptr<Session> session;
+    std::optional<Duration> heartbeat{};
+    Executor::TimerId heartbeat_timer = 0;
+  };
+
+  Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt);
+  void await_session(const WaitPointer& wait);
+  void open_session();
+  void queue(const WaitPointer& wait);
+  void go_on(const WaitPointer& wait, const Error& error, std::optional<Duration> pause);
+  void fail(const Wait& wait, Error error);
+  void keep(const Wait& wait, Hold hold);
+  void expect_heartbeat(RequestId id, Hold& hold);
+  void lose(RequestId id, const std::string& cause = {});
+  void give_back(RequestId id, Handler<void> done);
+
+  Calls& calls_;
+  std::shared_ptr<Session> session_;
+  bool is_opening_ = false;
+  std::uint64_t openings_ = 0;  // that have ended
+  Error open_error_;
+  std::shared_ptr<machine::WaitList> waits_;  // for a session, or for the end of a pause
+  std::map<RequestId, Hold> held_;
+};
+
+}  // namespace conclave::pipe_bridge

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <cstddef>
+#include <mutex>
+#include <string>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/pipe/request.h"
+
+namespace conclave::pipe_bridge {
+
+// Writes lines without ever blocking: the thread that sends them also renews the session. What the
+// reader does not take yet waits in memory. If the reader has closed its end, lines are dropped.
+//
+// Threads: any.
+class Output {
+ public:
+  explicit Output(int fd);
+  Output(const Output&) = delete;
+  Output& operator=(const Output&) = delete;
+  ~Output();
+
+  void send(const Json& message);
+  void warn(const std::string& text);
+
+  std::size_t backlog_bytes() const;
+  // Becomes readable when a backlog begins. Call flush() then, and whenever the output is writable.
+  int backlog_fd() const { return backlog_began_.get(); }
+  void flush();
+
+ private:
+  void write_backlog();
+
+  int fd_;
+  int former_flags_;
+  UniqueFd backlog_began_;
+  mutable std::mutex mutex_;
+  std::string backlog_;  // under mutex_
+};
+
+}  // namespace conclave::pipe_bridge

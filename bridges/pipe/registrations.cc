@@ -1,0 +1,120 @@
+#include "conclave/pipe/registrations.h"
+
+#include <string>
+#include <utility>
+
+#include "conclave/pipe/holds.h"
+
+namespace conclave::pipe_bridge {
+namespace {
+
+const char* word_for(RegistrationState state) {
+  switch (state) {
+    case RegistrationState::pending:
+      return "pending";
+    case RegistrationState::registered:
+      return "registered";
+    case RegistrationState::replaced:
+      return "replaced";
+    case RegistrationState::withdrawn:
+      break;
+  }
+  return "withdrawn";
+}
+
+// Waiting does not mend these.
+bool is_denied(const Error& error) {
+  return error.reason == ErrorReason::missing_right ||
+         error.reason == ErrorReason::login_required || error.reason == ErrorReason::login_refused;
+}
+
+}  // namespace
+
+Result<void> Registrations::announce(Call& call, Request& request) {
+  Instance instance;
+  call.name = instance.service = request.needed_text("service");
+  instance.address = request.needed_text("address");
+  instance.id = request.text("instance").value_or(instance.address);
+  instance.weight = request.number("weight").value_or(instance.weight);
+  instance.zone = request.text("zone").value_or("");
+  instance.version = request.text("version").value_or("");
+  instance.metadata = request.named_texts("metadata");
+  instance.tags = request.texts("tags");
+  const Result<InstanceStatus> status = parse_status(request.text("status").value_or("up"));
+  if (Result<void> good = request.check(); !good) return good;
+  if (!status) return status.error();
+  instance.status = *status;
+  if (!registry_) {
+    auto opened = Registry::open(calls_.client(), {.session = session_options(calls_.options())});
+    if (!opened) return opened.error();
+    registry_ = *std::move(opened);
+  }
+  Result<Registration> registration = registry_->announce(std::move(instance));
+  if (!registration) return registration.error();
+  announced_[call.id] = {std::make_shared<Registration>(*std::move(registration))};
+  answer_when_stored(call, call.id);
+  return {};
+}
+
+Result<void> Registrations::set_status(Call& call, Request& request) {
+  const RequestId id = request.needed_number("of");
+  const Result<InstanceStatus> status = parse_status(request.needed_text("status"));
+  if (Result<void> good = request.check(); !good) return good;
+  if (!status) return status.error();
+  if (!has(id)) return Error{Errc::not_held, "that request has no registered instance"};
+  Registration& registration = *announced_.at(id).registration;
+  call.name = registration.instance().service;
+  if (Result<void> set = registration.set_status(*status); !set) return set;
+  answer_when_stored(call, id);
+  return {};
+}
+
+void Registrations::answer_when_stored(const Call& call, RequestId id) {
+  const auto answer = [this, call, id](const Result<void>& stored) {
+    const auto found = announced_.find(id);
+    if (found == announced_.end()) {
+      return calls_.answer(call, Error{Errc::cancelled, "the instance was withdrawn"});
+    }
+    if (!stored && is_denied(stored.error())) {
+      if (call.id == id) announced_.erase(found);
+      const Error& error = stored.error();
+      return calls_.answer(call, Error{Errc::permission_denied, error.message, error.reason});
+    }
+    if (!stored && stored.error().code == Errc::timed_out) {
+      calls_.output().warn(stored.error().message);
+    }
+    const RegistrationState state = found->second.registration->state();
+    found->second.reported = state;
+    calls_.answer(call, Json{{"state", word_for(state)}});
+  };
+  calls_.run_blocking([registration = announced_.at(id).registration, answer, stop = call.stop,
+                       deadline = calls_.request_deadline()]() -> Executor::Task {
+    return [answer, stored = registration->wait(stop, deadline)] { answer(stored); };
+  });
+}
+
+void Registrations::withdraw(const Call& call, RequestId id) {
+  const auto registration = announced_.extract(id).mapped().registration;
+  calls_.run_blocking(
+      [this, call, registration, deadline = calls_.request_deadline()]() -> Executor::Task {
+        const Result<void> gone = registration->withdraw(deadline - calls_.executor().now());
+        return [this, call, gone] {
+          calls_.answer(call, gone ? Result<Json>(Json::object()) : gone.error());
+        };
+      });
+}
+
+void Registrations::report_states() {
+  for (auto& [id, announced] : announced_) {
+    const RegistrationState state = announced.registration->state();
+    if (!announced.reported || std::exchange(announced.reported, state) == state) continue;
+    calls_.output().send({{"event", "state"}, {"of", id}, {"state", word_for(state)}});
+  }
+}
+
+void Registrations::close() {
+  // What the store has not confirmed ends with the lease.
+  if (registry_) static_cast<void>(registry_->close());
+}
+
+}  // namespace conclave::pipe_bridge

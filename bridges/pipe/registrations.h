@@ -1,0 +1,41 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "conclave/pipe/calls.h"
+#include "conclave/registry/registry.h"
+
+namespace conclave::pipe_bridge {
+
+// The instances that the sender has announced, each under the id of its request.
+class Registrations {
+ public:
+  explicit Registrations(Calls& calls) : calls_(calls) {}
+
+  // The operations `register` and `set_status`. After an error the call has yet to be answered.
+  Result<void> announce(Call& call, Request& request);
+  Result<void> set_status(Call& call, Request& request);
+
+  bool has(RequestId id) const { return announced_.contains(id); }
+  void withdraw(const Call& call, RequestId id);
+  // Sends an event for each registration whose state has changed.
+  void report_states();
+  // Withdraws all instances, and blocks. For the main thread, once no request is left.
+  void close();
+
+ private:
+  struct Announced {
+    std::shared_ptr<Registration> registration;
+    std::optional<RegistrationState> reported{};  // nullopt: `register` has no answer yet
+  };
+
+  void answer_when_stored(const Call& call, RequestId id);
+
+  Calls& calls_;
+  std::optional<Registry> registry_;
+  std::map<RequestId, Announced> announced_;
+};
+
+}  // namespace conclave::pipe_bridge

@@ -1,0 +1,224 @@
+#include "conclave/pipe/serve.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstddef>
+#include <future>
+#include <memory>
+#include <optional>
+#include <semaphore>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "conclave/pipe/calls.h"
+#include "conclave/pipe/holds.h"
+#include "conclave/pipe/keys.h"
+#include "conclave/pipe/leaders.h"
+#include "conclave/pipe/output.h"
+#include "conclave/pipe/registrations.h"
+#include "conclave/pipe/services.h"
+
+namespace conclave::pipe_bridge {
+namespace {
+
+constexpr int kProtocol = 1;
+constexpr std::size_t kLineMaxBytes = std::size_t{4} << 20;
+// While more than this waits for the reader, no further request is read.
+constexpr std::size_t kOutputMaxBytes = std::size_t{16} << 20;
+constexpr int kParentCheckMs = 200;
+
+using Batch = std::vector<Result<Request>>;
+
+// Cuts the input into lines, and parses them.
+class LineReader {
+ public:
+  void add(std::string_view bytes, Batch& requests) {
+    while (!bytes.empty()) {
+      const std::size_t end = bytes.find('\n');
+      const std::string_view part = bytes.substr(0, end);
+      if (!is_overlong_ && line_.size() + part.size() > kLineMaxBytes) {
+        is_overlong_ = true;
+        requests.emplace_back(Error{Errc::invalid_argument, "a line must not exceed 4 MiB"});
+      }
+      if (!is_overlong_) line_ += part;
+      if (end == std::string_view::npos) return;
+      if (!std::exchange(is_overlong_, false)) requests.push_back(Request::parse(line_));
+      line_.clear();
+      bytes.remove_prefix(end + 1);
+    }
+  }
+
+ private:
+  std::string line_;
+  bool is_overlong_ = false;
+};
+
+// Passes each request to its operation, on the client's loop thread.
+class Server {
+ public:
+  Server(const ServeOptions& options, Client& client, Output& output)
+      : calls_(options, client, output), holds_(calls_), registrations_(calls_), services_(calls_) {
+    calls_.executor().post([this] { tick(); });
+  }
+
+  // From the main thread. It waits while the loop thread is behind, so that a flood of requests
+  // cannot delay the renewals.
+  void submit(Batch requests) {
+    room_.acquire();
+    calls_.executor().post([this, batch = std::make_shared<Batch>(std::move(requests))] {
+      for (Result<Request>& request : *batch) handle(request);
+      room_.release();
+    });
+  }
+
+  // From the main thread. Answers the open requests, and releases everything.
+  void close() {
+    const auto closed = std::make_shared<std::promise<void>>();
+    calls_.executor().post([this, closed] {
+      calls_.executor().cancel(tick_timer_);
+      calls_.cancel_all([this, closed] {
+        calls_.executor().post([this, closed] { holds_.close([closed] { closed->set_value(); }); });
+      });
+    });
+    closed->get_future().wait();
+    calls_.join_workers();
+    registrations_.close();
+  }
+
+ private:
+  void handle(Result<Request>& request) {
+    if (request && is_in_use(request->id())) {
+      request =
+          Error{Errc::invalid_argument, "the id " + std::to_string(request->id()) + " is in use"};
+    }
+    if (!request)
+      return calls_.output().send({{"id", nullptr}, {"error", json_of(request.error())}});
+    Call call = calls_.begin(request->id(), request->text("op").value_or(""));
+    if (const Result<void> begun = begin(call, *request); !begun)
+      calls_.answer(call, begun.error());
+  }
+
+  bool is_in_use(RequestId id) const {
+    return calls_.is_open(id) || holds_.has(id) || registrations_.has(id);
+  }
+
+  Result<void> begin(Call& call, Request& request) {
+    const std::string& op = call.op;
+    if (op == "lock") return holds_.lock(call, request);
+    if (op == "release") return release(call, request);
+    if (op == "campaign") return holds_.campaign(call, request);
+    if (op == "semaphore") return holds_.semaphore(call, request);
+    if (op == "heartbeat") return holds_.heartbeat(call, request);
+    if (op == "leader") return read_leader(calls_, call, request);
+    if (op == "register") return registrations_.announce(call, request);
+    if (op == "set_status") return registrations_.set_status(call, request);
+    if (op == "instances") return services_.instances(call, request);
+    if (op == "pick") return services_.pick(call, request);
+    if (op == "get" || op == "put" || op == "delete") {
+      return access_key(calls_, holds_, call, request);
+    }
+    return Error{Errc::invalid_argument, "op must name an operation, such as \"lock\""};
+  }
+
+  Result<void> release(const Call& call, Request& request) {
+    const RequestId id = request.needed_number("of");
+    if (Result<void> good = request.check(); !good) return good;
+    const bool was_open = id != call.id && calls_.cancel(id);
+    if (holds_.has(id)) {
+      holds_.release(call, id);
+    } else if (registrations_.has(id)) {
+      registrations_.withdraw(call, id);
+    } else if (was_open) {
+      calls_.answer(call, Json::object());
+    } else {
+      return Error{Errc::not_held, "that request neither waits nor holds anything"};
+    }
+    return {};
+  }
+
+  void tick() {
+    // Ticks must not pile up without bound behind a reader that has stopped.
+    if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
+      registrations_.report_states();
+      calls_.output().send({{"event", "tick"}, {"valid_until_ns", holds_.valid_until_ns()}});
+    }
+    const Duration interval =
+        std::min<Duration>(Duration(calls_.options().ttl) / 10, std::chrono::seconds(1));
+    tick_timer_ = calls_.executor().run_at(calls_.executor().now() + interval, [this] { tick(); });
+  }
+
+  Calls calls_;
+  Holds holds_;
+  Registrations registrations_;
+  Services services_;
+  Executor::TimerId tick_timer_ = 0;
+  std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled
+};
+
+// A forked copy of the parent may keep the input open, so the parent itself is watched too.
+void read_requests(Server& server, Output& output, pid_t parent) {
+  LineReader reader;
+  std::vector<char> bytes(std::size_t{64} << 10);
+  while (::getppid() == parent) {
+    const std::size_t backlog = output.backlog_bytes();
+    const short wanted = backlog > kOutputMaxBytes ? 0 : POLLIN;
+    std::array<pollfd, 3> polled{{{STDIN_FILENO, wanted, 0},
+                                  {backlog > 0 ? STDOUT_FILENO : -1, POLLOUT, 0},
+                                  {output.backlog_fd(), POLLIN, 0}}};
+    if (::poll(polled.data(), polled.size(), kParentCheckMs) <= 0) continue;
+    if (polled[1].revents != 0 || polled[2].revents != 0) output.flush();
+    if (polled[0].revents == 0) continue;
+    if (wanted == 0) return;
+    const ssize_t count = ::read(STDIN_FILENO, bytes.data(), bytes.size());
+    if (count < 0 && (errno == EINTR || errno == EAGAIN)) continue;
+    if (count <= 0) return;
+    Batch requests;
+    reader.add({bytes.data(), static_cast<std::size_t>(count)}, requests);
+    if (!requests.empty()) server.submit(std::move(requests));
+  }
+}
+
+// Gives up when the reader has taken nothing for a second.
+void write_last_answers(Output& output) {
+  pollfd writable{STDOUT_FILENO, POLLOUT, 0};
+  while (output.backlog_bytes() > 0 && ::poll(&writable, 1, 1000) > 0) output.flush();
+}
+
+}  // namespace
+
+Result<void> serve(ServeOptions options) {
+  const pid_t parent = ::getppid();
+  ::signal(SIGPIPE, SIG_IGN);
+  // A service manager signals all processes of a service at once. The parent may still be working
+  // under its locks then, so only its end may release them.
+  if (::isatty(STDIN_FILENO) == 0) {
+    for (const int signal : {SIGINT, SIGTERM, SIGHUP}) ::signal(signal, SIG_IGN);
+  }
+  Output output(STDOUT_FILENO);
+  // Standard error may be a pipe that nobody reads.
+  options.client.on_request_failed = nullptr;
+  options.client.on_clusters_differ = [&output](const std::string& line) { output.warn(line); };
+  options.client.on_login_refused = [&output](const Error& error) {
+    output.warn("the cluster refuses the login: " + error.message);
+  };
+  // The client ends its waits when it is destroyed, and their handlers need the server.
+  std::optional<Server> server;
+  Result<Client> client = Client::connect(options.client);
+  if (!client) return client.error();
+  output.send({{"event", "hello"},
+               {"protocol", kProtocol},
+               {"release", options.release},
+               {"ttl_ms", std::chrono::milliseconds(options.ttl).count()}});
+  read_requests(server.emplace(options, *client, output), output, parent);
+  server->close();
+  write_last_answers(output);
+  return {};
+}
+
+}  // namespace conclave::pipe_bridge

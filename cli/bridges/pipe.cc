@@ -1,0 +1,86 @@
+#include <chrono>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/election/summary.h"
+#include "conclave/lock/summary.h"
+#include "conclave/pipe/serve.h"
+#include "conclave/registry/summary.h"
+#include "conclave/semaphore/summary.h"
+
+namespace conclave::cli {
+namespace {
+
+Result<void> check_exclusive_name(const std::string& name) {
+  const Result<std::string> warning = warning_about(ValueKind::exclusive_name, name, "the name");
+  return warning ? Result<void>() : warning.error();
+}
+
+Error with_pipe_advice(Error error, const std::string& op, const std::string& name) {
+  if (error.reason == ErrorReason::login_required) {
+    error.message += "; authentication is on, so log in";
+  }
+  if (error.reason != ErrorReason::missing_right || name.empty()) return error;
+  const summary::Recipe& recipe = op == "lock"                         ? kLockRecipe
+                                  : op == "semaphore"                  ? kSemaphoreRecipe
+                                  : op == "campaign" || op == "leader" ? kElectionRecipe
+                                                                       : kServiceRecipe;
+  const bool only_reads = op == "leader" || op == "instances" || op == "pick";
+  error.message += "; the user needs: " + grant_command(only_reads ? "read" : "readwrite",
+                                                        recipe.prefixes_of(name).front());
+  return error;
+}
+
+int run_pipe(const Arguments& arguments) {
+  const Result<std::chrono::seconds> ttl = ttl_of(arguments);
+  if (!ttl) return fail(ttl.error());
+  // A prompt for the password would take the first request for the answer.
+  const std::string user = arguments.text("user");
+  if (!user.empty() && user.find(':') == std::string::npos && !arguments.has("password")) {
+    return fail(usage_error("--user needs --password or --password-file"));
+  }
+  Result<ClientOptions> client = client_options(arguments);
+  if (!client) return fail(client.error());
+  const Result<void> served = pipe_bridge::serve({.client = *std::move(client),
+                                                  .ttl = *ttl,
+                                                  .release = CONCLAVE_VERSION,
+                                                  .check_name = check_exclusive_name,
+                                                  .explain = with_pipe_advice});
+  return served ? 0 : fail(served.error());
+}
+
+constexpr Flag kPipeFlags[] = {kTtlFlag};
+
+constexpr std::string_view kPipeDetails =
+    "Reads requests from standard input and writes answers to standard output, one JSON object on "
+    "each line. A program in any language can start it as a child process, and then use locks, "
+    "elections, semaphores and the registry. Conclave's Python package works this way.\n"
+    "\n"
+    "When the input ends or the parent process is gone, everything is released. Unless the input "
+    "is a terminal, SIGINT, SIGTERM and SIGHUP are ignored, because the parent may still be "
+    "working under its locks.\n"
+    "\n"
+    "bridges/pipe/README.md in Conclave's source describes the protocol.";
+
+constexpr Verb kPipeRows[] = {
+    {.name = "pipe",
+     .summary = "serve locks and the other recipes to a parent process, in JSON",
+     .details = kPipeDetails,
+     .example = "  conclave pipe --ttl 30s",
+     .flags = kPipeFlags,
+     .run = run_pipe},
+};
+
+}  // namespace
+
+std::span<const Verb> pipe_verbs() {
+  return kPipeRows;
+}
+
+}  // namespace conclave::cli
