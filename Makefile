@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a Debian 12 machine; see scripts/setup.sh.
-.PHONY: help build demo dist package docs test sim chaos mutants bench check-long asan tsan lint tidy format clean
+.PHONY: help build demo dist wheel package docs test sim chaos mutants bench check-long asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -13,6 +13,7 @@ help:
 	@echo "make test        build, then the tests that are quick"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
 	@echo "make dist        one tarball of both programs for machines without Debian's packages"
+	@echo "make wheel       the Python package with both programs in it, in build-dist"
 	@echo "make package     Debian packages of the server, the command and the library, in $(BUILD)/packages"
 	@echo "make docs        write docs/commands.md and docs/server-flags.md from the tables behind --help"
 	@echo "make sim         seeds of a whole simulated cluster (200; make sim SEEDS=n for more)"
@@ -36,6 +37,10 @@ build: $(BUILD)/build.ninja
 dist:
 	@scripts/setup.sh build
 	@JOBS=$(JOBS) packaging/dist.sh
+
+wheel:
+	@scripts/setup.sh wheel
+	@JOBS=$(JOBS) packaging/wheel.sh
 
 package: $(BUILD)/build.ninja
 	@scripts/setup.sh package

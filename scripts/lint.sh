@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# clang-format, clang-tidy, ShellCheck, Pyflakes, mypy, ESLint and tsc on the files that were added after release 0.1.
-# A moved file is not new.
+# clang-format, clang-tidy, ShellCheck, Pyflakes, mypy, Ruff, ESLint and tsc on the files that were added after release
+# 0.1. A moved file is not new.
 #
 #   scripts/lint.sh            all of them
 #   scripts/lint.sh FILE...    only these, whatever their age
@@ -38,6 +38,10 @@ xargs() { command xargs -d '\n' "$@"; }
 { ending_in 'sh|postinst|prerm|postrm'; run_by 'sh|bash'; } | xargs -r shellcheck
 { ending_in py; run_by python3; } | xargs -r pyflakes3
 ending_in py | { grep -v '^tests/' || true; } | xargs -r mypy --strict --cache-dir=/dev/null --no-error-summary
+if ending_in py | grep '^python/' > /dev/null; then
+  build/ruff/bin/ruff check --quiet --no-cache python # from scripts/setup.sh lint
+  build/ruff/bin/ruff format --quiet --no-cache --diff python
+fi
 ending_in 'cc|h' | xargs -r clang-format --dry-run --Werror
 if [ -n "$(ending_in 'm?js|ts')" ]; then
   modules=$PWD/build/node/node_modules # from scripts/setup.sh lint

@@ -8,6 +8,7 @@
 #   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
 #   scripts/setup.sh chaos    what the tests need, and Envoy
 #   scripts/setup.sh package  packages for the build and `make package`
+#   scripts/setup.sh wheel    packages for the build and `make wheel`
 #   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd and, with Java and Maven, ZooKeeper
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
@@ -44,7 +45,7 @@ case "$what" in
     packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format mold)
     packages+=(postgresql-15 iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
-    if [ "$what" = chaos ]; then packages+=(python3-pip); fi
+    packages+=(python3-pip python3-venv python3-pytest) # for the Python package
     packages+=(python3-etcd3gw) # for the manual
     packages+=(universal-ctags) # to compare the public headers with those of the releases
     packages+=(chromium chromium-driver fonts-inter) # for the console
@@ -53,12 +54,16 @@ case "$what" in
     packages+=(debhelper)
     peers=()
     ;;
+  wheel)
+    packages+=(python3)
+    peers=()
+    ;;
   fuzz)
     packages+=(clang-14 libclang-rt-14-dev)
     peers=()
     ;;
   lint)
-    packages+=(clang-format clang-tidy-22 shellcheck pyflakes3 mypy)
+    packages+=(clang-format clang-tidy-22 shellcheck pyflakes3 mypy python3-pytest python3-venv)
     command -v npm >/dev/null || packages+=(npm)
     peers=()
     ;;
@@ -67,16 +72,16 @@ case "$what" in
     peers=()
     ;;
   bench)
-    packages+=(nghttp2-client)
+    packages+=(nghttp2-client python3-pip)
     wants_current_etcd=true
     ;;
   peers | long)
     packages=()
-    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip); fi
+    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip python3-venv gunicorn); fi
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, demo, test, chaos, bench, package, lint, tidy, fuzz, peers nor long" >&2
+    echo "setup: '$what' is neither build, demo, test, chaos, bench, package, wheel, lint, tidy, fuzz, peers nor long" >&2
     exit 2
     ;;
 esac
@@ -182,6 +187,18 @@ get_envoy() {
   rm -rf "$new"
 }
 
+# The manual says that the locks of these clients exclude nobody.
+get_python_clients() {
+  local folder=$peers_dir/python-clients
+  if [ -e "$folder/complete" ]; then return; fi
+  if python3 -m venv --clear "$folder" && "$folder/bin/pip" install -q tooz==9.2.0 etcd3gw==2.8.0 aetcd==1.0.0; then
+    touch "$folder/complete"
+  else
+    rm -rf "$folder"
+    echo "setup: pip did not get tooz and aetcd: their tests will be skipped"
+  fi
+}
+
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'install ok installed' ||
@@ -231,6 +248,12 @@ if [ "$what" = lint ] && [ ! -x build/node/node_modules/.bin/tsc ]; then
   # Debian's ESLint is too old to parse the console's scripts.
   npm install --prefix build/node --no-audit --no-fund --ignore-scripts eslint@9 @eslint/js@9 globals@15 typescript@5
 fi
+if [ "$what" = lint ] && [ ! -x build/ruff/bin/ruff ]; then
+  # Debian 12 has no Ruff.
+  /usr/bin/python3 -m venv --clear build/ruff
+  build/ruff/bin/pip install -q ruff==0.17.8
+fi
+if [ "$what" = long ]; then get_python_clients; fi
 if [ "$what" = long ]; then get_gateways; get_postgresql; get_redis_versions; get_other_arping; get_envoy; fi
 if [ "$what" = chaos ]; then get_envoy; fi
 if $wants_current_etcd; then build_current_etcd; fi

@@ -168,7 +168,8 @@ def check_version(findings, files):
     """CMakeLists.txt has the version; what users copy from a document has to follow."""
     version = re.search(r"^project\(conclave VERSION (\d+\.\d+)\.\d+", (ROOT / "CMakeLists.txt").read_text(), re.M)
     changelog = re.search(r"^## (\d+\.\d+)\.\d+", (ROOT / "CHANGELOG.md").read_text(), re.M)
-    copies = [("CHANGELOG.md", changelog[1])]
+    package = re.search(r'^__version__ = "(\d+\.\d+)\.\d+"', (ROOT / "python/conclave/__init__.py").read_text(), re.M)
+    copies = [("CHANGELOG.md", changelog[1]), ("python/conclave/__init__.py", package[1])]
     for path in files:
         # The programs of earlier releases ask for the version that they were written against.
         if path.suffix in {".md", ".txt", ".cmake"} and ROOT / "tests/releases" not in path.parents:

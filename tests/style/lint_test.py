@@ -77,6 +77,7 @@ class NewFiles(unittest.TestCase):
             self.write(name, (ROOT / name).read_text())
         self.write("CMakeLists.txt", "project(conclave VERSION 1.0.0)\nconclave_add_rooms(common/base)\n")
         self.write("CHANGELOG.md", "## 1.0.0\n")
+        self.write("python/conclave/__init__.py", '__version__ = "1.0.0"\n')
         self.write("common/base/up.h", '#include <conclave/cli/a.h>\n#include "../../cli/a.h"\n' + "x" * 101)
         found = self.call(sys.executable, "tests/style/check_tree.py").stdout
         for finding in ["up.h:1:", "up.h:2:", "101 columns"]:

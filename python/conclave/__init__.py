@@ -1,0 +1,61 @@
+"""Locks, elections, semaphores and service discovery, on Conclave or etcd.
+
+    with conclave.connect() as c:
+        with c.lock("deploy", timeout=30) as lock:
+            deploy(fence=lock.fence)
+
+The work is done by a child process, `conclave pipe`, which also renews the session.
+"""
+
+from ._connection import Connection, connect
+from ._election import Campaign, Election, Leader, Term, Terms
+from ._errors import (
+    Closed,
+    Error,
+    InvalidArgument,
+    Lost,
+    NoInstance,
+    PermissionDenied,
+    ProgramError,
+    Refused,
+    Timeout,
+    Unavailable,
+    UnknownOutcome,
+)
+from ._flag import Flag
+from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
+from ._link import Changes
+from ._registry import Instance, Registration, Service
+
+__version__ = "0.4.0"
+
+__all__ = [
+    "Campaign",
+    "Changes",
+    "Closed",
+    "Connection",
+    "Election",
+    "Error",
+    "Flag",
+    "HeldLock",
+    "Hold",
+    "Instance",
+    "InvalidArgument",
+    "Leader",
+    "Lock",
+    "Lost",
+    "NoInstance",
+    "PermissionDenied",
+    "Permit",
+    "ProgramError",
+    "Refused",
+    "Registration",
+    "Semaphore",
+    "Service",
+    "Term",
+    "Terms",
+    "Timeout",
+    "Unavailable",
+    "UnknownOutcome",
+    "connect",
+]

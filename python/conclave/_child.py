@@ -1,0 +1,405 @@
+"""One process `conclave pipe`, and the thread that reads its output.
+
+Only that thread reads, because Ctrl-C or a cancelled task could make any other drop a line.
+"""
+
+from __future__ import annotations
+
+import collections
+import itertools
+import json
+import logging
+import os
+import select
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from ._errors import InvalidArgument, ProgramError
+from ._flag import Flag
+from ._programs import HOW_TO_GET
+
+Message = dict[str, Any]
+
+log = logging.getLogger("conclave")
+
+_PROTOCOL = 1
+_LINE_MAX_BYTES = 4 << 20
+_START_TIMEOUT_S = 30.0
+_EXIT_TIMEOUT_S = 15.0
+_USAGE_STATUS = 123
+
+# A fork waits for this lock, so that the forked process knows of every pipe that it inherits.
+fork_lock = threading.RLock()
+_children: set[Child] = set()
+
+
+def _now_ns() -> int:
+    return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+
+
+class Ticket:
+    """A request: its answer and, if it asks for a hold, what becomes of that hold."""
+
+    def __init__(self, child: Child, number: int) -> None:
+        self.child = child
+        self.id = number
+        self.answered = Flag()
+        self.answer: Message = {}
+        self.over = Flag(child.catch_up)
+        self.lost = Flag(child.catch_up)
+        self.subject = ""  # "the lock deploy"
+        self.owner: object = None  # It stays alive for as long as the request waits or holds.
+        self.loss = ""
+        # For a registration. It gets the new state, or None if the child has ended.
+        self.on_state: Callable[[str | None], None] | None = None
+
+    def lose(self, message: str) -> None:
+        self.loss = message
+        # Whoever wakes for one of the flags must find the other one set too.
+        self.lost._is_set = self.over._is_set = True
+        self.lost._set()
+        self.over._set()
+
+
+class Child:
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
+        """Call it under `fork_lock`. It does not wait for the program to start."""
+        self._pid = os.getpid()
+        self._lock = threading.RLock()
+        self._ids = itertools.count(1)
+        self._ended: Message | None = None  # the answer to every further request
+        self._unanswered: dict[int, Ticket] = {}
+        self._holds: dict[int, Ticket] = {}
+        self._registrations: dict[int, Ticket] = {}
+        self._valid_until_ns = 0
+        self._unsent: collections.deque[bytes] = collections.deque()
+        self._readers: list[Flag] = []  # They wait for the thread's next pass.
+        self._warnings: list[str] = []
+        self._received = bytearray()
+        self._stderr = b""
+        self._has_greeted = False
+        self._silence_max_s = _START_TIMEOUT_S
+        self._program = command[0]
+        # Finalizers use these two, because they must not take a lock.
+        self.abandoned: collections.deque[Ticket] = collections.deque()
+        self.is_unused = False
+
+        self._fds: list[int] = []
+        try:
+            # The reading end of the input stays open here too, so that no write raises SIGPIPE.
+            stdin, self._input = self._pipe()
+            self._woken, self._wake = self._pipe()
+            self._output, stdout = self._pipe()
+            self._errors, stderr = self._pipe()
+            # In a session of its own, the terminal's Ctrl-C and Ctrl-Z do not reach it.
+            self._process = subprocess.Popen(
+                command,
+                env=environment,
+                stdin=stdin,
+                stdout=stdout,
+                stderr=stderr,
+                start_new_session=True,
+            )
+            self._close_fds(stdout, stderr)
+            for fd in (self._input, self._woken, self._wake, self._output, self._errors):
+                os.set_blocking(fd, False)
+            self._thread = threading.Thread(target=self._run, name="conclave", daemon=True)
+        except BaseException as error:
+            self._close_fds(*self._fds)
+            if isinstance(error, OSError):
+                raise ProgramError(f"cannot start {self._program}: {error}") from error
+            raise
+        _children.add(self)
+        self._thread.start()
+
+    def _pipe(self) -> tuple[int, int]:
+        ends = os.pipe()
+        self._fds += ends
+        return ends
+
+    def _close_fds(self, *fds: int) -> None:
+        for fd in fds:
+            self._fds.remove(fd)
+            with suppress(OSError):
+                os.close(fd)
+
+    def is_usable(self) -> bool:
+        if self._pid != os.getpid():
+            self.disown()  # A server that forks in C may not run Python's handlers.
+        return self._ended is None
+
+    def disown(self) -> None:
+        """In a forked process. The child and its holds remain those of the parent."""
+        self._pid = os.getpid()
+        self._lock = threading.RLock()
+        self._process.returncode = 0
+        self._close_fds(*self._fds)
+        self._registrations.clear()
+        for ticket in (*self._holds.values(), *self._unanswered.values()):
+            for flag in (ticket.answered, ticket.over, ticket.lost):
+                flag._wakers.clear()
+        self._end("child_ended", "it belongs to the process from which this one was forked")
+        self._warnings.clear()
+
+    def ticket(self) -> Ticket:
+        return Ticket(self, next(self._ids))
+
+    def send(self, ticket: Ticket, request: Message) -> None:
+        """Never blocks. The ticket is answered in any case."""
+        try:
+            line = json.dumps({"id": ticket.id, **request}, ensure_ascii=False).encode() + b"\n"
+        except (TypeError, ValueError) as error:
+            raise InvalidArgument(f"an argument of {request['op']} is wrong: {error}") from None
+        if len(line) > _LINE_MAX_BYTES:
+            raise InvalidArgument("the request is larger than 4 MiB")
+        self.is_usable()
+        with self._lock:
+            if self._ended:
+                ticket.answer = self._ended
+                ticket.answered._set()
+                return
+            self._unanswered[ticket.id] = ticket
+            if ticket.on_state:
+                self._registrations[ticket.id] = ticket
+            # A short line is written whole or not at all, even if Ctrl-C interrupts this.
+            if not self._unsent and len(line) <= select.PIPE_BUF:
+                with suppress(BlockingIOError):
+                    os.write(self._input, line)
+                    return
+            self._unsent.append(line)
+            self._wake_thread()
+
+    def release(self, ticket: Ticket) -> Ticket:
+        """Ends what the ticket waits for or holds, and returns the ticket of that request."""
+        release = self.ticket()
+        with self._lock:
+            self._unanswered.pop(ticket.id, None)
+            self._registrations.pop(ticket.id, None)
+            self._holds.pop(ticket.id, None)
+            ticket.over._set()
+            self.send(release, {"op": "release", "of": ticket.id})
+        return release
+
+    def catch_up(self) -> None:
+        """Returns once the holds reflect all that the child has written, and the clock.
+
+        The thread may not have run for a long time, for example while C code held the GIL.
+        """
+        if not self.is_usable() or threading.current_thread() is self._thread:
+            return
+        has_read = False
+        while True:
+            with self._lock:
+                if self._ended or not self._holds:
+                    return
+                if (has_read or not self._has_output()) and _now_ns() < self._valid_until_ns:
+                    return
+                passed = Flag()
+                self._readers.append(passed)
+                self._wake_thread()
+            has_read = passed.wait()
+
+    def close(self) -> None:
+        """Returns when the child has released everything and has exited."""
+        if self.is_usable():
+            with self._lock:
+                self._wake_thread()
+                self._end("closed", "the connection was closed")
+        if self._thread.is_alive() and threading.current_thread() is not self._thread:
+            self._thread.join()
+
+    def _has_output(self, timeout_ms: int = 0) -> bool:
+        poll = select.poll()
+        poll.register(self._output, select.POLLIN)
+        return bool(poll.poll(timeout_ms))
+
+    def _wake_thread(self) -> None:
+        if not self._ended:
+            with suppress(BlockingIOError):
+                os.write(self._wake, b"!")
+
+    def _end(self, code: str, message: str) -> None:
+        if self._ended:
+            return
+        self._ended = {"error": {"code": code, "message": message}}
+        self._lose_all(message)
+        while self._unanswered:
+            ticket = self._unanswered.popitem()[1]
+            ticket.answer = self._ended
+            ticket.answered._set()
+        while self._readers:
+            self._readers.pop()._set()
+
+    def _lose_all(self, why: str) -> None:
+        while self._holds:
+            ticket = self._holds.popitem()[1]
+            self._lose(ticket, f"lost {ticket.subject}: {why}")
+            self.abandoned.append(ticket)
+
+    def _lose(self, ticket: Ticket, message: str) -> None:
+        self._warnings.append(message)
+        ticket.lose(message)
+
+    # The methods below run on the thread.
+
+    def _run(self) -> None:
+        try:
+            self._serve()
+        finally:
+            with self._lock:
+                self._end("child_ended", "the thread that reads from conclave has failed")
+            with fork_lock:
+                self._close_fds(*self._fds)
+                _children.discard(self)
+            self._reap()
+            self._log_warnings()
+            for ticket in list(self._registrations.values()):
+                if ticket.on_state:
+                    ticket.on_state(None)
+
+    def _serve(self) -> None:
+        poll = select.poll()
+        for fd in (self._output, self._errors, self._woken):
+            poll.register(fd, select.POLLIN)
+        heard_at = time.monotonic()
+        while not self._ended and not self.is_unused:
+            poll.register(self._input, select.POLLOUT if self._unsent else 0)
+            left_ms = (self._valid_until_ns - _now_ns()) / 1e6 if self._holds else 1000
+            ready = dict(poll.poll(min(max(left_ms, 0), 1000)))
+            if self._woken in ready:
+                os.read(self._woken, 4096)
+            if self._errors in ready and not self._read_stderr():
+                poll.unregister(self._errors)
+            with self._lock:
+                # The clocks are read first, so that a pause of this thread expires nothing.
+                now, now_ns = time.monotonic(), _now_ns()
+                received = self._read()
+                if received is None:
+                    self._end(*self._cause_of_exit())
+                elif received:
+                    heard_at = time.monotonic()
+                elif now - heard_at > self._silence_max_s:
+                    self._process.kill()
+                    self._end("child_ended", "the child process conclave has stopped answering")
+                if now_ns >= self._valid_until_ns:
+                    self._lose_all("the session was not renewed in time")
+                while self.abandoned:
+                    self.release(self.abandoned.popleft())
+                self._write()
+                while self._readers:
+                    self._readers.pop()._set()
+            self._log_warnings()
+
+    def _log_warnings(self) -> None:
+        while self._warnings:
+            log.warning("%s", self._warnings.pop(0))
+
+    def _read_stderr(self) -> bool:
+        with suppress(BlockingIOError):
+            chunk = os.read(self._errors, 65536)
+            self._stderr = (self._stderr + chunk)[-2000:]
+            return bool(chunk)
+        return True
+
+    def _read(self) -> int | None:
+        """Handles all pending lines. Returns their number of bytes, or None at the end."""
+        count = 0
+        while not self._ended:
+            try:
+                chunk = os.read(self._output, 65536)
+            except BlockingIOError:
+                # After a long pause, the child may have kept lines back that did not fit the pipe.
+                is_in_doubt = self._holds and _now_ns() >= self._valid_until_ns
+                if is_in_doubt and count >= 32768 and self._has_output(200):
+                    continue
+                break
+            if not chunk:
+                return None
+            count += len(chunk)
+            self._received += chunk
+            if b"\n" in chunk:
+                *lines, self._received = self._received.split(b"\n")
+                for line in lines:
+                    self._handle(line)
+        return count
+
+    def _write(self) -> None:
+        with suppress(BlockingIOError):
+            while self._unsent and not self._ended:
+                line = self._unsent[0]
+                written = os.write(self._input, line)
+                if written < len(line):
+                    self._unsent[0] = line[written:]
+                else:
+                    self._unsent.popleft()
+
+    def _handle(self, line: bytearray) -> None:
+        if not self._has_greeted:
+            self._greet(line)
+            return
+        message = json.loads(line)
+        self._valid_until_ns = message.get("valid_until_ns", self._valid_until_ns)
+        event = message.get("event")
+        if event is None and (ticket := self._unanswered.pop(message["id"], None)):
+            if "valid_until_ns" in message:
+                self._holds[ticket.id] = ticket
+            elif "error" in message:
+                self._registrations.pop(ticket.id, None)
+            elif ticket.on_state:
+                ticket.on_state(message["state"])
+            ticket.answer = message
+            ticket.answered._set()
+        elif event == "lost" and (ticket := self._holds.pop(message["of"], None)):
+            self._lose(ticket, message["message"])
+        elif event == "state" and (ticket := self._registrations.get(message["of"])):
+            if ticket.on_state:
+                ticket.on_state(message["state"])
+        elif event == "warning":
+            self._warnings.append(message["message"])
+
+    def _greet(self, line: bytearray) -> None:
+        with suppress(ValueError, KeyError, TypeError):
+            hello = json.loads(line)
+            if hello["protocol"] == _PROTOCOL:
+                self._silence_max_s = max(hello["ttl_ms"] / 1000, 5)
+                self._has_greeted = True
+                return
+        self._end("program", f"{self._program} does not speak protocol {_PROTOCOL}. {HOW_TO_GET}")
+
+    def _cause_of_exit(self) -> tuple[str, str]:
+        status = self._reap()
+        self._read_stderr()
+        said = self._stderr.decode(errors="replace").strip().removeprefix("Error: ")
+        if self._has_greeted or status < 0:
+            how = f"was killed by signal {-status}" if status < 0 else f"exited with {status}"
+            return "child_ended", f"the child process conclave {how}" + (said and f": {said}")
+        if status not in (1, _USAGE_STATUS):
+            return "program", f"{self._program} does not start: {said}"
+        asked = subprocess.run(
+            [self._program, "pipe", "--help"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+        )
+        if asked.returncode != 0:
+            return "program", f"{self._program} is too old for this package. {HOW_TO_GET}"
+        return "invalid_argument", said
+
+    def _reap(self) -> int:
+        try:
+            return self._process.wait(_EXIT_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            return self._process.wait()
+
+
+def _after_fork() -> None:
+    fork_lock.release()
+    while _children:
+        _children.pop().disown()
+
+
+os.register_at_fork(
+    before=fork_lock.acquire, after_in_parent=fork_lock.release, after_in_child=_after_fork
+)

@@ -1,0 +1,216 @@
+from __future__ import annotations
+
+import base64
+import os
+from collections.abc import Iterable, Mapping
+
+from . import _programs
+from ._child import Message
+from ._election import Election
+from ._errors import InvalidArgument
+from ._holds import Lock, Semaphore, put_request
+from ._link import Link, milliseconds
+from ._registry import Registration, Service, Status
+
+
+def connect(
+    endpoints: str | Iterable[str] | None = None,
+    *,
+    ttl: float = 10,
+    cacert: str | os.PathLike[str] | None = None,
+    cert: str | os.PathLike[str] | None = None,
+    key: str | os.PathLike[str] | None = None,
+    user: str | None = None,
+    password: str | None = None,
+    password_file: str | os.PathLike[str] | None = None,
+    command_timeout: float | None = None,
+    dial_timeout: float | None = None,
+    program: str | os.PathLike[str] | None = None,
+) -> Connection:
+    """Returns at once. The first call starts the child process, which then connects.
+
+    The arguments are the flags of the command `conclave`, and times are in seconds. What you leave
+    out is read from the same variables, such as CONCLAVE_ENDPOINTS. If this machine dies, others
+    get its locks after `ttl`. `program` is the path of `conclave`.
+    """
+    environment = dict(os.environ)
+    if password is not None or password_file is not None:
+        environment.pop("CONCLAVE_PASSWORD", None)
+        environment.pop("CONCLAVE_PASSWORD_FILE", None)
+    if endpoints is not None and not isinstance(endpoints, str):
+        endpoints = ",".join(endpoints)
+    if endpoints == "":
+        raise InvalidArgument("endpoints names no address")
+    # Variables keep the password out of the list of processes.
+    for name, text in {"ENDPOINTS": endpoints, "USER": user, "PASSWORD": password}.items():
+        if text is not None:
+            environment[f"CONCLAVE_{name}"] = text
+    for name, seconds in {"COMMAND_TIMEOUT": command_timeout, "DIAL_TIMEOUT": dial_timeout}.items():
+        if seconds is not None:
+            environment[f"CONCLAVE_{name}"] = f"{milliseconds(name.lower(), seconds)}ms"
+    files = {"CACERT": cacert, "CERT": cert, "KEY": key, "PASSWORD_FILE": password_file}
+    for name, path in files.items():
+        # A child may be started after this process has changed its directory.
+        if path := path or environment.get(f"CONCLAVE_{name}"):
+            environment[f"CONCLAVE_{name}"] = os.path.abspath(path)
+    command = [_programs.find("conclave", program), "pipe", f"--ttl={milliseconds('ttl', ttl)}ms"]
+    return Connection(Link(command, environment))
+
+
+def _value_of(answer: Message) -> bytes | None:
+    return None if answer["value"] is None else base64.b64decode(answer["value"])
+
+
+def _tags_of(tags: Iterable[str]) -> list[str]:
+    return [tags] if isinstance(tags, str) else list(tags)
+
+
+class Connection:
+    """Made by connect(). One is enough for all threads and event loops of a program.
+
+    It also works after a fork, and can be pickled. The other process then gets a session of its
+    own, and none of the holds.
+    """
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+
+    def lock(
+        self,
+        name: str,
+        *,
+        shared: bool = False,
+        timeout: float | None = None,
+        label: str | None = None,
+        heartbeat: float | None = None,
+    ) -> Lock:
+        """A fair lock, for `with`, `async with` or as a decorator. It is not reentrant.
+
+        shared: hold it as a reader, together with other readers.
+        timeout: raise Timeout after this many seconds. 0 tries once, and None waits for ever.
+        label: what `conclave lock --list` shows about the holder.
+        heartbeat: give the lock up if the holder does not call heartbeat() for this long.
+        """
+        request = {"op": "lock", "name": name, "shared": shared, "label": label}
+        return Lock(self._link, f"the lock {name}", request, timeout, heartbeat)
+
+    def semaphore(
+        self,
+        name: str,
+        limit: int | None = None,
+        *,
+        weight: int = 1,
+        timeout: float | None = None,
+        label: str | None = None,
+        heartbeat: float | None = None,
+    ) -> Semaphore:
+        """Admits holders whose weights add up to `limit` at most. It is used like a lock.
+
+        The first user stores the limit, and a different one is then refused. None means the
+        stored limit.
+        """
+        request = {
+            "op": "semaphore",
+            "name": name,
+            "limit": limit,
+            "weight": weight,
+            "label": label,
+        }
+        return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat)
+
+    def election(self, name: str) -> Election:
+        return Election(self._link, name)
+
+    def register(
+        self,
+        service: str,
+        address: str,
+        *,
+        id: str | None = None,
+        status: Status = "up",
+        weight: int = 100,
+        zone: str = "",
+        version: str = "",
+        tags: Iterable[str] = (),
+        metadata: Mapping[str, str] | None = None,
+        drain: float = 3,
+    ) -> Registration:
+        """For `with` or `async with`: lists HOST:PORT as an instance of the service.
+
+        The instance is announced again after an outage. At the end it gets no new requests for
+        `drain` seconds, and is then removed. `id` is the address unless you give one.
+        """
+        request = {
+            "op": "register",
+            "service": service,
+            "address": address,
+            "instance": id,
+            "status": status,
+            "weight": weight,
+            "zone": zone,
+            "version": version,
+            "tags": _tags_of(tags),
+            "metadata": dict(metadata or {}),
+        }
+        return Registration(self._link, request, drain)
+
+    def service(
+        self,
+        name: str,
+        *,
+        zone: str = "",
+        version: str = "",
+        tags: Iterable[str] = (),
+        metadata: Mapping[str, str] | None = None,
+    ) -> Service:
+        """The available instances of a service that meet all of the given conditions."""
+        selector = {
+            "service": name,
+            "zone": zone,
+            "version": version,
+            "tags": _tags_of(tags),
+            "metadata": dict(metadata or {}),
+        }
+        return Service(self._link, selector)
+
+    def get(self, key: str) -> bytes | None:
+        """The key's value, or None if the key does not exist."""
+        return _value_of(self._link.call({"op": "get", "key": key}).answer)
+
+    async def get_async(self, key: str) -> bytes | None:
+        return _value_of((await self._link.call_async({"op": "get", "key": key})).answer)
+
+    def put(self, key: str, value: str | bytes) -> None:
+        """Writes the key. To write only while a lock is held, use the put() of the lock."""
+        self._link.call(put_request(key, value))
+
+    async def put_async(self, key: str, value: str | bytes) -> None:
+        await self._link.call_async(put_request(key, value))
+
+    def delete(self, key: str) -> bool:
+        """Deletes the key, and returns whether it existed."""
+        return bool(self._link.call({"op": "delete", "key": key}).answer["deleted"])
+
+    async def delete_async(self, key: str) -> bool:
+        return bool((await self._link.call_async({"op": "delete", "key": key})).answer["deleted"])
+
+    def close(self) -> None:
+        """Releases everything, and waits for the child process. Remaining holds count as lost."""
+        self._link.close()
+
+    async def close_async(self) -> None:
+        import asyncio
+
+        await asyncio.to_thread(self.close)
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Connection:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close_async()

@@ -1,0 +1,70 @@
+from __future__ import annotations
+
+
+class Error(Exception):
+    """The base of all errors of this package."""
+
+
+class Timeout(Error, TimeoutError):
+    """Others held the lock, the leadership or the permits for the whole time-out."""
+
+
+class Lost(Error):
+    """A lock, a leadership or a permit was lost. Another process may have it now."""
+
+
+class Unavailable(Error, ConnectionError):
+    """The cluster is unreachable. Nothing was changed."""
+
+
+class UnknownOutcome(Error):
+    """A write got no answer. It may have been carried out, so read before you write again."""
+
+
+class PermissionDenied(Error):
+    """The login has failed, or the user lacks a right."""
+
+
+class Refused(Error):
+    """The cluster has refused the request, for example because the store is full."""
+
+
+class InvalidArgument(Error, ValueError):
+    """An argument or a setting is wrong. The same call can never succeed."""
+
+
+class NoInstance(Error, LookupError):
+    """The service has no available instance."""
+
+
+class ProgramError(Error):
+    """The program `conclave` is missing, is too old, or does not start."""
+
+
+class Closed(Error):
+    """The connection has been closed."""
+
+
+_BY_CODE: dict[str, type[Error]] = {
+    "timed_out": Timeout,
+    "not_held": Lost,
+    "session_lost": Lost,
+    "unavailable": Unavailable,
+    "unknown_outcome": UnknownOutcome,
+    "permission_denied": PermissionDenied,
+    "invalid_argument": InvalidArgument,
+    # The package makes these itself, when the child process has ended.
+    "child_ended": Unavailable,
+    "program": ProgramError,
+    "closed": Closed,
+}
+
+
+def error_of(op: str, code: str, message: str) -> Error:
+    if (op, code) == ("pick", "not_found"):
+        return NoInstance(message)
+    if op in ("put", "delete") and code in ("child_ended", "closed"):
+        return UnknownOutcome(message)
+    if op in ("get", "put", "delete") and code == "timed_out":
+        return Unavailable(message)
+    return _BY_CODE.get(code, Refused)(message)

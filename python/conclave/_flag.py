@@ -1,0 +1,74 @@
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Generator
+from contextlib import suppress
+
+
+class Flag:
+    """Something that happens once. Test it with `if`, `wait()` for it, or `await` it."""
+
+    # Ctrl-C can interrupt a threading.Event while it holds its inner lock, and the thread that
+    # sets the event would then hang. So every waiter brings a plain lock of its own.
+
+    def __init__(self, refresh: Callable[[], None] = lambda: None) -> None:
+        self._refresh = refresh
+        self._is_set = False
+        self._wakers: set[Callable[[], object]] = set()
+
+    def is_set(self) -> bool:
+        if not self._is_set:
+            self._refresh()
+        return self._is_set
+
+    def __bool__(self) -> bool:
+        return self.is_set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Blocks until the flag is set, or for `timeout` seconds. Returns whether it is set."""
+        latch = threading.Lock()
+        latch.acquire()
+        wake = latch.release
+        self._wakers.add(wake)
+        try:
+            if not self.is_set():
+                limit = -1 if timeout is None else min(max(timeout, 0), threading.TIMEOUT_MAX)
+                latch.acquire(timeout=limit)
+            return self.is_set()
+        finally:
+            self._wakers.discard(wake)
+
+    async def wait_async(self, timeout: float | None = None) -> bool:
+        # Importing asyncio takes longer than getting a lock, so blocking programs do without it.
+        import asyncio
+
+        loop = asyncio.get_running_loop()
+        woken: asyncio.Future[None] = loop.create_future()
+
+        def finish() -> None:
+            if not woken.done():
+                woken.set_result(None)
+
+        def wake() -> None:
+            with suppress(RuntimeError):  # The loop has been closed.
+                loop.call_soon_threadsafe(finish)
+
+        timer = None if timeout is None else loop.call_later(timeout, finish)
+        self._wakers.add(wake)
+        try:
+            if not self.is_set():
+                await woken
+            return self.is_set()
+        finally:
+            self._wakers.discard(wake)
+            if timer:
+                timer.cancel()
+
+    def __await__(self) -> Generator[object, None, bool]:
+        return self.wait_async().__await__()
+
+    def _set(self) -> None:
+        self._is_set = True
+        with suppress(KeyError):
+            while self._wakers:
+                self._wakers.pop()()

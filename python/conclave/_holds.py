@@ -1,0 +1,317 @@
+"""What locks, semaphores and elections have in common."""
+
+from __future__ import annotations
+
+import base64
+import functools
+import os
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+
+from ._child import Message, Ticket, log
+from ._errors import Lost
+from ._flag import Flag
+from ._link import Link, answer_of, milliseconds
+
+if TYPE_CHECKING:
+    import asyncio
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+H = TypeVar("H", bound="Hold")
+
+
+def put_request(key: str, value: str | bytes) -> Message:
+    data = value.encode() if isinstance(value, str) else value
+    return {"op": "put", "key": key, "value": base64.b64encode(data).decode()}
+
+
+class Hold:
+    """A lock, a permit or a leadership that this process has got. Any thread may use it."""
+
+    def __init__(self, ticket: Ticket) -> None:
+        self._ticket = ticket
+        self._is_scoped = False
+
+    def __repr__(self) -> str:
+        return f"<conclave: {self._ticket.subject}, {'held' if self.held else 'not held'}>"
+
+    def __del__(self) -> None:
+        # Ctrl-C can strike where a `with` has entered and will not call __exit__.
+        if self._is_scoped and not self._ticket.over._is_set:
+            self._ticket.child.abandoned.append(self._ticket)
+
+    @property
+    def held(self) -> bool:
+        """False once it is released or lost, or the session may have expired."""
+        return not self._ticket.over
+
+    @property
+    def lost(self) -> Flag:
+        """Set when the hold is lost. A release does not set it."""
+        return self._ticket.lost
+
+    @property
+    def over(self) -> Flag:
+        """Set when the hold is lost or released."""
+        return self._ticket.over
+
+    def check(self) -> None:
+        """Raises Lost unless it is held."""
+        if self._ticket.over:
+            raise Lost(self._ticket.loss or f"{self._ticket.subject} has been released")
+
+    def heartbeat(self) -> None:
+        """Says that the holder still makes progress. It does not block. Raises as check()."""
+        self.check()
+        child = self._ticket.child
+        child.send(child.ticket(), {"op": "heartbeat", "of": self._ticket.id})
+
+    def put(self, key: str, value: str | bytes) -> None:
+        """Writes the key only if this is still held when the cluster carries the write out.
+
+        Otherwise it raises Lost. So the write is safe even if this process was frozen.
+        """
+        ticket = self._send_guarded(put_request(key, value))
+        ticket.answered.wait()
+        self._finish_guarded(ticket, "put")
+
+    async def put_async(self, key: str, value: str | bytes) -> None:
+        ticket = self._send_guarded(put_request(key, value))
+        await ticket.answered
+        self._finish_guarded(ticket, "put")
+
+    def delete(self, key: str) -> bool:
+        """Deletes the key under the same condition as put(). Returns whether it existed."""
+        ticket = self._send_guarded({"op": "delete", "key": key})
+        ticket.answered.wait()
+        return bool(self._finish_guarded(ticket, "delete")["deleted"])
+
+    async def delete_async(self, key: str) -> bool:
+        ticket = self._send_guarded({"op": "delete", "key": key})
+        await ticket.answered
+        return bool(self._finish_guarded(ticket, "delete")["deleted"])
+
+    def release(self) -> None:
+        """Lets the next one in. Raises Lost if the hold had been lost.
+
+        If the cluster is unreachable, it returns after 5 s and the release goes on by itself.
+        """
+        if release := self._send_release():
+            release.answered.wait()
+        self._finish_release(release)
+
+    async def release_async(self) -> None:
+        if release := self._send_release():
+            await release.answered
+        self._finish_release(release)
+
+    def _send_guarded(self, request: Message) -> Ticket:
+        self.check()
+        ticket = self._ticket.child.ticket()
+        ticket.child.send(ticket, {**request, "while": self._ticket.id})
+        return ticket
+
+    def _finish_guarded(self, ticket: Ticket, op: str) -> Message:
+        try:
+            return answer_of(ticket, op)
+        except Lost as error:
+            # The write can learn of the loss before the child's watch does.
+            if self.held:
+                self._ticket.lose(f"lost {self._ticket.subject}: {error}")
+                self._ticket.child.release(self._ticket)
+            raise
+
+    def _send_release(self) -> Ticket | None:
+        try:
+            if self._ticket.over:
+                return None
+        except BaseException:
+            self._ticket.child.release(self._ticket)
+            raise
+        return self._ticket.child.release(self._ticket)
+
+    def _finish_release(self, release: Ticket | None) -> None:
+        ticket = self._ticket
+        if release and (error := release.answer.get("error")) and not ticket.loss:
+            if error["code"] in ("not_held", "session_lost"):
+                ticket.lose(f"lost {ticket.subject}: {error['message']}")
+            else:
+                log.warning("releasing %s: %s", ticket.subject, error["message"])
+        if ticket.loss:
+            raise Lost(ticket.loss)
+
+
+class HeldLock(Hold):
+    @property
+    def fence(self) -> int:
+        """Higher than that of every earlier holder. Send it with each write to a database."""
+        return int(self._ticket.answer["fence"])
+
+
+class Permit(Hold):
+    @property
+    def slot(self) -> int:
+        """A number from 0 on, below the limit, that no other holder has."""
+        return int(self._ticket.answer["slot"])
+
+
+class _Block(Generic[H]):
+    """One `with` that has been entered."""
+
+    def __init__(self, hold: H, owner: object) -> None:
+        hold._is_scoped = True
+        self.hold = hold
+        self.owner = owner  # a thread or a task
+        self.is_left = False
+        self.cancels: list[int] = []  # those that the task had pending when a loss cancelled it
+
+    def cancel_on_loss(self, task: asyncio.Task[Any]) -> None:
+        pending = getattr(task, "cancelling", int)()
+
+        def cancel() -> None:
+            if not self.is_left and task.cancel():
+                self.cancels.append(pending)
+
+        def wake() -> None:
+            with suppress(RuntimeError):  # The loop has been closed.
+                task.get_loop().call_soon_threadsafe(cancel)
+
+        self.hold.lost._wakers.add(wake)
+        if self.hold.lost:
+            self.hold.lost._set()
+
+
+class Contender(Generic[H]):
+    """Asks for a hold: with `with`, with `async with`, as a decorator, or with acquire().
+
+    Threads, tasks and processes may share it. Each use waits in the queue by itself.
+    """
+
+    _hold_type: type[H]
+
+    def __init__(
+        self,
+        link: Link,
+        subject: str,
+        request: Message,
+        timeout: float | None,
+        heartbeat: float | None,
+    ) -> None:
+        self._link = link
+        self._subject = subject
+        self._request = {
+            **request,
+            "timeout_ms": milliseconds("timeout", timeout),
+            "heartbeat_ms": milliseconds("heartbeat", heartbeat),
+        }
+        self._blocks: list[_Block[H]] = []
+
+    def __getstate__(self) -> Message:
+        return {**self.__dict__, "_blocks": []}
+
+    def _labelled_request(self) -> Message:
+        if self._request.get("label", "") is not None:
+            return self._request
+        # Operators see the process id of the child, so the label names the program behind it.
+        program = os.path.basename(sys.argv[0] if sys.argv else "") or "python"
+        label = f"{program}, pid {os.getpid()}".encode(errors="replace").decode()
+        return {**self._request, "label": label}
+
+    def acquire(self) -> H:
+        """Waits, and returns the hold. It lasts until its release() or the connection's end."""
+        return self._hold_type(self._link.call(self._labelled_request(), self._subject))
+
+    async def acquire_async(self) -> H:
+        return self._hold_type(await self._link.call_async(self._labelled_request(), self._subject))
+
+    def __enter__(self) -> H:
+        block = _Block(self.acquire(), threading.get_ident())
+        self._blocks.append(block)
+        return block.hold
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        hold = self._leave(threading.get_ident()).hold
+        try:
+            hold.release()
+        except Lost:
+            if _may_replace(error):
+                raise
+
+    async def __aenter__(self) -> H:
+        import asyncio
+
+        task = asyncio.current_task()
+        block = _Block(await self.acquire_async(), task)
+        self._blocks.append(block)
+        if task:
+            block.cancel_on_loss(task)
+        return block.hold
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        import asyncio
+
+        block = self._leave(asyncio.current_task())
+        # Since Python 3.11 a task counts its cancellations, so that none from elsewhere is lost.
+        others = getattr(block.owner, "uncancel", int)() - block.cancels[0] if block.cancels else 1
+        try:
+            await block.hold.release_async()
+        except Lost:
+            if _may_replace(error) or (isinstance(error, asyncio.CancelledError) and others <= 0):
+                raise
+
+    def _leave(self, owner: object) -> _Block[H]:
+        # Some frameworks leave a block in another thread or task than the one that entered it.
+        blocks = list(self._blocks)
+        block = next((each for each in reversed(blocks) if each.owner == owner), blocks[0])
+        self._blocks.remove(block)
+        block.is_left = True
+        return block
+
+    def __call__(self, function: Function) -> Function:
+        import inspect
+
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("a generator would run after the release; use `with` inside it")
+
+        @functools.wraps(function)
+        def guarded(*args: Any, **kwargs: Any) -> Any:
+            with self:
+                return function(*args, **kwargs)
+
+        @functools.wraps(function)
+        async def guarded_async(*args: Any, **kwargs: Any) -> Any:
+            async with self:
+                return await function(*args, **kwargs)
+
+        return cast(Function, guarded_async if inspect.iscoroutinefunction(function) else guarded)
+
+
+def _may_replace(error: BaseException | None) -> bool:
+    """Lost must not stop Ctrl-C, an exit or a cancellation. Other errors become its context."""
+    return error is None or (isinstance(error, Exception) and not isinstance(error, Lost))
+
+
+class Lock(Contender[HeldLock]):
+    """See Connection.lock()."""
+
+    _hold_type = HeldLock
+
+
+class Semaphore(Contender[Permit]):
+    """See Connection.semaphore()."""
+
+    _hold_type = Permit

@@ -1,0 +1,140 @@
+"""Calls that outlast a child process: its death, and a fork of this process."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Generic, TypeVar
+
+from ._child import Child, Message, Ticket, fork_lock
+from ._errors import Closed, InvalidArgument, error_of
+
+T = TypeVar("T")
+
+# A request that makes the child crash must not be sent for ever.
+_ATTEMPTS_MAX = 5
+
+
+def milliseconds(name: str, seconds: float | None) -> int | None:
+    if seconds is None or seconds == math.inf:
+        return None
+    if not seconds >= 0:
+        raise InvalidArgument(f"{name} must be 0 or more seconds, not {seconds}")
+    return min(math.ceil(seconds * 1000), 2**62)
+
+
+def answer_of(ticket: Ticket, op: str) -> Message:
+    if error := ticket.answer.get("error"):
+        raise error_of(op, error["code"], error["message"])
+    return ticket.answer
+
+
+class Link:
+    """Starts a child when one is needed."""
+
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
+        self._command = command
+        self._environment = environment
+        self._child: Child | None = None
+        self.is_closed = False
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return Link, (self._command, self._environment)
+
+    def __del__(self) -> None:
+        # A hold that its user has dropped is still held, so it keeps this object alive.
+        if self._child:
+            self._child.is_unused = True
+
+    def child(self) -> Child:
+        child = self._child
+        if child and child.is_usable():
+            return child
+        with fork_lock:
+            if self.is_closed:
+                raise Closed("the connection was closed")
+            if not (self._child and self._child.is_usable()):
+                self._child = Child(self._command, self._environment)
+            return self._child
+
+    def close(self) -> None:
+        with fork_lock:
+            self.is_closed = True
+        if self._child:
+            self._child.close()
+
+    def _attempts(self, request: Message, subject: str) -> Iterator[tuple[Ticket, Message]]:
+        began = time.monotonic()
+        for attempt in range(_ATTEMPTS_MAX):
+            ticket = self.child().ticket()
+            ticket.subject, ticket.owner = subject, self
+            if attempt and request.get("timeout_ms"):
+                now = time.monotonic()
+                left_ms = max(0, request["timeout_ms"] - int((now - began) * 1000))
+                request, began = {**request, "timeout_ms": left_ms}, now
+            yield ticket, request
+            code = ticket.answer.get("error", {}).get("code")
+            if code != "child_ended" or request["op"] in ("put", "delete"):
+                return
+
+    def call(self, request: Message, subject: str = "") -> Ticket:
+        """Waits for the answer, and raises its error. An interrupted call leaves nothing behind."""
+        for ticket, sent in self._attempts(request, subject):
+            try:
+                ticket.child.send(ticket, sent)
+                ticket.answered.wait()
+            except BaseException:
+                ticket.child.release(ticket)
+                raise
+        answer_of(ticket, request["op"])
+        return ticket
+
+    async def call_async(self, request: Message, subject: str = "") -> Ticket:
+        for ticket, sent in self._attempts(request, subject):
+            try:
+                ticket.child.send(ticket, sent)
+                await ticket.answered
+            except BaseException:
+                ticket.child.release(ticket)
+                raise
+        answer_of(ticket, request["op"])
+        return ticket
+
+
+class Changes(Generic[T]):
+    """For `for` and `async for`: the present state, and then the new one after each change.
+
+    A slow loop skips to the newest state. The loop waits while the cluster is unreachable, and
+    ends when the connection is closed.
+    """
+
+    def __init__(self, link: Link, request: Message, read: Callable[[Message], T]) -> None:
+        self._link = link
+        self._request = request
+        self._read = read
+
+    def __iter__(self) -> Iterator[T]:
+        seen = ""
+        last: list[T] = []
+        with suppress(Closed):
+            while True:
+                answer = self._link.call({**self._request, "seen": seen}).answer
+                seen = answer["version"]
+                state = self._read(answer)
+                if last != [state]:
+                    last = [state]
+                    yield state
+
+    async def __aiter__(self) -> AsyncIterator[T]:
+        seen = ""
+        last: list[T] = []
+        with suppress(Closed):
+            while True:
+                answer = (await self._link.call_async({**self._request, "seen": seen})).answer
+                seen = answer["version"]
+                state = self._read(answer)
+                if last != [state]:
+                    last = [state]
+                    yield state

@@ -1,0 +1,225 @@
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections.abc import Mapping
+from typing import Literal, NamedTuple
+
+from ._child import Message, Ticket, log
+from ._errors import Error, InvalidArgument
+from ._link import Changes, Link, answer_of
+
+Status = Literal["starting", "up", "draining", "down"]
+
+_RESTART_PAUSE_S = 1.0
+
+
+class Instance(NamedTuple):
+    id: str
+    address: str  # HOST:PORT
+    weight: int
+    zone: str
+    version: str
+    tags: tuple[str, ...]
+    metadata: Mapping[str, str]
+
+
+def _instance_of(fields: Message) -> Instance:
+    instance = Instance(*(fields[name] for name in Instance._fields))
+    return instance._replace(tags=tuple(instance.tags))
+
+
+def _instances_of(answer: Message) -> tuple[Instance, ...]:
+    return tuple(_instance_of(each) for each in answer["instances"])
+
+
+class Service:
+    """The instances of a service that get requests.
+
+    The first call reads them, and the child process then follows the changes. Later calls are
+    answered from its memory, also while the cluster is unreachable.
+    """
+
+    def __init__(self, link: Link, selector: Message) -> None:
+        self._link = link
+        self._selector = selector
+
+    def instances(self) -> tuple[Instance, ...]:
+        return _instances_of(self._link.call({"op": "instances", **self._selector}).answer)
+
+    async def instances_async(self) -> tuple[Instance, ...]:
+        ticket = await self._link.call_async({"op": "instances", **self._selector})
+        return _instances_of(ticket.answer)
+
+    def pick(self, key: str | None = None) -> Instance:
+        """One instance, at random by weight, or the same one for the same `key`.
+
+        Raises NoInstance if there is none.
+        """
+        ticket = self._link.call({"op": "pick", "key": key, **self._selector})
+        return _instance_of(ticket.answer["instance"])
+
+    async def pick_async(self, key: str | None = None) -> Instance:
+        ticket = await self._link.call_async({"op": "pick", "key": key, **self._selector})
+        return _instance_of(ticket.answer["instance"])
+
+    def follow(self) -> Changes[tuple[Instance, ...]]:
+        """Yields all instances, at once and after each change."""
+        return Changes(self._link, {"op": "instances", **self._selector}, _instances_of)
+
+
+class Registration:
+    """Keeps an instance listed: within `with` or `async with`, or from announce() to withdraw()."""
+
+    def __init__(self, link: Link, request: Message, drain: float) -> None:
+        self._link = link
+        self._request = request
+        self._drain = drain
+        self._name = f"{request['service']}/{request['instance'] or request['address']}"
+        self._lock = threading.RLock()
+        self._ticket: Ticket | None = None
+        self._pid = 0  # of the process that has announced it
+        self._state = "withdrawn"
+        self._status: str = request["status"]
+
+    @property
+    def state(self) -> str:
+        """Whether the cluster has the instance: "registered", "pending" or "withdrawn".
+
+        It is "replaced" while a process that was started later announces the same id.
+        """
+        return self._state if self._own_ticket() else "withdrawn"
+
+    def announce(self) -> None:
+        """Returns once the instance is listed, or after 5 s if the cluster is unreachable."""
+        ticket = self._send_first()
+        try:
+            ticket.answered.wait()
+            self._check(ticket, "register")
+        except BaseException:
+            self._send_withdrawal()
+            raise
+
+    async def announce_async(self) -> None:
+        ticket = self._send_first()
+        try:
+            await ticket.answered
+            self._check(ticket, "register")
+        except BaseException:
+            self._send_withdrawal()
+            raise
+
+    def set_status(self, status: Status) -> None:
+        """Only an instance that is "up" gets requests. Waits as announce() does."""
+        ticket = self._send_status(status)
+        ticket.answered.wait()
+        self._check(ticket, "set_status")
+
+    async def set_status_async(self, status: Status) -> None:
+        ticket = self._send_status(status)
+        await ticket.answered
+        self._check(ticket, "set_status")
+
+    def withdraw(self) -> None:
+        """Drains the instance, so that its clients move away, and then removes it."""
+        try:
+            if self._needs_drain():
+                self.set_status("draining")
+                time.sleep(self._drain)
+        finally:
+            ticket = self._send_withdrawal()
+        if ticket:
+            ticket.answered.wait()
+
+    async def withdraw_async(self) -> None:
+        import asyncio
+
+        try:
+            if self._needs_drain():
+                await self.set_status_async("draining")
+                await asyncio.sleep(self._drain)
+        finally:
+            ticket = self._send_withdrawal()
+        if ticket:
+            await ticket.answered
+
+    def __enter__(self) -> Registration:
+        self.announce()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.withdraw()
+
+    async def __aenter__(self) -> Registration:
+        await self.announce_async()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.withdraw_async()
+
+    def _own_ticket(self) -> Ticket | None:
+        return self._ticket if self._pid == os.getpid() and not self._link.is_closed else None
+
+    def _needs_drain(self) -> bool:
+        return self.state in ("registered", "pending") and self._drain > 0 and self._status == "up"
+
+    def _check(self, ticket: Ticket, op: str) -> None:
+        # If the child has died, the next one announces the instance.
+        if ticket.answer.get("error", {}).get("code") != "child_ended":
+            answer_of(ticket, op)
+
+    def _send_first(self) -> Ticket:
+        if self._own_ticket():
+            raise InvalidArgument(f"{self._name} is announced already")
+        self._lock = threading.RLock()
+        self._pid, self._status = os.getpid(), self._request["status"]
+        return self._send()
+
+    def _send(self) -> Ticket:
+        ticket = self._link.child().ticket()
+        ticket.owner, ticket.on_state = self, self._on_state
+        self._state = "pending"
+        ticket.child.send(ticket, {**self._request, "status": self._status})
+        self._ticket = ticket
+        return ticket
+
+    def _send_status(self, status: Status) -> Ticket:
+        if status not in ("starting", "up", "draining", "down"):
+            raise InvalidArgument(f"status must be starting, up, draining or down, not {status!r}")
+        if not self._own_ticket():
+            raise InvalidArgument(f"{self._name} is not announced")
+        with self._lock:
+            assert self._ticket
+            self._status, child = status, self._ticket.child
+            ticket = child.ticket()
+            child.send(ticket, {"op": "set_status", "of": self._ticket.id, "status": status})
+            return ticket
+
+    def _send_withdrawal(self) -> Ticket | None:
+        if not self._own_ticket():
+            return None
+        with self._lock:
+            ticket, self._ticket = self._ticket, None
+            return ticket.child.release(ticket) if ticket else None
+
+    def _on_state(self, state: str | None) -> None:
+        self._state = state or "pending"
+        if state == "replaced":
+            log.warning("%s has been announced by a process that was started later", self._name)
+        if state is None and self._own_ticket():
+            restart = threading.Timer(_RESTART_PAUSE_S, self._announce_again, [self._ticket])
+            restart.daemon = True
+            restart.start()
+
+    def _announce_again(self, former: Ticket) -> None:
+        with self._lock:
+            if self._own_ticket() is not former:
+                return
+            log.warning("announcing %s again, because conclave has ended", self._name)
+            try:
+                if self._send().answer.get("error", {}).get("code") == "child_ended":
+                    self._on_state(None)
+            except Error as error:
+                log.warning("%s", error)
+                self._on_state(None)

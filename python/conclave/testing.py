@@ -1,0 +1,88 @@
+"""A private server for your own tests. With pytest, use the fixtures of `pytest_plugin`."""
+
+from __future__ import annotations
+
+import os
+import socket
+import subprocess
+import tempfile
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from . import _programs
+from ._connection import Connection, connect
+from ._errors import ProgramError
+
+# With these, a test could log in with real credentials, or reach a real cluster.
+SETTINGS = tuple(
+    f"CONCLAVE_{name}"
+    for name in ("ENDPOINTS", "CACERT", "CERT", "KEY", "USER", "PASSWORD", "PASSWORD_FILE")
+)
+
+_START_TIMEOUT_S = 60
+
+
+class Server:
+    """An empty `conclaved` on a free port of 127.0.0.1. It runs within `with`."""
+
+    def __init__(self, program: str | os.PathLike[str] | None = None) -> None:
+        self._program = _programs.find("conclaved", program)
+        self._process: subprocess.Popen[bytes] | None = None
+        self._folder = tempfile.TemporaryDirectory(prefix="conclave-")
+        # While this socket is bound, the system gives the port to nobody else who asks for any.
+        self._reservation = socket.socket()
+        self._reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._reservation.bind(("127.0.0.1", 0))
+        self.endpoint = f"127.0.0.1:{self._reservation.getsockname()[1]}"
+
+    def connect(self, *, ttl: float = 10) -> Connection:
+        """A further connection, for example to play a second process."""
+        return connect(self.endpoint, ttl=ttl)
+
+    def start(self) -> None:
+        """Returns when the server accepts connections. After stop(), it has its former data."""
+        if self._process:
+            return
+        folder = Path(self._folder.name)
+        environment = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("CONCLAVE_", "ETCD_"))
+        }
+        with open(folder / "log", "wb") as log:
+            self._process = subprocess.Popen(
+                [self._program, "--data-dir=data", f"--listen-client-urls=http://{self.endpoint}"],
+                cwd=folder,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+        deadline = time.monotonic() + _START_TIMEOUT_S
+        while self._process.poll() is None and time.monotonic() < deadline:
+            with suppress(OSError), socket.create_connection(self._reservation.getsockname()):
+                return
+            time.sleep(0.01)
+        self.stop()
+        raise ProgramError(f"conclaved does not start:\n{(folder / 'log').read_text()}")
+
+    def stop(self) -> None:
+        """Kills the server, so that you can test an outage."""
+        if self._process:
+            self._process.kill()
+            self._process.wait()
+            self._process = None
+
+    def __enter__(self) -> Server:
+        try:
+            self.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+        self._reservation.close()
+        self._folder.cleanup()

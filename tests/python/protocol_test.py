@@ -1,0 +1,100 @@
+"""`conclave pipe` keeps what bridges/pipe/README.md says."""
+import base64
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+
+from python_rig import BIN, PythonRig
+
+
+class Protocol(PythonRig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.pipe = self.open()
+
+    def open(self, *flags: str) -> subprocess.Popen:
+        pipe = self.enterContext(subprocess.Popen([BIN / "conclave", "pipe", *flags], stdin=subprocess.PIPE,
+                                                  stdout=subprocess.PIPE, stderr=self.log))
+        self.assertEqual(json.loads(pipe.stdout.readline())["protocol"], 1)
+        return pipe
+
+    def write(self, line: bytes) -> None:
+        self.pipe.stdin.write(line + b"\n")
+        self.pipe.stdin.flush()
+
+    def read(self) -> dict:
+        while (message := json.loads(self.pipe.stdout.readline())).get("event") == "tick":
+            pass
+        return message
+
+    def ask(self, **request) -> dict:
+        self.write(json.dumps(request).encode())
+        return self.read()
+
+    def test_a_bad_line_gets_one_error_and_disturbs_no_hold(self) -> None:
+        self.assertIn("fence", self.ask(id=1, op="lock", name="a"))
+        nested = b"[" * 200_000 + b"]" * 200_000
+        without_id = [b"", b"{", b"[]", b"7", b"\xff\xfe", b'{"op":"get"}', b'{"id":-1}', b'{"id":1.5}', b'{"id":"2"}',
+                      b'{"id":18446744073709551615}', b'{"id":2,"op":"release","of":1}\0x', b'{"id":2,"op":"\\ud800"}', nested,
+                      b'{"id":1,"op":"lock","name":"b"}', b" " * (9 << 20) + b'{"id":2,"op":"release","of":1}']
+        with_id = [b'"op":7', b'"op":"fly"', b'"op":"lock"', b'"op":"lock","name":""', b'"op":"lock","name":"a\\r"',
+                   b'"op":"lock","name":"b","timout_ms":1', b'"op":"lock","name":"b","timeout_ms":-1',
+                   b'"op":"lock","name":"b","shared":1', b'"op":"lock","name":"b","heartbeat_ms":0', b'"op":"release"',
+                   b'"op":"release","of":1,"x":1', b'"op":"put","key":"k","value":"!"', b'"op":"get","key":' + nested,
+                   b'"op":"semaphore","name":"s","limit":0', b'"op":"semaphore","name":"s","limit":1,"weight":0',
+                   b'"op":"register","service":"web","address":"nowhere"', b'"op":"pick","service":"web","tags":' + nested,
+                   b'"op":"register","service":"web","address":"a:1","status":"fine"', b'"op":"pick","service":"a\\n"']
+        for expected_id, lines in ((None, without_id), (2, [b'{"id":2,%s}' % fields for fields in with_id])):
+            for line in lines:
+                self.write(line)
+                answer = self.read()
+                self.assertEqual((answer["id"], answer["error"]["code"]), (expected_id, "invalid_argument"), line[:80])
+        self.assertEqual(self.ask(**{"id": 2, "op": "put", "key": "k", "value": "", "while": 1}), {"id": 2})
+        self.assertEqual(self.ask(id=3, op="release", of=1), {"id": 3})
+        self.assertEqual(self.ask(id=3, op="release", of=1)["error"]["code"], "not_held")
+
+    def test_holds_outlast_signals_and_a_reader_that_does_not_read(self) -> None:
+        self.pipe = self.open("--ttl", "4")
+        self.ask(id=1, op="lock", name="a", timeout_ms=2**63 - 1)
+        value = base64.b64encode(os.urandom(500_000)).decode()
+        self.ask(id=2, op="put", key="big", value=value)
+        for number in range(10, 15):
+            self.write(b'{"id":%d,"op":"get","key":"big"}' % number)
+        for each in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            self.pipe.send_signal(each)
+        time.sleep(6)  # Only a lease that is renewed outlasts this.
+        self.assertEqual([self.read()["value"] for _ in range(5)], [value] * 5)
+        self.assertEqual(self.ask(id=3, op="release", of=1), {"id": 3})
+
+    def test_the_end_of_the_input_answers_every_request_and_releases_everything(self) -> None:
+        self.pipe = self.open("--ttl", "1h")
+        self.ask(id=1, op="lock", name="a")
+        self.ask(id=2, op="semaphore", name="s", limit=1)
+        self.ask(id=3, op="register", service="web", address="a:1")
+        self.write(b'{"id":4,"op":"lock","name":"a"}\n{"id":5,"op":"leader","name":"e","seen":"none"}\n'
+                   b'{"id":6,"op":"put","key":"k","value":"dg==","while":1}')
+        self.pipe.stdin.close()
+        answers = {each["id"]: each.get("error", {}).get("code") for each in map(json.loads, self.pipe.stdout) if "id" in each}
+        self.assertEqual(answers, {4: "cancelled", 5: "cancelled", 6: None})
+        self.assertEqual(self.pipe.wait(), 0)
+        self.assertFalse(self.leased_keys())
+
+    def test_the_parents_death_releases_although_another_process_keeps_the_input_open(self) -> None:
+        reading, writing = os.pipe()
+        self.addCleanup(os.close, writing)
+        parent = self.enterContext(subprocess.Popen(
+            [sys.executable, "-c", "import subprocess; subprocess.run(['conclave', 'pipe', '--ttl', '1h'])"], stdin=reading,
+            stdout=self.log))
+        self.addCleanup(parent.kill)
+        os.close(reading)
+        os.write(writing, b'{"id":1,"op":"lock","name":"a"}\n')
+        self.until("the lock", lambda: self.queue("a"))
+        parent.kill()
+        self.until("the release", lambda: not self.queue("a"))
+
+    def test_a_request_is_not_taken_for_the_password(self) -> None:
+        self.assertEqual(self.conclave("pipe", "--user", "app").wait(), 123)
+        self.assertIn("--user needs --password", self.recent())
