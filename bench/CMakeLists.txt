@@ -24,4 +24,6 @@ add_dependencies(conclave-bench conclave lock-load)
 target_compile_definitions(conclave-bench PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
+file(MAKE_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/locks/python/lock_load.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/lock-load.py SYMBOLIC)
 conclave_program(lock-load SOURCES locks/lock_load.cc LINKS conclave_client conclave_lock conclave_semaphore)

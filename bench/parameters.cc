@@ -95,7 +95,7 @@ constexpr Parameter kParameters[] = {
     {"w30-shards", 1'600, 32, "of that group"},
     {"w30-instances", 100'000, 500, "that render, dns and mirror follow, 100 in each service"},
     {"w30-changes", 20, 3, "new services, one after the other, for each of these bridges"},
-    {"w31-runs", 3, 1, "of each row of W31 and W32, of which the median counts"},
+    {"w31-runs", 3, 1, "of each row of W31, W32 and W35, of which the median counts"},
     {"w31-run-ms", 700, 200, "how long each is measured"},
     {"w31-contenders-max", 128, 2, "leaves out the rows with more contenders"},
     {"w31-java-seconds", 30, 1, "of load that warms up ZooKeeper and Curator"},

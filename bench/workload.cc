@@ -42,6 +42,7 @@ constexpr Workload kWorkloads[] = {
     {"W31", "locks through the library and the command", "w31-", 1, run_locks, 1, true},
     {"W32", "three members: locks through the library", "w31-", 1, run_locks, 3, true},
     {"W34", "console and status on a large store", "w34-", 1, run_console},
+    {"W35", "locks through the Python package", "w31-", 1, run_python_locks, 1, true},
 };
 
 }  // namespace

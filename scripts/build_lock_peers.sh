@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the twins of lock-load: FOLDER/lock-load-go, and Curator's with ZooKeeper's server in FOLDER/../share/zookeeper.
-# The benchmark leaves out one that cannot be built.
+# It also gets kazoo, for the twin in Python. The benchmark leaves out one that cannot be built.
 #
 #   scripts/build_lock_peers.sh FOLDER ETCD_VERSION
 set -euo pipefail
@@ -21,6 +21,12 @@ build_curator() {
   cp "$sources"/curator/* . &&
     mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=made &&
     javac -cp 'made/*' -d made LockLoad.java && cp logback.xml made &&
+    rm -rf "$home" && mkdir -p "$programs/../share" && mv made "$home"
+}
+
+build_python() {
+  local home=$programs/../share/kazoo
+  python3 -m pip install -q --no-deps --target made kazoo==2.11.0 &&
     rm -rf "$home" && mkdir -p "$programs/../share" && mv made "$home"
 }
 
@@ -45,3 +51,4 @@ build() {
 
 build go "$programs/lock-load-go" go
 build curator "$programs/../share/zookeeper/LockLoad.class" java javac mvn
+build python "$programs/../share/kazoo" python3

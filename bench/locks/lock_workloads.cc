@@ -1,4 +1,5 @@
-// W31 and W32: locks and semaphores through the library, beside each peer with its usual client.
+// W31, W32 and W35: locks and semaphores through the library and the Python package, beside each
+// peer with its usual client.
 #include "conclave/bench/locks/lock_workloads.h"
 
 #include <algorithm>
@@ -16,6 +17,7 @@ namespace {
 
 constexpr char kGoOnEtcd[] = "Go on etcd";
 constexpr char kCurator[] = "Curator on ZooKeeper";
+constexpr char kKazoo[] = "kazoo on ZooKeeper";
 constexpr char kAgedRound[] = "aged";
 
 // By round, the run with the median rate. A system that is left out has none.
@@ -92,7 +94,53 @@ class LockComparison {
     return rows;
   }
 
+  Result<std::vector<Row>> compare_python() {
+    const Result<LockSystem> system = on_cluster_of(rig_, python("the package", "conclave"));
+    if (!system) return system.error();
+    const std::vector<std::string> rounds{"lock:1", "lock:4", "first:1"};
+    LockFigures kazoo;
+    Result<void> measured = measure(*system, rounds, ours_);
+    if (measured && peers_.etcd) measured = measure_kazoo(rounds, kazoo);
+    if (!measured) return measured.error();
+    std::vector<Row> rows{{"W35/lock-1", "Python: acquire and release", {}},
+                          {"W35/lock-4", "Python: turns of 4 threads", {}},
+                          {"W35/first", "Python: from connect() to the first lock", {}}};
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      const RoundFigures& ours = ours_.at(rounds[i]);
+      add_figures(rows[i], "", ours);
+      const RoundFigures* peer = add_peer(rows[i], kKazoo, kazoo, rounds[i]);
+      if (peer != nullptr && rounds[i].starts_with("lock")) {
+        rows[i].metrics.push_back({kTimesKazoo, "", ours.rate / peer->rate});
+      }
+    }
+    return rows;
+  }
+
  private:
+  std::filesystem::path kazoo_home() const { return peers_.peers_dir / "../share/kazoo"; }
+
+  LockSystem python(const char* name, const char* client) const {
+    return {name,
+            {"/usr/bin/env", "PYTHONPATH=" + kazoo_home().string(), "python3", "-B",
+             peers_.bin_dir / "lock-load.py", client},
+            {},
+            {}};
+  }
+
+  Result<void> measure_kazoo(const std::vector<std::string>& rounds, LockFigures& figures) {
+    const std::filesystem::path home = peers_.peers_dir / "../share/zookeeper";
+    if (!std::filesystem::exists(home) || !std::filesystem::exists(kazoo_home())) return {};
+    const ZooKeeperCluster servers(home, peers_.data_dir, 1);
+    const Result<std::vector<std::uint16_t>> ports = servers.wait_for_ports();
+    if (!ports) return ports.error();
+    LockSystem system = python(kKazoo, "kazoo");
+    system.ports = *ports;
+    system.servers = servers.pids();
+    const auto warm_up = static_cast<std::size_t>(1000 * rig_.parameter("w31-java-seconds") /
+                                                  rig_.parameter("w31-run-ms"));
+    return measure(system, rounds, figures, std::vector<std::string>(warm_up, "lock:1"));
+  }
+
   LockSystem library(const char* name) const {
     return {name, {peers_.bin_dir / "lock-load"}, {}, {}};
   }
@@ -230,6 +278,10 @@ class LockComparison {
 };
 
 }  // namespace
+
+Result<std::vector<Row>> run_python_locks(Rig& rig) {
+  return LockComparison(rig).compare_python();
+}
 
 Result<std::vector<Row>> run_locks(Rig& rig) {
   for (const char* program : {"lock-load", "conclave"}) {

@@ -81,6 +81,8 @@ constexpr Floor kFloors[] = {
     {"W34", "slowest change", ours_at_most, 250},
     {"W34", "CPU at rest", ours_at_most, 5},
     {"W34", "status", ours_at_most, 1'000},
+    {"W35/lock-1", kTimesKazoo, ours_at_least, 1.5},
+    {"W35/first", kMedian, ours_at_most, 100'000},
 };
 
 }  // namespace
