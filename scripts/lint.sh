@@ -49,10 +49,14 @@ if [ -n "$(ending_in 'm?js|ts')" ]; then
   "$modules/.bin/tsc" --checkJs --project console/page
 fi
 
-# Its own build directory, so that it can run beside the tests. Only the generated headers are made there.
-cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON > /dev/null
-ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$' | xargs ninja -C build-lint --quiet
-# clang-tidy takes much memory, which it gets faster in large pages.
-export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
-ending_in 'cc|h' | xargs -r scripts/tidy_files.py build-lint "${JOBS:-$(nproc)}"
+if [ -n "$(ending_in 'cc|h')" ]; then
+  # Its own build directory, so that it can run beside the tests. Only the generated headers are made there. Their
+  # commands run without ninja, which would first compile every library that their rooms depend on.
+  cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON > /dev/null
+  mapfile -t generated < <(ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$')
+  (cd build-lint && dirname "${generated[@]}" | xargs mkdir -p && ninja -t commands -s "${generated[@]}" | sh -e)
+  # clang-tidy takes much memory, which it gets faster in large pages.
+  export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+  ending_in 'cc|h' | xargs scripts/tidy_files.py build-lint "${JOBS:-$(nproc)}"
+fi
 echo "lint: no findings in $(ending_in 'cc|h|sh|py|m?js' | wc -l) files"
