@@ -303,6 +303,33 @@ class Demotions(RedisRig):
         self.fill(master, 1)
         self.succeed("on-demote", master, CONCLAVE_REASON="hand-over")
 
+    def test_a_hand_over_loses_no_write_of_a_script(self) -> None:
+        master, successor = self.site(2)
+        # This turns min-replicas-to-write off.
+        self.ask(master, "config", "set", "min-replicas-max-lag", 0)
+        writer, answers = self.client(master), []
+
+        def write() -> None:
+            while (answer := self.send(writer, """eval "return redis.call('incr', 'k')" 0""")).startswith(":"):
+                answers.append(answer[1:])
+
+        thread = threading.Thread(target=write)
+        thread.start()
+        self.until("writes", lambda: answers)
+        self.succeed("on-demote", master, CONCLAVE_REASON="hand-over")
+        thread.join()
+        self.assertEqual([self.ask(port, "get", "k") for port in (master, successor)], [answers[-1]] * 2)
+        self.assertEqual(self.position(successor), self.position(master))
+
+    def test_a_hand_over_that_can_lose_nothing_is_not_refused(self) -> None:
+        master, successor = self.site(2)
+        self.fill(master, 3)
+        self.catch_up(successor, master)
+        self.succeed("on-detach", successor)
+        for trouble in lambda port: None, self.freeze, self.crash:
+            trouble(master)
+            self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=f"127.0.0.1:{successor}")
+
     def test_a_frozen_server_is_neither_demoted_nor_promoted(self) -> None:
         port = self.redis()
         self.freeze(port)
@@ -352,6 +379,17 @@ class Health(RedisRig):
         self.crash(replica)
         self.until("a warning", lambda: "warning refuses writes" in self.round(monitor, "leader"))
         self.assertRegex(self.round(monitor, "leader"), r"ok \d+$")
+
+    def test_a_master_that_cannot_save_says_that_it_refuses_writes(self) -> None:
+        master, _ = self.site(2, "save 3600 1")
+        (self.folder / str(master) / "dump.rdb").unlink(missing_ok=True)
+        (self.folder / str(master) / "dump.rdb").mkdir()
+        self.ask(master, "bgsave", "schedule")
+        self.until("a refusal", lambda: "MISCONF" in self.ask(master, "set", "k", 1))
+        self.assertIn("cannot save its data", self.round(self.monitor(master), "leader"))
+        self.ask(master, "config", "set", "stop-writes-on-bgsave-error", "no")
+        self.succeed("check", master, "leader")
+        self.assertEqual(self.reported, "")
 
     def test_the_monitor_outlasts_a_restart_and_notices_it(self) -> None:
         master, replica = self.site(2)

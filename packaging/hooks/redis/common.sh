@@ -147,7 +147,10 @@ read_setting() {
 # the operator's own number can still be read from the sum.
 NO_WRITES=1000
 stop_writes() {
-  read_setting min-replicas-to-write && ask config set min-replicas-to-write $((value % NO_WRITES + NO_WRITES))
+  read_setting min-replicas-to-write && ask config set min-replicas-to-write $((value % NO_WRITES + NO_WRITES)) &&
+    read_setting min-replicas-max-lag || return 1
+  # A lag of 0 turns the rule off.
+  ((value != 0)) || ask config set min-replicas-max-lag 3
 }
 
 # Clients look the master up again only when their connection ends. Replicas stay connected.

@@ -68,6 +68,19 @@ examine_leader() {
   if [[ -n ${ours[min_slaves_good_slaves]:-} ]] && read_setting min-replicas-to-write && ((ours[min_slaves_good_slaves] < value)); then
     report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value"
   fi
+  if [[ ${ours[aof_last_write_status]} != ok ]] || { [[ ${ours[rdb_last_bgsave_status]} != ok ]] &&
+    read_setting stop-writes-on-bgsave-error && [[ $value == yes ]] && read_setting save && [[ -n $value ]]; }; then
+    report "warning refuses writes, because it cannot save its data; see Redis's log"
+  fi
+}
+
+# Whether `host` accepts a connection within a second. This is much cheaper than starting redis-cli, but a port for TLS
+# would log it as an error.
+is_listening() {
+  local said=
+  [[ ${REDIS_CLI_ARGS:-} != *--tls* ]] || return 1
+  read -r -t 1 said < <(exec 2> /dev/null && : <> "/dev/tcp/$host/$port" && echo yes) || kill "$!" 2> /dev/null || true
+  [[ $said == yes ]]
 }
 
 # With the argument `thoroughly`, it asks the leader even while the link to it seems to work.
@@ -75,7 +88,7 @@ examine_follower() {
   is_leader_unreachable=
   problem="is not a replica of $CONCLAVE_LEADER"
   parse_address "$CONCLAVE_LEADER" && { follows "$host" "$port" || follows 127.0.0.1 0; } || return 1
-  [[ ${ours[master_link_status]} != up || ${1:-} == thoroughly ]] || return 0
+  if [[ ${ours[master_link_status]} == up ]] && { [[ ${1:-} != thoroughly ]] || is_listening; }; then return 0; fi
   if ! read_theirs 1 replication; then
     if is_out_of_reach; then
       is_leader_unreachable=yes
