@@ -9,7 +9,7 @@ foreach(group IN ITEMS Demotions Health Settings Oldest Newest Valkey)
   conclave_python_test(failover_redis_${name} long redis_hooks_test.${group})
 endforeach()
 foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespaces settings_test.Restarts
-        settings_test.UnderConclave
+        settings_test.UnderConclave settings_test.Switches
         settings_test.Settings settings_test.SlowWork settings_test.Archive settings_test.Slots settings_test.Monitor)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
   string(TOLOWER ${name} name)
@@ -18,12 +18,15 @@ foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespace
   set_property(TEST ${name}_newest APPEND PROPERTY ENVIRONMENT
                CONCLAVE_POSTGRESQL_BIN=${CONCLAVE_PEERS_DIR}/../../postgresql/bin)
 endforeach()
+conclave_python_test(failover_upgrades long upgrades_test.EarlierSite upgrades_test.EarlierCommand upgrades_test.EarlierCopies
+                     upgrades_test.EarlierRedisCopy)
+conclave_python_test(failover_major_version long upgrades_test.MajorVersion)
 conclave_python_test(failover_patching long patching_test.Patching)
 conclave_python_test(failover_hooks_debian long hooks_test.Debian)
 conclave_python_test(failover_hooks_failover_slots_newest long settings_test.FailoverSlots)
 set_property(TEST failover_hooks_failover_slots_newest APPEND PROPERTY ENVIRONMENT
              CONCLAVE_POSTGRESQL_BIN=${CONCLAVE_PEERS_DIR}/../../postgresql/bin)
-foreach(group IN ITEMS Partitions Restarts VirtualAddress Etcd)
+foreach(group IN ITEMS Partitions Restarts VirtualAddress HandOver Etcd)
   string(TOLOWER ${group} name)
   conclave_python_test(failover_${name} long postgresql_test.${group})
   set_tests_properties(failover_${name} PROPERTIES TIMEOUT 1800)

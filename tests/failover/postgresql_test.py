@@ -14,7 +14,7 @@ from unittest import mock
 
 from network import Network
 from rig import BIN, PEERS, Process, Rig
-from server import HOOKS, Server
+from server import HOOKS, Server, slow_disk
 from writer import WRITES_PER_S, Writer
 
 SYNCHRONOUS = "synchronous_standby_names = 'ANY 1 (*)'"
@@ -260,6 +260,24 @@ class VirtualAddress(Cluster):
         with self.event("a replica has the address too"):
             self.network.hosts[self.servers.index(self.replicas[0])].ip(f"address add {self.address}/32 dev eth0")
             self.until("one holder", lambda: self.holders() == [self.leader])
+
+
+class HandOver(Cluster):
+    """Its line shows for how long a hand-over stops the writes."""
+    ttl_s = 30
+
+    def test_with_a_checkpoint_of_15_s(self) -> None:
+        flag = slow_disk(self)
+        self.begin("bgwriter_lru_maxpages = 0", "autovacuum = off")
+        self.leader.sql("CREATE TABLE big (text text) WITH (fillfactor = 10);"
+                        "INSERT INTO big SELECT repeat('x', 700) FROM generate_series(1, 700)")
+        self.settle()
+        flag.touch()
+        with self.event("hand-over with a long checkpoint") as former:
+            self.do("elect", "db", "--step-down")
+            flag.unlink()
+        self.assertIsNot(self.leader, former)
+        self.assertNotIn("is killed", self.recent())
 
 
 class Etcd(Cluster):

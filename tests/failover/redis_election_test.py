@@ -8,14 +8,16 @@ from redis_rig import AS_IN_THE_MANUAL, HOOKS, RedisRig
 from rig import BIN
 
 
-class Election(RedisRig):
+class Site(RedisRig):
+    hooks = HOOKS
+
     def begin(self, *settings: str, flags: tuple[object, ...] = ()) -> list[int]:
         """Returns the master and its two replicas."""
         self.enterContext(mock.patch.dict(os.environ, self.variables))
         self.start_store(BIN / "conclaved")
         ports = [self.redis(AS_IN_THE_MANUAL, *settings) for _ in range(3)]
         for port in ports:
-            candidate = self.conclave("elect", "cache", f"127.0.0.1:{port}", "--stay", "--register", "cache", "--hooks", HOOKS, *flags)
+            candidate = self.conclave("elect", "cache", f"127.0.0.1:{port}", "--stay", "--register", "cache", "--hooks", self.hooks, *flags)
             self.addCleanup(candidate.wait)
             self.addCleanup(candidate.terminate)
             self.until("a master", self.master)
@@ -37,6 +39,8 @@ class Election(RedisRig):
         self.until("a whole site", lambda: len(self.listed("cache-replica")) == 2 and self.ask(self.master(), "set", "probe", 1) == "OK"
                    and "Nothing needs attention" in self.status())
 
+
+class Election(Site):
     def test_hand_overs_under_load_lose_no_write_and_save_no_copy(self) -> None:
         ports = self.begin("appendonly yes", flags=("--max-lag", 1000000))
         acknowledged: list[int] = []

@@ -9,6 +9,7 @@ import stat
 import struct
 import subprocess
 import time
+from unittest import mock
 
 from network import Host
 from rig import Rig
@@ -17,6 +18,14 @@ HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks"
 PROGRAMS = pathlib.Path(os.environ.get("CONCLAVE_POSTGRESQL_BIN", "/usr/lib/postgresql/15/bin")).resolve()
 # PostgreSQL refuses to run as root.
 OWNER = pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
+
+
+def slow_disk(rig: Rig) -> pathlib.Path:
+    """While the returned file exists, the recovery and the checkpoints of servers that start later take 20 ms a page."""
+    flag, library = rig.folder / "slow", rig.folder / "slow_disk.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("slow_disk.c")], check=True)
+    rig.enterContext(mock.patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_DISK_FLAG=str(flag)))
+    return flag
 
 
 class Refused(Exception):
@@ -63,6 +72,7 @@ class Connection:
 
 class Server:
     may_have_checksums = True
+    hooks = HOOKS / "postgresql"
 
     def __init__(self, rig: Rig, name: str, host: Host | None = None) -> None:
         if not PROGRAMS.exists():
@@ -172,7 +182,7 @@ class Server:
         """Afterwards, `reports` has the lines that the hook has written for conclave."""
         report = self.rig.folder / f"{self.name}.report"
         report.write_text("")
-        done = subprocess.run([*self.enter, HOOKS / "postgresql" / name], capture_output=True, text=True, timeout=200,
+        done = subprocess.run([*self.enter, self.hooks / name], capture_output=True, text=True, timeout=200,
                               env=self.hook_environment(CONCLAVE_REPORT=str(report), **variables))
         self.reports = report.read_text().splitlines()
         return done

@@ -6,11 +6,10 @@ import signal
 import subprocess
 import sys
 import threading
-from unittest import mock
 
 from hooks_test import Hooks, recycle_wal, rows
 from rig import BIN, Process
-from server import HOOKS, OWNER, PROGRAMS, Refused, Server
+from server import HOOKS, OWNER, PROGRAMS, Refused, Server, slow_disk
 
 
 def name_of(process: int) -> str:
@@ -93,6 +92,27 @@ class Restarts(Hooks):
         self.succeeds(leader, "on-demote")
         self.succeeds(same, "on-leader")
         self.assertEqual(rows(same), ["1"])
+
+    def test_a_lock_file_from_before_a_power_cut(self) -> None:
+        [server] = self.group(1)
+        lock = server.data / "postmaster.pid"
+        stranger = self.enterContext(subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd="/", user=OWNER.pw_uid))
+        for text in "", f"{stranger.pid}\n" + lock.read_text().partition("\n")[2]:
+            server.power_off()
+            server.as_owner("touch", lock)
+            lock.write_text(text)
+            os.utime(lock, (0, 0))
+            self.succeeds(server, "on-leader")
+            self.assertTrue(server.is_primary())
+
+    def test_a_primary_whose_directory_is_gone_is_stopped(self) -> None:
+        server, other = self.group(2)
+        with contextlib.closing(server.connect()) as session:
+            session.query("INSERT INTO writes VALUES (1)")
+            server.data.rename(server.folder / "moved")
+            self.succeeds(server, "on-demote", CONCLAVE_REASON="unhealthy")
+            self.assertRaises(OSError, session.query, "INSERT INTO writes VALUES (2)")
+        self.assertEqual(other.sql("SELECT pg_is_in_recovery()"), ["t"])
 
 
 class UnderConclave(Hooks):
@@ -268,15 +288,8 @@ class Settings(Hooks):
 
 
 class SlowWork(Hooks):
-    def slow_disk(self) -> pathlib.Path:
-        """While the returned file exists, the recovery and the checkpoints of servers that start later take 20 ms a page."""
-        flag, library = self.folder / "slow", self.folder / "slow_disk.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("slow_disk.c")], check=True)
-        self.enterContext(mock.patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_DISK_FLAG=str(flag)))
-        return flag
-
     def dirty_primary(self, count: int) -> list[Server]:
-        flag = self.slow_disk()
+        flag = slow_disk(self)
         servers = self.group(count, "bgwriter_lru_maxpages = 0", "autovacuum = off")
         servers[0].sql("CREATE TABLE big (text text) WITH (fillfactor = 10);"
                        "INSERT INTO big SELECT repeat('x', 700) FROM generate_series(1, 700)")
@@ -368,6 +381,68 @@ class Archive(Hooks):
         self.assertEqual(self.warnings(self.old, self.new) + self.warnings(self.new, self.new), "")
 
 
+class WithMonitor(Hooks):
+    def monitor(self, server: Server) -> subprocess.Popen[str]:
+        return self.enterContext(subprocess.Popen([HOOKS / "postgresql/monitor"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                  stderr=self.log, text=True, env=server.hook_environment()))
+
+    def ask(self, monitor: subprocess.Popen[str], question: str) -> list[str]:
+        """Returns the words of the answer. The lines before it are in `reports`."""
+        deadline = threading.Timer(60, monitor.kill)
+        deadline.start()
+        self.addCleanup(deadline.cancel)
+        print(question, file=monitor.stdin, flush=True)
+        self.reports = []
+        while (line := monitor.stdout.readline()).startswith("warning"):
+            self.reports.append(line)
+        deadline.cancel()
+        self.assertTrue(line, self.recent())
+        return line.split()
+
+
+class Switches(WithMonitor):
+    MAX_LAG = 1 << 20
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.leader, self.replica = self.group(2, "archive_mode = on", "archive_command = true", "autovacuum = off")
+        self.leader.sql("INSERT INTO writes VALUES (1)")
+        self.until("the row", lambda: rows(self.replica) == ["1"])
+
+    def lag(self) -> int:
+        return self.position(self.leader) - self.position(self.replica)
+
+    def test_a_replica_that_has_every_commit_is_not_behind(self) -> None:
+        self.replica.stop()
+        positions = [self.position(self.leader)]
+        self.leader.sql("SELECT pg_switch_wal()")
+        monitor = self.monitor(self.leader)
+        positions += [int(self.ask(monitor, f"leader {self.leader.value}")[1]), self.position(self.leader)]
+        self.succeeds(self.leader, "on-demote", CONCLAVE_REASON="unhealthy")
+        self.until("the shutdown", lambda: not self.leader.processes("postgres"))
+        positions.append(self.position(self.leader))
+        self.assertEqual(positions, sorted(positions))
+        self.assertLess(positions[-1] - self.position(self.replica), self.MAX_LAG)
+
+    def test_a_commit_after_the_switch_counts(self) -> None:
+        self.replica.stop()
+        for statement in "SELECT pg_switch_wal()", "INSERT INTO writes VALUES (2)":
+            self.leader.sql(statement)
+        self.assertGreater(self.lag(), self.MAX_LAG)
+        self.leader.power_off()
+        self.assertGreater(self.lag(), self.MAX_LAG)
+
+    def test_the_primary_is_never_behind_its_replica(self) -> None:
+        self.leader.sql("SELECT pg_switch_wal()")
+        self.until("the switch", lambda: self.position(self.replica) % (16 << 20) < 8192 and self.lag() >= 0)
+        self.replica.stop()
+        self.assertGreaterEqual(self.lag(), 0)
+        self.replica.start()
+        self.until("the replica", lambda: self.replica.follows(self.leader))
+        self.leader.stop()
+        self.assertEqual(self.lag(), 0)
+
+
 class WithSlots(Hooks):
     def slots(self, server: Server) -> list[str]:
         return server.sql("SELECT slot_name FROM pg_replication_slots ORDER BY 1")
@@ -401,6 +476,20 @@ class Slots(WithSlots):
         recycle_wal(leader)
         self.assertIn("keep WAL on this server: shared;", self.warnings(leader, leader))
 
+    def test_a_logical_consumer_that_never_confirms_does_not_hold_up_a_hand_over(self) -> None:
+        old, new = self.group(2, "wal_level = logical")
+        old.sql("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
+        consumer = self.start(PROGRAMS / "pg_recvlogical", "-h", self.folder, "-p", old.port, "-U", OWNER.pw_name, "-d", "postgres",
+                              "--slot", "feed", "--start", "--no-loop", "--file", "-", output="changes")
+        self.until("the consumer", lambda: old.answers("SELECT active FROM pg_replication_slots", "t"))
+        consumer.send_signal(signal.SIGSTOP)
+        old.sql("INSERT INTO writes VALUES (4711)")
+        self.hand_over(old, new)
+        self.assertIn("checkpoint starting: shutdown", old.server_log())
+        consumer.send_signal(signal.SIGCONT)
+        self.until("the change", lambda: "4711" in (self.folder / "changes").read_text())
+        self.assertNotIn("is rewound", self.follow(old, new))
+
 
 class FailoverSlots(WithSlots):
     def test_failover_slots_survive_a_hand_over_and_back(self) -> None:
@@ -429,24 +518,7 @@ class FailoverSlots(WithSlots):
             old, new = new, old
 
 
-class Monitor(Hooks):
-    def monitor(self, server: Server) -> subprocess.Popen[str]:
-        return self.enterContext(subprocess.Popen([HOOKS / "postgresql/monitor"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                                  stderr=self.log, text=True, env=server.hook_environment()))
-
-    def ask(self, monitor: subprocess.Popen[str], question: str) -> list[str]:
-        """Returns the words of the answer. The lines before it are in `reports`."""
-        deadline = threading.Timer(60, monitor.kill)
-        deadline.start()
-        self.addCleanup(deadline.cancel)
-        print(question, file=monitor.stdin, flush=True)
-        self.reports = []
-        while (line := monitor.stdout.readline()).startswith("warning"):
-            self.reports.append(line)
-        deadline.cancel()
-        self.assertTrue(line, self.recent())
-        return line.split()
-
+class Monitor(WithMonitor):
     def test_one_session_answers_while_all_is_well(self) -> None:
         leader, replica = self.group(2, "max_connections = 5", "superuser_reserved_connections = 0")
         of_leader, of_replica = self.monitor(leader), self.monitor(replica)

@@ -26,14 +26,17 @@ is_running() {
 is_gone() { ! is_running; }
 is_stopping() { is_gone || [[ $status == stopping ]]; }
 
+all_postgres_processes() {
+  local entry name
+  for entry in /proc/[0-9]*; do
+    if { read -r name < "$entry/comm"; } 2> /dev/null && [[ $name == postgres || $name == postmaster ]]; then echo "${entry##*/}"; fi
+  done
+}
+
 # Prints the ids of all processes of the server, including those that have outlived a killed postmaster.
 processes() {
-  local entry name candidates=()
-  for entry in /proc/[0-9]*; do
-    if { read -r name < "$entry/comm"; } 2> /dev/null && [[ $name == postgres || $name == postmaster ]]; then
-      candidates+=("$entry/cwd")
-    fi
-  done
+  local each candidates=()
+  for each in $(all_postgres_processes); do candidates+=("/proc/$each/cwd"); done
   if ((${#candidates[@]} > 0)); then
     { run find -L "${candidates[@]}" -maxdepth 0 -samefile "$data" 2> /dev/null || true; } | cut -d/ -f3
   fi

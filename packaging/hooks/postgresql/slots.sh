@@ -5,6 +5,7 @@
 stream_without_slot() {
   say "streams without the slot $slot, because $1"
   report warning "streams without the slot $slot, because $1"
+  write_file "$state/without-slot" < /dev/null
   edit_settings '' "primary_slot_name = ''"
   slot=
 }
@@ -12,8 +13,12 @@ stream_without_slot() {
 # Sets `slot`, and creates that slot on the leader.
 prepare_slot() {
   local said
-  # An empty value is of the hooks, and hides the operator's.
-  edit_settings "/^primary_slot_name = ''$/d"
+  # An empty value hides the name in postgresql.conf. Release 0.3 wrote one, and a slot that came back unasked could fill the
+  # primary's disk. So the value stays, unless stream_without_slot has written it, or failover slots need the name.
+  if [[ -e $state/without-slot || $(setting sync_replication_slots) == on ]]; then
+    edit_settings "/^primary_slot_name = ''$/d"
+    run rm -f "$state/without-slot"
+  fi
   slot=$(setting primary_slot_name)
   [[ $slot =~ ^[a-z0-9_]+$ ]] || return 0
   ask_leader "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots

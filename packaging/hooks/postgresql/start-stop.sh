@@ -17,14 +17,42 @@ kill_stuck_server() {
   kill_server
 }
 
-# Begins a fast shutdown, which ends all sessions. A server that does not react within half a second is killed.
+# Begins a fast shutdown, which ends all sessions. A server that does not react within $1 ms is killed.
+# shellcheck disable=SC2120  # on-demote gives the argument.
 begin_shutdown() {
   if is_running; then
     kill -INT "$pid" 2> /dev/null || true
-    if is_frozen || ! within 500 is_stopping; then kill_stuck_server; fi
+    if is_frozen || ! within "${1:-500}" is_stopping; then kill_stuck_server; fi
   else
     kill_server
   fi
+}
+
+# A server whose data directory was moved or deleted goes on serving its sessions. Only its command line shows that it
+# is ours, unless it runs in a container, which may have the same path.
+kill_displaced_server() {
+  local each words children
+  for each in $(all_postgres_processes); do
+    { mapfile -d '' words < "/proc/$each/cmdline"; } 2> /dev/null || continue
+    [[ ${words[1]:-} == -D && $(realpath -m -- "${words[2]:-/}") == "$data" ]] || continue
+    run test "/proc/$each/root" -ef / -a ! "/proc/$each/cwd" -ef "$data" || continue
+    say "kills the server, which has lost its directory $data"
+    kill -STOP "$each" 2> /dev/null || continue
+    read -ra children < "/proc/$each/task/$each/children" || true
+    kill -KILL "$each" "${children[@]}" 2> /dev/null || true
+  done
+}
+
+# The last checkpoint waits until each consumer of a logical slot has confirmed all WAL, and many consumers never do.
+# A server that shuts down answers no query, so before-hand-over has noted the processes that send to them.
+end_logical_senders() {
+  local each senders
+  read -r senders 2> /dev/null < "$state/logical-senders" || return 0
+  for each in $(processes); do
+    [[ " $senders " == *" $each "* ]] || continue
+    say "disconnects a logical consumer that holds up the shutdown"
+    kill "$each" 2> /dev/null || true
+  done
 }
 
 # Waits for the last checkpoint. Afterwards, the server may still be sending WAL to a slow replica or to the archive.
@@ -85,17 +113,25 @@ fail_with_log() {
   fail "$1; see $(log_file). ${cause:-${2:-}}"
 }
 
-# PostgreSQL takes a killed postmaster for alive until its parent has reaped it. In a container, that may never happen.
-remove_locks_of_zombie() {
-  local name letter parent
-  if read_process "${pid:-}" && [[ $letter == Z ]]; then
-    run rm -f "$data/postmaster.pid" "${address[1]}/.s.PGSQL.${address[3]}.lock"
+# PostgreSQL does not start while its lock files name any process of its user. That may be a zombie in a container without
+# an init, or another program after a reboot. Nor does it start if a power cut has left such a file empty.
+remove_stale_locks() {
+  local name letter parent lock owner_of_lock=
+  [[ -e $data/postmaster.pid ]] && is_gone || return 0
+  if [[ ! $pid =~ ^-?[0-9]+$ ]]; then
+    run find "$data/postmaster.pid" -mmin +0.1 -delete
+  elif read_process "$pid" && { [[ $letter == Z || $name != post* ]] || run test -d "/proc/$pid/cwd"; } &&
+    ! run test "/proc/$pid/cwd" -ef "$data"; then
+    lock=${address[1]}/.s.PGSQL.${address[3]}.lock
+    read -r owner_of_lock 2> /dev/null < "$lock" || true
+    if [[ $owner_of_lock == "$pid" && ($letter == Z || $name != post*) ]]; then run rm -f "$lock"; fi
+    run rm -f "$data/postmaster.pid"
   fi
 }
 
 # Starts the stopped server in the role that its files give it, and sets `said`.
 launch() {
-  remove_locks_of_zombie
+  remove_stale_locks
   mark_log
   if [[ -n $cluster ]]; then
     # For root, this starts the cluster's systemd unit.

@@ -7,6 +7,16 @@ bytes_of() {
   echo $((16#${BASH_REMATCH[1]} << 32 | 16#${BASH_REMATCH[2]}))
 }
 
+lsn_of() { printf '%X/%X\n' $(($1 >> 32)) $(($1 & 0xFFFFFFFF)); }
+
+# Prints the path of the latest timeline's file with the position $1. Call read_control first.
+wal_file_at() {
+  local name files size=${control[Bytes per WAL segment]}
+  printf -v name %08X%08X $(($1 >> 32)) $((($1 & 0xFFFFFFFF) / size))
+  files=("$data"/pg_wal/????????"$name")
+  echo "${files[-1]}"
+}
+
 # Prints a position near the end of the WAL: a page before what a standby has replayed, or else the last checkpoint.
 near_end() {
   local position=
@@ -81,10 +91,9 @@ POSITION="CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()
 # Whether the timeline $1 branches off, at the position $2, right after the checkpoint of a shutdown. Its first file begins
 # with a copy of that WAL. The record is shorter than 200 bytes. Call read_control first.
 follows_shutdown() {
-  local fork from start size=${control[Bytes per WAL segment]}
+  local fork from size=${control[Bytes per WAL segment]}
   fork=$(bytes_of "$2")
   from=$((fork & -size))
   if ((from < fork - 200)); then from=$((fork - 200)); fi
-  printf -v start %X/%X $((from >> 32)) $((from & 0xFFFFFFFF))
-  [[ $(run "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$start" -e "$2" 2> /dev/null | tail -n 1) == *CHECKPOINT_SHUTDOWN* ]]
+  [[ $(run "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$(lsn_of "$from")" -e "$2" 2> /dev/null | tail -n 1) == *CHECKPOINT_SHUTDOWN* ]]
 }

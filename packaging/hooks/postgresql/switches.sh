@@ -1,0 +1,35 @@
+# shellcheck shell=bash disable=SC2034,SC2153,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Keeps a switch to the next WAL file out of the primary's position, for as long as no replica has it and no commit follows it.
+#
+# A switch skips up to 16 MiB, which is more than the usual --max-lag. With archiving, every shutdown and every
+# archive_timeout makes one. So a replica that had every commit could be refused as a successor.
+#
+# A position must never fall. So the note `has-led` has the position up to which this server's switches count in any case.
+
+# Whether the WAL between the positions $1 and $2 has a record that makes the switch before it count. If in doubt, it has.
+ends_discount() {
+  local records
+  (($1 < $2)) || return 1
+  records=$(LC_ALL=C run "$bin/pg_waldump" -s "$(lsn_of "$1")" -e "$(lsn_of "$2")" "$(wal_file_at "$1")" 2> /dev/null) || return 0
+  # After a planned shutdown, the replicas have its checkpoint, and this server must not seem to be behind them.
+  [[ $records == *'rmgr: Transaction'* || ($records == *CHECKPOINT_SHUTDOWN* && ! -e $state/has-failed) ]]
+}
+
+# May lower `position`. $1 is the most that any replica has received. Call read_control first.
+discount_switches() {
+  local size=${control[Bytes per WAL segment]} start counted
+  while start=$((position & -size)) && ((position - start < 8192)); do
+    read -r counted 2> /dev/null < "$state/has-led" && [[ $counted =~ ^[0-9]+$ ]] && ((counted < start)) || return 0
+    # The header of a file takes 40 bytes.
+    if (($1 >= start)) || ends_discount $((start + 40)) "$position" ||
+      [[ ! $(last_record_in "$(wal_file_at $((start - 1)))") =~ lsn:\ ([0-9A-F/]+),.*desc:\ SWITCH ]]; then
+      write_file "$state/has-led" <<< "$start" 2> /dev/null || true
+      return 0
+    fi
+    position=$(bytes_of "${BASH_REMATCH[1]}")
+  done
+}
+
+# The argument for discount_switches, on a running server.
+RECEIVED="CASE WHEN pg_is_in_recovery() THEN $POSITION
+  ELSE (SELECT coalesce(max(flush_lsn) - '0/0', 0) FROM pg_stat_get_wal_senders()) END"

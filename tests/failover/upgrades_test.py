@@ -1,0 +1,111 @@
+"""Upgrades under a database: from the hooks and command lines of release 0.3, and to a new major version of PostgreSQL."""
+import os
+import pathlib
+import shutil
+import subprocess
+from unittest import mock
+
+import postgresql_test
+import redis_election_test
+from hooks_test import Hooks, rows
+from rig import PEERS, Rig
+from server import HOOKS, Server
+
+RELEASE_0_3 = "84baceed"
+
+
+def earlier_hooks(rig: Rig) -> pathlib.Path:
+    files = subprocess.run(["git", "archive", f"{RELEASE_0_3}:packaging/hooks"], cwd=HOOKS.parents[1], stdout=subprocess.PIPE, stderr=rig.log)
+    if files.returncode:
+        rig.skipTest("this checkout has no history")
+    (rig.folder / "hooks").mkdir()
+    subprocess.run(["tar", "-x", "-C", rig.folder / "hooks"], input=files.stdout, check=True)
+    return rig.folder / "hooks"
+
+
+class EarlierSite(Hooks):
+    def test_it_stays_protected_and_gets_no_slots(self) -> None:
+        with mock.patch.object(Server, "hooks", earlier_hooks(self) / "postgresql"):
+            first, second = self.group(2, "primary_slot_name = forgotten")
+        # The package has been upgraded, and nobody has restarted anything.
+        self.assertEqual(self.warnings(first, first) + self.warnings(second, first), "")
+        first.sql("INSERT INTO writes VALUES (1)")
+        self.until("the row", lambda: rows(second) == ["1"])
+        self.assertGreaterEqual(self.position(first), self.position(second))
+        first.power_off()
+        first.start()
+        self.assertEqual(first.sql("SELECT pg_is_in_recovery()"), ["t"])
+
+        self.succeeds(second, "on-leader")
+        self.follow(first, second)
+        self.assertEqual(second.sql("SELECT slot_name FROM pg_replication_slots"), [])
+        first.sql("ALTER SYSTEM RESET primary_slot_name")
+        self.follow(first, second)
+        self.assertEqual(second.sql("SELECT slot_name FROM pg_replication_slots"), ["forgotten"])
+        second.power_off()
+        self.assertFalse(second.pg_ctl("start"))
+
+
+class EarlierCommand(postgresql_test.VirtualAddress):
+    """The manual of release 0.3 moved an address with four flags."""
+    hooks = HOOKS
+
+    def flags(self) -> list[object]:
+        database, address = self.hooks / "postgresql", self.hooks / "virtual-ip"
+        return ["--max-lag", self.max_lag, "--hooks", database, "--check", f"{database}/check && {address}/check",
+                "--on-leader", f"{database}/on-leader && {address}/on-leader",
+                "--on-follower", f"{address}/on-follower && {database}/on-follower",
+                "--on-demote", f"{address}/on-demote; {database}/on-demote"]
+
+
+class EarlierCopies(EarlierCommand):
+    def flags(self) -> list[object]:
+        # The last folder used to replace the first.
+        return ["--hooks", HOOKS / "postgresql", *super().flags()]
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.hooks = earlier_hooks(self)
+
+
+class EarlierRedisCopy(redis_election_test.Site):
+    def test_a_hand_over_and_a_failover(self) -> None:
+        self.hooks = earlier_hooks(self) / "redis"
+        _, second, _ = self.begin()
+        self.do("elect", "cache", "--hand-over", f"127.0.0.1:{second}")
+        self.until_whole()
+        self.crash(second)
+        self.until("a failover", lambda: self.master() not in (0, second))
+        self.assertEqual(self.ask(self.master(), "get", "probe"), "1")
+
+
+class MajorVersion(postgresql_test.Cluster):
+    """It takes the steps of docs/postgresql.md, with plain data directories."""
+    ttl_s = 30
+
+    def test_from_15_to_the_newest(self) -> None:
+        newest = (PEERS.parents[1] / "postgresql/bin").resolve()
+        if not newest.exists():
+            self.skipTest(f"there is no {newest}: see scripts/setup.sh")
+        self.begin()
+        primary = self.leader
+        for server in *self.replicas, primary:
+            self.stop_candidate(server)
+        for server in self.replicas:
+            server.stop()
+        (primary.data / "standby.signal").unlink()
+
+        former = {server: server.data for server in self.servers}
+        for server in self.servers:
+            server.data = server.folder / "newest"
+            server.environment = {"PGDATA": str(server.data), "PG_BIN": str(newest)}
+            server.as_owner(newest / "initdb", "--no-sync", "--no-locale", "--no-data-checksums", "-D", server.data)
+            for name in "postgresql.conf", "pg_hba.conf":
+                shutil.copyfile(former[server] / name, server.data / name)
+        primary.as_owner(newest / "pg_upgrade", "--no-sync", "-b", "/usr/lib/postgresql/15/bin", "-d", former[primary], "-D", primary.data)
+        self.enterContext(mock.patch.dict(os.environ, PG_BIN=str(newest)))
+        for server in primary, *self.replicas:
+            self.campaign(server)
+        self.settle()
+        self.assertEqual((self.leader, self.writer.lost(primary)), (primary, []))
+        self.assertEqual({server.version() > 15 for server in self.servers}, {True})
