@@ -46,6 +46,10 @@ bool takes_out_of_service(const KeyValue& override_kv) {
   return decided && decided->status.value_or(InstanceStatus::up) != InstanceStatus::up;
 }
 
+bool is_out_by_operator(const KeyValue& override_kv) {
+  return registry::host_mark_of(override_kv).owner.empty() && takes_out_of_service(override_kv);
+}
+
 std::string right_text(const char* right, const std::string& prefix) {
   return "the user needs: conclave role grant-permission ROLE " + std::string(right) + " " +
          shell_word(prefix) + " --prefix";
@@ -98,7 +102,7 @@ void DrainMachine::proceed(Instant now) {
                                  .limit = kDrainPageKeys}}});
   }
   if (!std::exchange(is_surveyed_, true) && drains()) {
-    survey_.end_first_pass();
+    survey_.end_first_pass(config_.has_begun);
     if (!survey_.has_own_drain()) actions_.emplace_back(Fact(FoundInService{}));
   }
   if (drains()) watch_sources();
@@ -107,6 +111,7 @@ void DrainMachine::proceed(Instant now) {
   if (awaits && awaited_ < targets.size()) {
     return read_target(now, Request::await, targets[awaited_]);
   }
+  while (edited_ < targets.size() && targets[edited_].is_undrained) ++edited_;
   if (edited_ < targets.size()) return read_target(now, Request::target, targets[edited_]);
   if (config_.goal == Goal::drain) return finish_drain(now);
   if (config_.goal != Goal::keep) return end({});
@@ -363,20 +368,37 @@ std::optional<rollout::Drain> DrainMachine::own_drain_in(const KeyValue& stored)
 void DrainMachine::await(Instant now, const TxnResult& answer, bool is_overdue) {
   const DrainTarget& target = survey_.targets().at(awaited_);
   const std::optional<rollout::Drain> own = own_drain_in(key_in(answer, target.key));
-  const bool is_gone = instance_in(answer, target.instance).value.empty();
-  // If an instance is gone for good, an operator ends the wait by lifting its drain.
-  const bool is_needed =
-      own ? !own->is_late || !is_gone : !is_gone && !target.earlier_drains.empty();
-  if (!target.election.empty() || !is_needed || reports_itself_up(answer, target.instance)) {
-    ++awaited_;
-    return proceed(now);
+  if (target.election.empty()) {
+    const KeyValue instance = instance_in(answer, target.instance);
+    const bool is_up = reports_itself_up(answer, target.instance);
+    if (!is_up && !instance.value.empty() && (own || !target.earlier_drains.empty())) {
+      return wait_for(now, target.text(), is_overdue);
+    }
+    Turnover& turnover = turnover_[target.instance.service];
+    // If an instance is gone for good, an operator ends the wait by lifting its drain.
+    if (!is_up && own && !own->is_late) turnover.gone.push_back(target.text());
+    // An instance that an operator has taken out of service has no drain, however old it is.
+    const bool is_new = own ? own->is_late : !is_out_by_operator(key_in(answer, target.key));
+    if (is_up && is_new && registry::is_instance_on(target.instance, instance, config_.host)) {
+      ++turnover.new_and_up;
+    }
   }
+  if (++awaited_ < survey_.targets().size()) return proceed(now);
+  for (const auto& [service, turnover] : turnover_) {
+    if (turnover.gone.size() <= turnover.new_and_up) continue;
+    watch_sources();
+    return wait_for(now, joined(turnover.gone, " or "), is_overdue);
+  }
+  proceed(now);
+}
+
+void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue) {
   if (is_overdue) {
-    return end(
-        Error{Errc::timed_out, "its instance " + target.text() + " was not up at the deadline"});
+    return end(Error{Errc::timed_out, "its instance " + instance + " was not up at the deadline"});
   }
-  note("waiting until the instance " + target.text() + " reports itself up");
+  note("waiting until the instance " + instance + " reports itself up");
   awaited_ = 0;
+  turnover_.clear();
   proceed_at_ = now + kDrainPollInterval;
 }
 
@@ -397,8 +419,7 @@ void DrainMachine::edit(Instant now, const TxnResult& answer) {
 }
 
 std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValue& stored) const {
-  const bool is_by_operator = registry::host_mark_of(stored).owner.empty();
-  if (is_by_operator && takes_out_of_service(stored)) return stored.value;
+  if (is_out_by_operator(stored)) return stored.value;
   rollout::Drain drain = drain_;
   drain.is_late = target.is_late;
   return rollout::with_drain(stored, own_drain_in(stored).value_or(drain));

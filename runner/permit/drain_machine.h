@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -22,6 +23,9 @@ namespace conclave::runner {
 //
 // A leader that sees the drain hands over by itself (election/rules/drain.h). The drain time begins
 // when it has, or when it is clear that it will not.
+//
+// The drain belongs to the machine, whose instances may get new ids at each start. So an instance
+// that has gone counts as up if a new instance of its service is up on the machine, one for one.
 //
 // Each operation first rewrites the permit's receipt, and all its writes compare that key. A
 // delayed request of an earlier operation therefore has no effect.
@@ -47,6 +51,7 @@ class DrainMachine {
     bool is_proven = false;
     bool awaits_hand_over = false;  // for the goal `drain`
     std::string host_name{};        // see DrainSurvey
+    bool has_begun = false;         // see DrainSurvey::end_first_pass()
   };
 
   // A line for people. No line is reported twice.
@@ -102,6 +107,12 @@ class DrainMachine {
     bool is_watched = false;
   };
 
+  // How the instances of one service have changed since the drain began.
+  struct Turnover {
+    std::vector<std::string> gone{};  // as DrainTarget::text()
+    std::size_t new_and_up = 0;
+  };
+
   void proceed(Instant now);
   void finish_drain(Instant now);
   void send(Instant now, Request request, Txn txn);
@@ -115,6 +126,7 @@ class DrainMachine {
   void on_leaders(const TxnResult& answer);
   void on_reading(Instant now, Request request, const TxnResult& answer);
   void await(Instant now, const TxnResult& answer, bool is_overdue);
+  void wait_for(Instant now, const std::string& instance, bool is_overdue);
   void edit(Instant now, const TxnResult& answer);
   std::string drained_value(const DrainTarget& target, const KeyValue& stored) const;
   std::string restored_value(const DrainTarget& target, const TxnResult& answer,
@@ -137,8 +149,9 @@ class DrainMachine {
   std::size_t awaited_ = 0;                  // the number of targets that are up
   std::size_t edited_ = 0;                   // and of those that have their final value
   std::size_t settled_ = 0;  // and of those that are known not to lead, or to stay leader
-  std::optional<Instant> settled_by_{};  // the end of the wait for that
-  std::optional<Instant> drained_at_{};  // the end of the drain time
+  std::optional<Instant> settled_by_{};         // the end of the wait for that
+  std::optional<Instant> drained_at_{};         // the end of the drain time
+  std::map<std::string, Turnover> turnover_{};  // by service, among the first `awaited_` targets
 
   Request pending_ = Request::none;
   std::size_t paged_source_ = 0;  // the index of the source that is being read

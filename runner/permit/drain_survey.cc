@@ -45,6 +45,10 @@ void DrainSurvey::take(const KeyValue& kv) {
     take_drains(target_of(name->service, name->id), kv);
   } else if (wanted_ == Wanted::in_service) {
     take_instance(*name, kv);
+  } else if (wanted_ == Wanted::all_drains && registry::is_instance_on(*name, kv, drain_.host)) {
+    DrainTarget target = target_of(name->service, name->id);
+    target.is_undrained = true;
+    add(std::move(target));
   }
 }
 
@@ -87,8 +91,28 @@ void DrainSurvey::add_namesakes() {
   }
 }
 
-void DrainSurvey::end_first_pass() {
+// An instance that an earlier process has not drained is newer than that drain, if the upgrade has
+// begun. Otherwise it has to outlast the upgrade, unless it stands for a drained one that has gone.
+void DrainSurvey::mark_newcomers(bool has_begun) {
+  std::map<std::string, int> vacancies;  // by service
+  for (const auto& [key, drained] : own_drains_) {
+    const bool is_there = std::ranges::count(targets_, key, &DrainTarget::key) > 0;
+    if (!is_there && !drained.is_late) ++vacancies[drained.instance.service];
+    if (is_there && drained.is_late) --vacancies[drained.instance.service];
+  }
+  for (DrainTarget& target : targets_) {
+    if (!target.election.empty()) continue;
+    const auto drained = own_drains_.find(target.key);
+    target.is_late = drained != own_drains_.end()
+                         ? drained->second.is_late
+                         : has_begun || vacancies[target.instance.service]-- > 0;
+    target.is_optional = target.is_optional || target.is_late;
+  }
+}
+
+void DrainSurvey::end_first_pass(bool has_begun) {
   add_namesakes();
+  if (has_own_drain()) mark_newcomers(has_begun);
   is_late_ = true;
 }
 
@@ -97,18 +121,22 @@ void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
   for (const rollout::Drain& drain : rollout::drains_in(kv)) {
     if (drain.is_same_run(drain_)) {
       is_own = true;
+      own_drains_.insert_or_assign(target.key, target).first->second.is_late = drain.is_late;
     } else if (drain.host == drain_.host && wanted_ == Wanted::all_drains) {
       target.earlier_drains.push_back(drain);
     }
   }
-  has_own_drain_ = has_own_drain_ || is_own;
   if (wanted_ != Wanted::in_service && (is_own || !target.earlier_drains.empty())) {
     add(std::move(target));
   }
 }
 
 void DrainSurvey::add(DrainTarget target) {
-  if (std::ranges::count(targets_, target.key, &DrainTarget::key) > 0) return;
+  const auto known = std::ranges::find(targets_, target.key, &DrainTarget::key);
+  if (known != targets_.end()) {
+    if (known->is_undrained) *known = std::move(target);
+    return;
+  }
   target.is_late = is_late_;
   target.is_optional = target.is_optional || is_late_;
   targets_.push_back(std::move(target));

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -22,6 +23,8 @@ struct DrainTarget {
   bool is_denied = false;                        // the user may not drain it
   bool is_late = false;                          // see rollout::Drain
   std::vector<rollout::Drain> earlier_drains{};  // of this machine, by other runs
+  // There is no drain to end. The instance matters only because it may replace one that has gone.
+  bool is_undrained = false;
 
   std::string text() const;  // "web/web-3", "the candidate of db"
 };
@@ -32,7 +35,7 @@ class DrainSurvey {
   enum class Wanted : std::uint8_t {
     in_service,  // what the machine has, and will have if it stops leading an election
     own_drains,  // what this run has drained
-    all_drains,  // and what other runs have drained on the same machine
+    all_drains,  // and what other runs have drained on the machine, and its other instances
   };
 
   // `host_name` finds the machine's candidates whose VALUE is no HOST:PORT.
@@ -41,13 +44,14 @@ class DrainSurvey {
 
   // Takes a key that a read or a watch has returned. Targets are only ever added, at the end.
   void take(const KeyValue& kv);
-  // Whatever is found from now on has appeared during the upgrade.
-  void end_first_pass();
+  // Whatever is found from now on has appeared during the upgrade. `has_begun`: an earlier process
+  // has started the upgrade, for example before a reboot.
+  void end_first_pass(bool has_begun);
 
   std::vector<DrainTarget>& targets() { return targets_; }
   const std::vector<DrainTarget>& targets() const { return targets_; }
   // Whether this run, or an earlier one with its rollout and id, has drained something already.
-  bool has_own_drain() const { return has_own_drain_; }
+  bool has_own_drain() const { return !own_drains_.empty(); }
   // The services whose election this machine has been seen to lead. A drain would also hide the
   // next leader, so their shared entries are no targets.
   const std::vector<std::string>& led_services() const { return led_services_; }
@@ -58,6 +62,7 @@ class DrainSurvey {
   void take_instance(const registry::EntryName& name, const KeyValue& kv);
   void take_of_election(const KeyValue& kv);
   void add_namesakes();
+  void mark_newcomers(bool has_begun);
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
@@ -65,7 +70,7 @@ class DrainSurvey {
   std::string host_name_;
   Wanted wanted_;
   bool is_late_ = false;
-  bool has_own_drain_ = false;
+  std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};

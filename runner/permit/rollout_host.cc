@@ -405,7 +405,8 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .drain_time = waits ? Duration(options_.drain_time) : Duration(),
                            .is_proven = options_.has_check,
                            .awaits_hand_over = waits,
-                           .host_name = options_.host_name});
+                           .host_name = options_.host_name,
+                           .has_begun = run_.starts > 0});
   return drainer_;
 }
 

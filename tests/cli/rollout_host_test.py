@@ -102,6 +102,22 @@ class OnConclaved(Fleet):
         self.ends(booted)
         self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, before))
 
+    def test_an_instance_may_return_from_a_reboot_under_a_new_id(self) -> None:
+        self.announce("web/old")
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", NOTE, "--reboot", *DRAIN))
+        self.boot("a")
+        self.announce("web/new", "starting")
+        booted = self.host("a", NOTE, "--resume")
+        self.until("its wait", lambda: "web/new reports itself up" in self.recent())
+        self.assertEqual(self.drained(), ["web/new", "web/old"])
+        for name in ("old", "new"):
+            self.do("del", f"+svc/web/{name}/instance")
+        self.until("its next wait", lambda: "web/old reports itself up" in self.recent())
+        self.announce("web/newer")
+        self.ends(booted)
+        self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, {}))
+
     def test_a_failed_host_stays_drained_and_an_untouched_host_does_not(self) -> None:
         self.announce("web/a")
         self.order("start", "--version", "v1", "--failure-budget", 9)

@@ -2,8 +2,8 @@
 set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
 set(runner ${CMAKE_SOURCE_DIR}/runner)
 conclave_test(rollout_sim_test
-  SOURCES rare_orders_test.cc rollout_checker.cc rollout_process.cc rollout_sim_test.cc
-          rollout_simulation.cc
+  SOURCES new_instance_ids_test.cc rare_orders_test.cc rollout_checker.cc rollout_process.cc
+          rollout_sim_test.cc rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
           ${rollout}/draining/drains.cc ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
           ${rollout}/reporting/kept_services.cc

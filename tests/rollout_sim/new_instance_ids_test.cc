@@ -1,0 +1,178 @@
+// A drained machine whose instances return under new ids.
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/registry/entries.h"
+#include "conclave/runner/permit/drain_machine.h"
+
+#include "tests/support/simulated/model_store.h"
+
+namespace conclave::runner {
+namespace {
+
+class NewInstanceIds : public testing::Test {
+ protected:
+  using Goal = DrainMachine::Goal;
+  using Names = std::vector<std::string>;
+
+  NewInstanceIds() {
+    const rollout::Keys keys("r");
+    put(rollout::Keys::of(keys.holders, holder_.id), holder_.encode());
+    put(keys.receipt(holder_.id, holder_.token), "");
+  }
+
+  void put(const std::string& key, const std::string& value) {
+    ASSERT_TRUE(store_.txn({.success = {Put{.key = key, .value = value}}}));
+  }
+  // A name is "SERVICE/ID".
+  void announce(const std::string& name, const std::string& status = "up",
+                const std::string& host = "here") {
+    put("+svc/" + name + "/instance", "address=" + host + ":80\nstatus=" + status + "\n");
+  }
+  void withdraw(const std::string& name) {
+    ASSERT_TRUE(store_.txn({.success = {Delete{.key = "+svc/" + name + "/instance"}}}));
+  }
+  Names overrides() const {
+    Names names;
+    for (const auto& [key, kv] : store_.keys()) {
+      const std::optional<registry::EntryName> name = registry::parse_key(key);
+      if (name && name->kind == registry::EntryName::Kind::override_) {
+        names.push_back(name->service + "/" + name->id);
+      }
+    }
+    return names;
+  }
+
+  // Each of these three returns whether the operation has ended.
+  bool begin(Goal goal, bool has_begun = false) {
+    return begin(DrainMachine(
+        {.rollout = "r", .holder = holder_, .host = "here", .goal = goal, .has_begun = has_begun}));
+  }
+  bool begin(const DrainMachine& machine) {
+    machine_ = std::make_unique<DrainMachine>(machine);
+    registry_watch_.reset();
+    has_ended_ = false;
+    machine_->start({now_, 0});
+    return serve();
+  }
+  bool serve() {
+    for (int round = 0; round < 100 && !has_ended_; ++round) {
+      for (const DrainMachine::Action& action : machine_->take_actions()) carry_out(action);
+      if (registry_watch_) deliver_events(*registry_watch_);
+      now_ += std::chrono::milliseconds(100);
+      machine_->on_timer({now_, 0});
+    }
+    return has_ended_;
+  }
+
+  void carry_out(const DrainMachine::Action& action) {
+    if (const auto* send = std::get_if<machine::SendTxn>(&action)) {
+      machine_->on_txn({now_, 0}, send->request, store_.txn(send->txn));
+    } else if (const auto* start = std::get_if<machine::StartWatch>(&action)) {
+      if (start->watch.key == registry::registry_prefix()) registry_watch_ = *start;
+    } else if (const auto* end =
+                   std::get_if<machine::Ended<void>>(&std::get<DrainMachine::Fact>(action))) {
+      EXPECT_TRUE(end->result);
+      has_ended_ = true;
+    }
+  }
+  void deliver_events(machine::StartWatch& start) {
+    const WatchNotice notice{
+        .kind = WatchNotice::Kind::events,
+        .events = store_.events(start.watch, start.watch.start_revision, store_.revision())};
+    start.watch.start_revision = store_.revision() + 1;
+    machine_->on_watch({now_, 0}, start.id, notice);
+  }
+
+  const rollout::Holder holder_{.id = "a", .token = "token"};
+  sim::ModelStore store_;
+  std::unique_ptr<DrainMachine> machine_;
+  std::optional<machine::StartWatch> registry_watch_;
+  Instant now_{};
+  bool has_ended_ = false;
+};
+
+TEST_F(NewInstanceIds, AnInstanceThatRestartsDuringTheCommandIsDrainedAndThenPutBack) {
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  ASSERT_FALSE(begin(machine_->keeper()));
+  for (const int id : {2, 3}) {
+    withdraw("web/" + std::to_string(id - 1));
+    announce("web/" + std::to_string(id), "starting");
+    ASSERT_FALSE(serve());
+  }
+  EXPECT_EQ(overrides(), (Names{"web/1", "web/2", "web/3"}));
+
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("web/3");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(machine_->instances(), "web/3");
+  EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(NewInstanceIds, EachInstanceThatHasGoneNeedsItsOwnSuccessor) {
+  announce("web/1");
+  announce("web/2");
+  announce("web/3");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  withdraw("web/2");
+  ASSERT_FALSE(begin(Goal::put_back));
+
+  announce("web/4");
+  announce("web/5", "starting");
+  announce("api/6");
+  announce("web/7", "up", "elsewhere");
+  EXPECT_FALSE(serve());
+  announce("web/5");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(NewInstanceIds, AnInstanceThatAnOperatorHasDrainedReplacesNothing) {
+  announce("web/1");
+  announce("web/2");
+  put("+svc/web/2/override", "status=down\n");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("web/3");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{"web/2"});
+}
+
+TEST_F(NewInstanceIds, AfterARebootTheOldEntryMayOutlastTheNextDrain) {
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  announce("web/2");
+  ASSERT_TRUE(begin(Goal::drain, true));
+  EXPECT_EQ(overrides(), (Names{"web/1", "web/2"}));
+  withdraw("web/1");
+  EXPECT_TRUE(begin(Goal::put_back));
+  EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(NewInstanceIds, ARetryWaitsForWhatTheMachineHasNow) {
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  announce("web/2");
+  announce("api/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/2");
+  withdraw("api/1");
+  announce("web/3");
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("api/2");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
+}
+
+}  // namespace
+}  // namespace conclave::runner
