@@ -1,11 +1,8 @@
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <condition_variable>
-#include <cstdint>
 #include <deque>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -13,52 +10,10 @@
 
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
-#include "conclave/store/caller_runs.h"
 #include "conclave/store/executor.h"
 
-// For threads that wait for answers of the loop thread.
+// For threads that wait for messages of the loop thread.
 namespace conclave::client {
-
-// A call for which one thread waits. Thread-safe.
-class PendingCall {
- public:
-  explicit PendingCall(Executor& loop) : wakeup_(std::make_shared<caller_runs::Wakeup>(loop)) {}
-
-  // The loop calls this before it sends anything. False: the waiting thread has given up.
-  bool begin();
-
- protected:
-  void notify_answered();
-  std::optional<Error> wait_for_answer(const std::stop_token& stop, Errc if_under_way);
-
- private:
-  enum class State : std::uint8_t { queued, begun, answered, given_up };
-
-  const std::shared_ptr<caller_runs::Wakeup> wakeup_;
-  std::atomic<State> state_ = State::queued;
-};
-
-template <class T>
-class Answer : public PendingCall {
- public:
-  using PendingCall::PendingCall;
-
-  // Call it once.
-  void set(Result<T> result) {
-    result_.emplace(std::move(result));
-    notify_answered();
-  }
-
-  // Blocks until there is an answer or `stop` is requested. After a stop it returns Errc::cancelled
-  // if the call had not begun, and then it is never sent. Otherwise it returns `if_under_way`.
-  Result<T> wait(const std::stop_token& stop, Errc if_under_way) {
-    if (auto stopped = wait_for_answer(stop, if_under_way)) return *std::move(stopped);
-    return std::move(*result_);
-  }
-
- private:
-  std::optional<Result<T>> result_;  // read only after notify_answered()
-};
 
 // A queue of items. Once it has ended and is empty, next() returns its last result again and again.
 // Thread-safe.

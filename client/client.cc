@@ -9,6 +9,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
@@ -102,11 +103,13 @@ void Client::Destroy::operator()(Impl* impl) const {
       raw->cluster_check.reset();
       if (raw->core) raw->core->close();
     });
+    // gRPC starts a thread when it shuts down.
+    const ScopedSignalMask blocked;
     self->channels.reset();
     self->loop.retire();
   };
   // A thread cannot join itself.
-  if (is_own_thread) return std::thread(std::move(end)).detach();
+  if (is_own_thread) return thread_without_signals<std::thread>(std::move(end)).detach();
   end();
 }
 
@@ -139,9 +142,12 @@ Result<Client> Client::connect(ClientOptions options) {
   CoreOptions core{.endpoints = given.endpoints,
                    .dial_timeout = dial_timeout,
                    .credentials = *std::move(credentials),
-                   .seed = random_seed()};
+                   .seed = random_seed(),
+                   .on_answer = [&silence = impl->loop.silence()] { ++silence.answers; }};
+  // The task refers to `core`, so this wait must not end before it.
+  const CallOptions no_limit{.timeout = std::chrono::milliseconds::max()};
   const Result<void> opened = impl->await<void>(
-      {}, CallKind::read, [raw = impl.get(), &core](Instant, const Store::Done<void>& done) {
+      no_limit, CallKind::read, [raw = impl.get(), &core](Instant, const Store::Done<void>& done) {
         auto made = StoreCore::open(raw->loop, *raw->channels, std::move(core));
         if (!made) return done(made.error());
         raw->core = *std::move(made);

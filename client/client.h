@@ -74,8 +74,13 @@ struct CallOptions {
 // blocking call may do the library's work on the calling thread, whose signals then wait for up to
 // about 10 ms.
 //
+// Signals: the library's threads block them, so they reach only your own threads. A program that a
+// callback starts inherits that mask. A signal that a callback raises is sent to the process.
+//
 // Blocking: each call returns at its answer, its timeout (30 ms later at most), or when `stop` is
-// requested (about 10 ms later at most), whichever comes first.
+// requested (about 10 ms later at most), whichever comes first. That also holds while a callback
+// blocks the loop thread, which the call notices within 250 ms. The error then has the reason
+// loop_blocked. Only the destructor waits for a running callback, however long that takes.
 //
 // Errors: store/store.h says what each means for a mutation. A call that is ended by `stop` returns
 // Errc::cancelled; but a mutation that may have been sent returns Errc::unknown_outcome.
@@ -84,6 +89,8 @@ struct CallOptions {
 // outlive it; their calls then fail with Errc::invalid_argument. Moving the client keeps all those
 // valid, but invalidates a TxnBuilder or a RawClient, which points at the Client object. A client
 // that is destroyed on its own loop thread ends in the background.
+//
+//   #include <iostream>
 //
 //   Result<Client> client = Client::connect({.endpoints = {"10.0.0.1:2379", "10.0.0.2:2379"}});
 //   if (!client) return client.error();
@@ -162,6 +169,8 @@ class Client {
 // Caveat: notices wait in memory until next() fetches them, however many there are.
 //
 // Threads: next() from one thread at a time.
+//
+//   #include <conclave/base/bytes.h>
 //
 //   Watcher watcher = client.watch({.key = "config/", .range_end = prefix_end("config/")});
 //   for (;;) {

@@ -14,6 +14,7 @@
 #include "conclave/client/grpc/grpc_channel.h"
 #include "conclave/client/grpc/loop.h"
 #include "conclave/store/async_call.h"
+#include "conclave/store/reply.h"
 
 namespace conclave {
 
@@ -28,12 +29,14 @@ struct Client::Impl {
   template <class T, class Start>
   Result<T> await(const CallOptions& call, CallKind kind, Start start) {
     if (auto refusal = refuse_blocking(call)) return *std::move(refusal);
-    const auto answer = std::make_shared<client::Answer<T>>(loop);
-    loop.run_or_post([answer, deadline = deadline_of(call), start = std::move(start)]() mutable {
-      if (!answer->begin()) return;
-      start(deadline, [answer](Result<T> result) { answer->set(std::move(result)); });
+    const auto reply = std::make_shared<Reply<Result<T>>>(loop);
+    const Instant deadline = deadline_of(call);
+    loop.run_or_post([reply, deadline, start = std::move(start)]() mutable {
+      if (!reply->begin()) return;
+      start(deadline, [reply](Result<T> result) { reply->set(std::move(result)); });
     });
-    return answer->wait(call.stop, code_after_stop(kind));
+    return reply->wait(
+        loop, {.deadline = deadline, .stop = call.stop, .is_write = kind == CallKind::write});
   }
 
   // Like await(), but calls the user's `handler` instead of blocking.

@@ -139,8 +139,16 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
       if (!found) return done(found.error());
       index = *found;
     }
+    // A login is shared between calls, and so has a deadline of its own.
+    timer = core.executor().run_at(
+        deadline + client::Caller::kDeadlineGrace, [self = shared_from_this()] {
+          self->timer = 0;
+          self->done(Error{Errc::timed_out, "the cluster has not answered the login in time"});
+        });
     core.caller().with_token(
         [self = shared_from_this(), index, deadline](const Result<std::string>& given) {
+          if (self->timer == 0) return;
+          self->core.executor().cancel(self->timer);
           if (!given) return self->done(given.error());
           self->token = *given;
           if (index) return self->open(*index);

@@ -1,8 +1,12 @@
 #include "conclave/embedded/server.h"
 
+#include <functional>
+#include <future>
 #include <mutex>
+#include <thread>
 #include <utility>
 
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/front/front.h"
 #include "conclave/node/node.h"
 
@@ -16,13 +20,23 @@ struct EmbeddedServer::Impl {
   std::unique_ptr<server::Node> node;
   std::unique_ptr<front::Front> front;
 
+  static Result<EmbeddedServer> start(EmbeddedOptions options);
+
   void stop() {
     if (front != nullptr) front->shutdown(std::chrono::seconds(5));
     if (node != nullptr) node->stop();
   }
 };
 
+// The server's threads inherit a mask that blocks all signals. Loading the store can take long, so
+// the caller's own thread does not get that mask meanwhile.
 Result<EmbeddedServer> EmbeddedServer::start(EmbeddedOptions options) {
+  std::packaged_task task([&options] { return Impl::start(std::move(options)); });
+  thread_without_signals<std::thread>(std::ref(task)).join();
+  return task.get_future().get();
+}
+
+Result<EmbeddedServer> EmbeddedServer::Impl::start(EmbeddedOptions options) {
   front::FrontOptions front_options;
   for (const std::string& text : options.listen_urls) {
     Result<Url> url = parse_client_url(text);

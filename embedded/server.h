@@ -36,7 +36,7 @@ struct EmbeddedOptions {
 // says why.
 //
 // Thread-safe. Destroy the clients that use it first, or their calls will wait until their
-// deadlines.
+// deadlines. The server's threads block all signals.
 //
 //   Result<EmbeddedServer> server = EmbeddedServer::start({.data_dir = "/var/lib/app/locks"});
 //   if (!server) return server.error();

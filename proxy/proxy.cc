@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/client/blocking.h"
 #include "conclave/client/grpc/grpc_channel.h"
 #include "conclave/client/grpc/loop.h"
 #include "conclave/proxy/core.h"
+#include "conclave/store/reply.h"
 #include "conclave/tls/common_name.h"
 #include "conclave/tls/files.h"
 
@@ -134,7 +134,7 @@ Result<std::unique_ptr<Proxy>> Proxy::start(const ProxyOptions& options) {
   auto channels = client::GrpcChannelFactory::create(parts->loop, {.tls = options.tls});
   if (!channels) return std::move(channels).error();
   parts->channels = *std::move(channels);
-  const auto opened = std::make_shared<client::Answer<void>>(parts->loop);
+  const auto opened = std::make_shared<Reply<Result<void>>>(parts->loop);
   parts->loop.post([opened, &parts = *parts, endpoints = options.endpoints,
                     read_age_max = options.read_age_max,
                     watchers_max = options.watchers_per_stream_max, secret = drawn_secret()] {
@@ -148,11 +148,10 @@ Result<std::unique_ptr<Proxy>> Proxy::start(const ProxyOptions& options) {
                     .on_store = [&parts](bool has_store) { parts.has_store = has_store; },
                     .on_tick = [&parts](bool is_cut_off) { parts.is_cut_off = is_cut_off; }},
                    parts);
-    if (!core) return opened->set(std::move(core).error());
-    parts.core = *std::move(core);
-    opened->set({});
+    if (core) parts.core = *std::move(core);
+    opened->set(core ? Result<void>() : core.error());
   });
-  const Result<void> result = opened->wait({}, Errc::cancelled);
+  const Result<void> result = opened->wait(parts->loop);
   std::unique_ptr<Proxy> proxy(new Proxy(std::move(parts)));
   if (!result) return result.error();
   return proxy;
@@ -166,7 +165,7 @@ Proxy::~Proxy() {
 
 void Proxy::stop() {
   if (parts_->is_stopped.exchange(true)) return;
-  const auto ended = std::make_shared<client::Answer<void>>(parts_->loop);
+  const auto ended = std::make_shared<Reply<Result<void>>>(parts_->loop);
   parts_->loop.post([ended, &parts = *parts_] {
     if (parts.core != nullptr) parts.core->stop();
     parts.snapshots.clear();
@@ -176,7 +175,7 @@ void Proxy::stop() {
     }
     ended->set({});
   });
-  static_cast<void>(ended->wait({}, Errc::cancelled));
+  static_cast<void>(ended->wait(parts_->loop));
   parts_->loop.stop();
 }
 

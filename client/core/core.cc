@@ -47,7 +47,7 @@ void call(StoreCore& core, std::string_view method, const Request& request, Call
                        google::protobuf::Arena arena;
                        Reply& reply = *google::protobuf::Arena::CreateMessage<Reply>(&arena);
                        if (reply.ParseFromString(*bytes)) {
-                         core.endpoints().answered_by(reply.header().cluster_id());
+                         core.note_answer(reply.header().cluster_id());
                          return done(convert(reply));
                        }
                        done(malformed_reply(kind));
@@ -71,6 +71,7 @@ Result<std::unique_ptr<StoreCore>> StoreCore::open(Executor& executor, ChannelFa
 StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, CoreOptions options)
     : executor_(&executor),
       random_(options.seed),
+      on_answer_(std::move(options.on_answer)),
       endpoints_(std::move(endpoints)),
       dialer_(std::make_unique<Dialer>(executor, *endpoints_, random_)),
       caller_(std::make_unique<Caller>(executor, *endpoints_, *dialer_, random_,
@@ -79,6 +80,11 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, C
                                          options.dial_timeout)),
       watches_(std::make_unique<WatchHub>(executor, *endpoints_, *dialer_, *caller_, random_,
                                           options.dial_timeout)) {}
+
+void StoreCore::note_answer(std::uint64_t cluster_id) {
+  endpoints_->answered_by(cluster_id);
+  if (on_answer_) on_answer_();
+}
 
 void StoreCore::close() {
   watches_.reset();

@@ -21,6 +21,8 @@ struct CoreOptions {
   Duration dial_timeout = std::chrono::seconds(2);
   Credentials credentials{};
   std::uint64_t seed = 0;  // seeds the backoff jitter
+  // Called for each request that the store has carried out. May be empty.
+  std::function<void()> on_answer{};
 };
 
 // Implements Store, and holds all of the client's logic. It has no thread, clock or socket of its
@@ -54,6 +56,8 @@ class StoreCore final : public Store {
   // Ends all calls and connections, as the destructor does. Only executor() may be called later.
   void close();
 
+  void note_answer(std::uint64_t cluster_id);
+
   // For RawClient, which sends whole wire messages.
   Caller& caller() { return *caller_; }
   Endpoints& endpoints() { return *endpoints_; }
@@ -64,6 +68,7 @@ class StoreCore final : public Store {
 
   Executor* executor_;
   Random random_;
+  std::function<void()> on_answer_;
   std::unique_ptr<Endpoints> endpoints_;
   // Empty after close().
   std::unique_ptr<Dialer> dialer_;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <csignal>
 #include <cstddef>
 #include <cstdint>
 
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/client/grpc/poller.h"
 
 namespace conclave::client {
@@ -23,6 +23,9 @@ namespace {
 // while the machine is suspended, so a timer that came due meanwhile is noticed this much later at
 // most.
 constexpr std::chrono::seconds kLongestWait{1};
+
+// Any task may call a handler that raises a signal, but a system call after each would be too slow.
+constexpr std::chrono::milliseconds kSignalInterval{100};
 
 // A caller leaves further tasks to the loop thread, so that its own call returns in time.
 constexpr int kMostInlineTasks = 16;
@@ -46,25 +49,13 @@ class RunningTask {
 // and then no session would be renewed.
 class SignalBlocker {
  public:
-  SignalBlocker() {
-    sigset_t deferred;
-    sigfillset(&deferred);
-    // The kernel would end the process instead of calling the handler.
-    for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS}) {
-      sigdelset(&deferred, fault);
-    }
-    ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state_);
-    ::pthread_sigmask(SIG_BLOCK, &deferred, &mask_);
-  }
-  ~SignalBlocker() {
-    ::pthread_sigmask(SIG_SETMASK, &mask_, nullptr);
-    ::pthread_setcancelstate(cancel_state_, nullptr);
-  }
+  SignalBlocker() { ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state_); }
+  ~SignalBlocker() { ::pthread_setcancelstate(cancel_state_, nullptr); }
   SignalBlocker(const SignalBlocker&) = delete;
   SignalBlocker& operator=(const SignalBlocker&) = delete;
 
  private:
-  sigset_t mask_{};
+  ScopedSignalMask blocked_;
   int cancel_state_ = 0;
 };
 
@@ -103,11 +94,6 @@ bool can_run_inline() {
   return here >= stack.lowest && here < stack.end;
 }
 
-// Also destroys the task. An exception ends the process, on whichever thread the task runs.
-void run_once(Executor::Task& task) noexcept {
-  std::exchange(task, nullptr)();
-}
-
 std::atomic<int> loops = 0;
 std::atomic<unsigned> forks = 0;  // between the first process with a loop and this one
 std::atomic<bool> forked_beside_a_loop = false;
@@ -123,7 +109,9 @@ unsigned count_forks() {
 
 }  // namespace
 
-LoopExecutor::LoopExecutor() : forks_before_(count_forks()), thread_([this] { run(); }) {
+LoopExecutor::LoopExecutor()
+    : forks_before_(count_forks()),
+      thread_(thread_without_signals<std::thread>([this] { run(); })) {
   ++loops;
 }
 
@@ -189,6 +177,8 @@ bool LoopExecutor::runs_on_this_thread() const {
 }
 
 Poller& LoopExecutor::attach_poller() {
+  // The first poller starts gRPC, whose threads inherit the mask.
+  const ScopedSignalMask blocked;
   poller_ = Poller::of_this_process();
   allows_inline_ = true;
   return *poller_;
@@ -217,6 +207,7 @@ void LoopExecutor::call_user(Task code) {
   }
   const RunningTask none(nullptr);
   code();
+  forward_raised_signals();
 }
 
 void LoopExecutor::enqueue(Queued queued) {
@@ -297,31 +288,45 @@ Instant LoopExecutor::first_timer() const {
   return timers_.empty() ? Instant::max() : timers_.begin()->first.first;
 }
 
+Duration LoopExecutor::age_of_running_task() const {
+  const Instant began = task_began_.load(std::memory_order_relaxed);
+  return began == Instant::max() ? Duration() : now() - began;
+}
+
+// Also destroys the task. An exception ends the process, on whichever thread the task runs.
+void LoopExecutor::run_task(Task& task) noexcept {
+  const RunningTask running(this);
+  task_began_.store(now(), std::memory_order_relaxed);
+  std::exchange(task, nullptr)();
+  task_began_.store(Instant::max(), std::memory_order_relaxed);
+}
+
 void LoopExecutor::run_due_timer() {
   if (first_timer() > now()) return;
   const auto first = timers_.begin();
   Task task = std::move(first->second);
   timer_instants_.erase(first->first.second);
   timers_.erase(first);
-  const RunningTask running(this);
-  run_once(task);
+  run_task(task);
 }
 
 void LoopExecutor::run_first_task(std::unique_lock<std::mutex>& lock) {
   Task task = std::exchange(tasks_.front().task, nullptr);
   tasks_.pop_front();
   lock.unlock();
-  if (task) {
-    const RunningTask running(this);
-    run_once(task);
-  }
+  if (task) run_task(task);
   lock.lock();
 }
 
 void LoopExecutor::run() {
   std::unique_lock lock(mutex_);
+  Instant signals_due = now() + kSignalInterval;
   while (!stopping_) {
     const Instant present = now();
+    if (present >= signals_due) {
+      signals_due = present + kSignalInterval;
+      forward_raised_signals();
+    }
     if (is_busy_ || (tasks_.empty() && first_timer() > present)) {
       // A caller wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.
       wakes_at_ = std::min(present + kLongestWait, is_busy_ ? Instant::max() : first_timer());

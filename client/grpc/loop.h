@@ -50,6 +50,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   void call_user(Task code) override;
   void work_until(const std::atomic<bool>& done) override;
   void count_sleepers(int change) override;
+  Duration age_of_running_task() const override;
 
   // Call it once, before anything is posted.
   Poller& attach_poller();
@@ -78,6 +79,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   void forbid_inline();
   bool is_idle();
   void run();
+  void run_task(Task& task) noexcept;
   void run_first_task(std::unique_lock<std::mutex>& lock);
   Instant first_timer() const;
   void run_due_timer();
@@ -89,6 +91,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   bool is_retired_ = false;
   std::shared_ptr<Poller> poller_;
   std::atomic<bool> allows_inline_ = false;  // a caller reads it under mutex_ before each task
+  std::atomic<Instant> task_began_ = Instant::max();  // of the task that is running
 
   std::mutex mutex_;
   std::condition_variable wake_;

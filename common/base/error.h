@@ -70,6 +70,11 @@ enum class ErrorReason : std::uint8_t {
   // This machine.
   disk_full,       // the file system or the user's disk quota has no space left
   would_deadlock,  // a blocking call was made on the client's own thread
+  loop_blocked,    // a callback or a handler has kept the client's loop thread from its work
+  // Why a session was lost. It can also be store_replaced, login_refused or loop_blocked.
+  renewal_overdue,  // the store has acknowledged no renewal in time
+  lease_gone,       // the store says that the lease was revoked or has expired
+  session_closed,   // the program has closed the session, or has destroyed its client
 };
 
 // An error code and a sentence for the person who reads it: what failed, on which name or path,

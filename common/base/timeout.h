@@ -3,6 +3,7 @@
 #include <chrono>
 #include <concepts>
 #include <type_traits>
+#include <utility>
 
 #include "conclave/base/clock.h"
 
@@ -11,8 +12,8 @@ namespace conclave {
 // A timeout, made from a std::chrono::duration of any unit without overflowing. A negative duration
 // counts as zero. A very long one, such as hours::max(), means no limit.
 //
-//   lock->release(std::chrono::seconds(1));
-//   mutex.try_acquire_for(std::chrono::milliseconds::max());
+//   Result<Lock> lock = mutex.try_acquire_for(std::chrono::milliseconds::max());
+//   if (lock) return lock->release(std::chrono::seconds(1));
 class Timeout {
  public:
   // Stands for no limit. A few times this length can be added to a clock without an overflow.
@@ -35,6 +36,14 @@ class Timeout {
   constexpr Timeout(const Holder& holder) {  // NOLINT: implicit on purpose
     using Length = std::conditional_t<std::convertible_to<const Holder&, Millis>, Millis, Duration>;
     const Length length = holder;
+    *this = Timeout(length);
+  }
+  // The same for a type whose conversion is not const.
+  template <class Holder, class Millis = std::chrono::milliseconds>
+  requires(std::convertible_to<Holder, Millis> &&
+           !std::convertible_to<const std::remove_cvref_t<Holder>&, Millis>)  //
+      constexpr Timeout(Holder&& holder) {  // NOLINT: implicit on purpose
+    const Millis length = std::forward<Holder>(holder);
     *this = Timeout(length);
   }
 

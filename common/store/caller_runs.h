@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -17,6 +18,14 @@ class Store;
 // Waking a thread costs about as much as a call to the store. So a thread that would only wait for
 // an executor's tasks runs them itself, inline. client/README.md has the rules.
 namespace conclave::caller_runs {
+
+// What the destructors of one client have learnt about its store; see DestructorWait in patience.h.
+struct Silence {
+  std::atomic<std::uint64_t> answers = 0;         // counts the store's answers
+  std::atomic<std::uint64_t> answers_before = 0;  // the silence lasts while these two are equal
+  std::atomic<Instant> since = Instant::min();
+  std::atomic<Instant> until = Instant::min();  // it is forgotten then
+};
 
 // An executor whose tasks may run on its callers' threads, still one at a time and in order. Users'
 // code must run on its own thread. So callers run no more tasks once post() has been called from
@@ -35,6 +44,10 @@ class CallerRunsExecutor : public Executor {
   // A thread begins (+1) or ceases (-1) to sleep until an answer comes, which another must fetch.
   virtual void count_sleepers(int change) = 0;
 
+  // From any thread. Zero while no task runs.
+  virtual Duration age_of_running_task() const = 0;
+  Silence& silence() { return silence_; }
+
   // Names the library's own store on this executor, before another thread can ask. Any other is a
   // user's code, such as a wrapper that logs.
   void set_own_store(const Store& store) { own_store_ = &store; }
@@ -42,6 +55,7 @@ class CallerRunsExecutor : public Executor {
 
  private:
   const Store* own_store_ = nullptr;
+  Silence silence_;
 };
 
 // The functions of a CallerRunsExecutor, for any executor. Those that are none get a plain post(),
@@ -54,6 +68,8 @@ void request_stop(Executor& executor, std::stop_source source);
 // Wakes the one thread that waits for a task. Create it with std::make_shared.
 class Wakeup : public std::enable_shared_from_this<Wakeup> {
  public:
+  // Only with an executor does the waiting thread run its tasks.
+  Wakeup() = default;
   explicit Wakeup(Executor& executor);
 
   // From any thread.
@@ -65,7 +81,7 @@ class Wakeup : public std::enable_shared_from_this<Wakeup> {
   friend class DeferredWakeups;
 
   // May be null. It is used only while a thread is in wait(), which keeps it alive.
-  CallerRunsExecutor* loop_;
+  CallerRunsExecutor* loop_ = nullptr;
   std::mutex mutex_;
   std::condition_variable wake_;
   std::atomic<bool> is_notified_ = false;  // changed under mutex_

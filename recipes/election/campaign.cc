@@ -1,5 +1,6 @@
 // Election::stand(), the hand-over and the pause: blocking calls on the machines in standing/.
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -11,8 +12,10 @@
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
+#include "conclave/store/patience.h"
 
 namespace conclave {
 namespace election {
@@ -29,14 +32,15 @@ Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
     if (options.on_warning) options.on_warning(std::get<HandOverWarning>(fact).text);
   };
   return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)),
-                                options.stop, std::nullopt, warn);
+                                options.stop, options.deadline, warn, /*keeps_deadline=*/true);
 }
 
 Result<PauseChange> run_pause(Store& store, PauseConfig config, const PauseOptions& options) {
   config.force = options.force;
   config.deadline = options.deadline.value_or(Instant::max());
-  return machine::run_operation(store, std::make_shared<PauseMachine>(std::move(config)),
-                                options.stop, std::nullopt, [](const PauseMachine::Fact&) {});
+  return machine::run_operation(
+      store, std::make_shared<PauseMachine>(std::move(config)), options.stop, options.deadline,
+      [](const PauseMachine::Fact&) {}, /*keeps_deadline=*/true);
 }
 
 }  // namespace
@@ -45,10 +49,16 @@ Result<PauseChange> run_pause(Store& store, PauseConfig config, const PauseOptio
 class Campaign {
  public:
   Campaign(const std::shared_ptr<session::SessionCore>& session, CandidateConfig config)
-      : name_(config.name), core_(std::make_shared<CandidateCore>(session, std::move(config))) {}
+      : name_(config.name),
+        deadline_(config.deadline),
+        session_(session),
+        core_(std::make_shared<CandidateCore>(session, std::move(config))) {}
   Campaign(const Campaign&) = delete;
   Campaign& operator=(const Campaign&) = delete;
-  ~Campaign() { static_cast<void>(end(std::chrono::seconds(1))); }
+  ~Campaign() {
+    const DestructorWait wait(core_->executor(), std::chrono::seconds(1));
+    static_cast<void>(end(wait.timeout()));
+  }
 
   Result<std::shared_ptr<session::Claim>> win(const AcquireOptions& options);
   // True: the turn was handed over.
@@ -62,14 +72,16 @@ class Campaign {
   using News = std::variant<Turn, std::string, Finished>;
 
   void start();
-  // nullopt: the deadline has passed.
-  std::optional<News> next(std::optional<Instant> deadline) {
-    std::optional<News> news = inbox_->pop(core_->executor(), {}, deadline);
+  // nullopt: the deadline has passed, or a stop is requested.
+  std::optional<News> next(Instant deadline, const std::stop_token& stop = {}) {
+    std::optional<News> news = inbox_->pop(core_->executor(), stop, deadline);
     if (news && std::holds_alternative<Finished>(*news)) finished_ = std::get<Finished>(*news);
     return news;
   }
 
   std::string name_;
+  Instant deadline_;
+  std::shared_ptr<session::SessionCore> session_;
   std::shared_ptr<CandidateCore> core_;
   std::shared_ptr<machine::Inbox<News>> inbox_ = std::make_shared<machine::Inbox<News>>();
   std::stop_source asked_;
@@ -101,19 +113,30 @@ Result<std::shared_ptr<session::Claim>> Campaign::win(const AcquireOptions& opti
   const std::stop_callback on_stop(options.stop, [this] { core_->post(&CandidateCore::quit); });
   session::QueuePlace place;
   Instant read_at{};
-  std::optional<Instant> tell_at;
+  Instant tell_at = Instant::max();
+  Patience patience(executor, kOwnRequestTimeout);
   std::string key;
   for (;;) {
-    const std::optional<News> news = next(tell_at);
+    const bool is_cancelled = options.stop.stop_requested();
+    const std::optional<Duration> length = patience.next_wait(
+        is_cancelled ? Instant::min() : std::min(deadline_, session_->valid_until()));
+    const std::optional<News> news =
+        next(std::min(tell_at, executor.now() + length.value_or(Duration())),
+             is_cancelled ? std::stop_token() : options.stop);
     if (news && std::holds_alternative<Turn>(*news)) return std::get<Turn>(*news);
     if (finished_) {
       const Error cancelled{Errc::cancelled, "the wait was cancelled"};
       return session::error_of_wait(finished_->error.value_or(cancelled), executor.now() - started);
     }
-    if (!options.on_wait) continue;
+    if (!length) {
+      static_cast<void>(end(Duration()));
+      return session::error_of_unanswered_wait(*session_, is_cancelled);
+    }
+    if (!options.on_wait || (!news && executor.now() < tell_at)) continue;
     if (news) key = std::get<std::string>(*news);
     const Instant now = executor.now();
     if (news || now >= read_at + session::status_lifetime(place.keys)) {
+      const session::ScopedCallLimit limit(deadline_, options.stop);
       auto read = session::read_place(core_->store(), name_, key, place.status.position);
       place = read ? *std::move(read) : session::QueuePlace{};
       read_at = now;

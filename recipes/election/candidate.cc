@@ -1,5 +1,8 @@
 #include "conclave/election/candidate.h"
 
+#include <algorithm>
+#include <array>
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -13,19 +16,63 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/signal_mask.h"
+#include "conclave/base/timeout.h"
 #include "conclave/election/standing/candidate_core.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/requeue_delay.h"
+#include "conclave/store/patience.h"
 
 namespace conclave {
 namespace election {
+
+namespace {
+
+// How long a destructor waits for a silent store: for the candidate's key, and then for its lease.
+constexpr Duration kLeavingTime = std::chrono::seconds(3);
+constexpr Duration kClockPoll = std::chrono::milliseconds(50);
+
+// The candidate's threads block all signals, but a program that a callback starts must not.
+template <class Returned, class... Arguments>
+void run_under_mask(std::function<Returned(Arguments...)>& callback, const sigset_t& mask) {
+  if (!callback) return;
+  callback = [inner = std::move(callback), mask](Arguments... arguments) {
+    const ScopedSignalMask scope(SIG_SETMASK, mask);
+    return inner(std::forward<Arguments>(arguments)...);
+  };
+}
+
+CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
+  const sigset_t mask = signal_mask_of_this_thread();
+  run_under_mask(options.on_leader, mask);
+  run_under_mask(options.on_demote, mask);
+  run_under_mask(options.on_follower, mask);
+  run_under_mask(options.on_trouble, mask);
+  run_under_mask(options.follow, mask);
+  run_under_mask(options.read_position, mask);
+  run_under_mask(options.detach, mask);
+  return options;
+}
+
+// Answers for a thread that has ended before its core, which would otherwise wait for ever.
+void answer_without_thread(CandidateCore& core, const Order& order) {
+  std::optional<Report> report;
+  if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
+    report = Report::demotion_failed;
+  }
+  if (order.kind == Order::Kind::wait) report = Report::waiting;
+  if (order.kind == Order::Kind::let_go) report = Report::let_go;
+  if (report) core.post([report = *report](CandidateCore& self) { self.on_report(report); });
+}
+
+}  // namespace
 
 // Makes the callbacks of a Candidate the service of its core (standing/role.h).
 class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
  public:
   CandidateThread(std::shared_ptr<CandidateCore> core, CandidateOptions options)
-      : core_(std::move(core)), options_(std::move(options)) {}
+      : core_(std::move(core)), options_(with_mask_of_this_thread(std::move(options))) {}
   CandidateThread(const CandidateThread&) = delete;
   CandidateThread& operator=(const CandidateThread&) = delete;
   // The thread shares this object, and so has nothing left to do.
@@ -37,8 +84,12 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     CandidateListener listener;
     // This object owns the core, so the core's callbacks must not own this object in turn. The
     // thread keeps it alive until the core has finished.
-    listener.order = machine::if_alive(
-        *this, [this](const Order& order, const auto& turn) { take(order, turn); });
+    listener.order = [weak = weak_from_this(), &core = *core_](const Order& order,
+                                                               const auto& turn) {
+      const std::shared_ptr<CandidateThread> self = weak.lock();
+      if (!self || self->has_left_core_) return answer_without_thread(core, order);
+      self->take(order, turn);
+    };
     listener.trouble =
         machine::if_alive(*this, [this](const Error& error) { tell([&] { trouble_ = error; }); });
     listener.finished = machine::if_alive(*this, [this](const Finished& finished) {
@@ -51,11 +102,12 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     listener.vouched =
         machine::if_alive(*this, [this](Instant until) { tell([&] { promised_until_ = until; }); });
     core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
-    on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_client(); });
-    thread_ = std::thread([self = shared_from_this()] { self->run(); });
+    on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_core(); });
+    thread_ = thread_without_signals<std::thread>([self = shared_from_this()] { self->run(); });
   }
 
-  Result<void> close() {
+  // Once the service is demoted, it waits for the store until `patience` has passed.
+  Result<void> close(Duration patience = Timeout::kLongest) {
     const Executor& executor = core_->executor();
     if (!executor.runs_here() && !executor.shutdown_token().stop_requested()) {
       return forked_child_error();
@@ -66,9 +118,19 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     }
     const std::lock_guard closing(closing_);
     if (!thread_.joinable()) return {};
+    const bool has_finished = wait_for_core(patience);
+    if (!has_finished) end_without_core();
     thread_.join();
+    if (!has_finished && !has_given_up_demotion_) {
+      return no_reply_error(executor, /*has_begun=*/true, /*is_write=*/true);
+    }
     if (!finished_.value().demotion_due && !has_given_up_demotion_) return {};
     return Error{Errc::refused, "on_demote has failed, and the candidate has left"};
+  }
+
+  void close_quietly() {
+    const DestructorWait wait(core_->executor(), kLeavingTime);
+    static_cast<void>(close(wait.timeout() < kLeavingTime ? wait.timeout() : Timeout::kLongest));
   }
 
   CandidateCore& core() const { return *core_; }
@@ -97,11 +159,28 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return candidate;
   }
 
-  // On the executor, in its last task. The core can give no further order.
-  void end_without_client() {
-    over_.request_stop();
-    following_.request_stop();
-    detaching_.request_stop();
+  // Returns false if the executor is blocked, or if only the store is left to wait for.
+  bool wait_for_core(Duration patience) {
+    const Executor& executor = core_->executor();
+    const Instant began = executor.now();
+    std::unique_lock lock(mutex_);
+    while (!changed_.wait_for(lock, kClockPoll, [this] { return finished_.has_value(); })) {
+      const Duration waited = executor.now() - began;
+      const bool is_stuck = waited >= std::min(patience, kLeavingTime) && is_blocked(executor);
+      if (is_stuck || (waited >= patience && !turn_ && !cleans_up_)) {
+        has_left_core_ = true;
+        return false;
+      }
+    }
+    return true;
+  }
+
+  // The core gives no further order: its client is being destroyed, or close() has given up on it.
+  void end_without_core() {
+    std::unique_lock lock(mutex_);
+    auto sources = stop_sources_;
+    lock.unlock();
+    for (std::stop_source& source : sources) source.request_stop();
     tell([this] {
       stops_ = true;
       if (!finished_) finished_.emplace();
@@ -129,6 +208,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       leader_ = std::move(leader);
       followed_.reset();
       following_token_ = following_.get_token();
+      stop_sources_ = {over_, following_, detaching_};
       stops_ = order.kind == Kind::stop || finished_;
       if (order.kind == Kind::wait) ++unanswered_waits_;
       if (ends_detaching) detach_order_.reset();
@@ -138,7 +218,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       if (order.kind != Kind::lead) return;
       turn_ = turn;
       continues_ = order.continues;
-      over_token_ = over_.get_token();
+      term_over_ = over_;
     });
   }
 
@@ -230,7 +310,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     Report end = Report::demoted;
     for (bool leads = !stops_; leads; leads = std::exchange(continues_, false) && !stops_) {
       const Leadership& term = terms_.emplace_back(Leadership(turn_));
-      const std::stop_token over = over_token_;
+      const std::stop_token over = term_over_.get_token();
       lock.unlock();
       const bool promoted = !options_.on_leader || options_.on_leader(term, over).has_value();
       if (promoted || !over.stop_requested()) {
@@ -238,14 +318,35 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       }
       lock.lock();
       promoted_ = promoted;
-      changed_.wait(lock, [this] { return stops_ || lets_go_ || continues_; });
+      wait_for_end_of_term(lock);
       if (std::exchange(lets_go_, false)) end = Report::let_go;
     }
     promoted_ = false;
     if (end == Report::demoted && (!terms_.empty() || options_.service_outlives_process))
       demote(lock);
     turn_.reset();
-    report(end);
+    if (!has_given_up_demotion_) report(end);
+  }
+
+  // The core orders the demotion in time, unless a user's callback blocks its executor.
+  void wait_for_end_of_term(std::unique_lock<std::mutex>& lock) {
+    const Executor& executor = core_->executor();
+    const Duration stop_margin = Timeout(options_.session.ttl).length() / 5;
+    const auto is_over = [this] { return stops_ || lets_go_ || continues_; };
+    while (!is_over()) {
+      const Instant due = std::max(turn_->valid_until(), promised_until_) - stop_margin;
+      const Duration left = due - executor.now();
+      if (left > Duration() || !is_blocked(executor)) {
+        changed_.wait_for(lock, std::clamp(left, kClockPoll, Timeout::kLongest), is_over);
+        continue;
+      }
+      report(Report::out_of_time);
+      std::stop_source over = term_over_;
+      lock.unlock();
+      over.request_stop();
+      lock.lock();
+      stops_ = true;
+    }
   }
 
   // The core gives the turns back.
@@ -277,13 +378,15 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   // Of the thread. The terms before a pause stay here, since the user may still refer to them.
   std::list<Leadership> terms_;
   bool has_given_up_demotion_ = false;  // the core cannot report this if the Client is gone
+  std::atomic<bool> has_left_core_ = false;
   std::mutex closing_;
   std::thread thread_;
 
   mutable std::mutex mutex_;  // for all below
   std::condition_variable changed_;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
-  std::stop_token over_token_;
+  std::stop_source term_over_;
+  std::array<std::stop_source, 3> stop_sources_;  // copies of those of the executor
   bool promoted_ = false;
   bool stops_ = false;
   bool lets_go_ = false;
@@ -367,14 +470,14 @@ Candidate::Candidate(Candidate&&) noexcept = default;
 
 Candidate& Candidate::operator=(Candidate&& other) noexcept {
   if (this != &other) {
-    static_cast<void>(close());
+    if (thread_) thread_->close_quietly();
     thread_ = std::move(other.thread_);
   }
   return *this;
 }
 
 Candidate::~Candidate() {
-  static_cast<void>(close());
+  if (thread_) thread_->close_quietly();
 }
 
 void Candidate::set_healthy(bool healthy) {

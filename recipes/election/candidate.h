@@ -90,7 +90,8 @@ struct CandidateOptions {
 // Rights: to read and write "<name>/" and "+elect/<name>/".
 //
 // Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
-// library. Only read_position has a thread of its own. Its methods: any thread.
+// library. Only read_position has a thread of its own. Its methods: any thread. These threads
+// block all signals, except that a callback runs with the mask of the thread that called start().
 //
 // Lifetime: the Client should outlive it. If the Client is destroyed first, a term ends with
 // on_demote, and the candidate does not campaign again.
@@ -128,7 +129,8 @@ class Candidate {
   // have returned and, for a few seconds at most, for the store. Errors: refused: on_demote has
   // failed, and is not called again. unknown_outcome: it was called from a callback or a handler,
   // where it cannot wait. The candidate then closes in the background, and on_demote may run after
-  // it has been destroyed.
+  // it has been destroyed. It is also returned after 3 s if the client's loop thread is blocked;
+  // the service has been demoted then.
   Result<void> close();
 
  private:

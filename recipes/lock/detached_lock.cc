@@ -80,7 +80,8 @@ Result<std::string> surviving_name(Store& store, const std::string& name, const 
       store.executor(),
       [&store, id = detached_lease_of(held), deadline](Store::Done<LeaseInfo> done) {
         store.lease_info(id, /*with_keys=*/true, deadline, std::move(done));
-      });
+      },
+      {.deadline = deadline});
   if (!lease) return lease.error();
   if (lease->keys.empty()) return std::string();
   const std::string& key = lease->keys.front();

@@ -33,10 +33,11 @@ struct DetachOptions {
 //
 // Threads: any. `store` may be a Client.
 //
+//   using namespace std::chrono_literals;
 //   Result<DetachedLock> lock = DetachedLock::acquire(session, "deploy", {.ttl = 30min});
 //   if (!lock) return lock.error();
 //   save(lock->token);
-//   …
+//   // Later, in any process:
 //   return DetachedLock::release(client, "deploy", load());
 struct [[nodiscard]] DetachedLock {
   std::string token;    // begins with the fence and a "-"

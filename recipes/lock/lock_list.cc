@@ -90,10 +90,13 @@ class ContenderScan {
   // Data has keys such as "users/1234", too, and a read without values does not show leases.
   bool may_be_lease(LeaseId id) {
     if (!std::exchange(asked_for_leases_, true)) {
+      const Instant deadline = store_.executor().now() + std::chrono::seconds(5);
       const auto ids = session::await<Result<std::vector<LeaseId>>>(
-          store_.executor(), [this](Store::Done<std::vector<LeaseId>> done) {
-            store_.leases(store_.executor().now() + std::chrono::seconds(5), std::move(done));
-          });
+          store_.executor(),
+          [&store = store_, deadline](Store::Done<std::vector<LeaseId>> done) {
+            store.leases(deadline, std::move(done));
+          },
+          {.deadline = deadline});
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
     // Not every user may list leases. The ids that a store chooses have more than 40 bits.

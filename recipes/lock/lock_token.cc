@@ -277,10 +277,13 @@ void start_token_call(Store& store, TokenRequest request, Handler<Instant> done)
 
 Result<Instant> token_call(Store& store, TokenRequest request, Timeout timeout) {
   request.deadline = timeout.deadline_from(store.executor().now());
+  const WaitLimit limit{.deadline = request.deadline, .is_write = true};
   return session::await<Result<Instant>>(
-      store.executor(), [&store, request = std::move(request)](Handler<Instant> done) {
+      store.executor(),
+      [&store, request = std::move(request)](Handler<Instant> done) {
         start_token_call(store, request, std::move(done));
-      });
+      },
+      limit);
 }
 
 }  // namespace conclave::locks

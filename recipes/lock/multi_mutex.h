@@ -28,6 +28,7 @@ class [[nodiscard]] MultiLock : private Holding {
   using Holding::lost;
   using Holding::valid;
   using Holding::valid_until;
+  using Holding::why_lost;
 
   // One condition for each name, and a transaction that carries them all.
   std::vector<Guard> guards() const;

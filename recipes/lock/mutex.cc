@@ -9,12 +9,6 @@
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {
-namespace {
-
-// How long unlock() waits for the store.
-constexpr std::chrono::milliseconds kUnlockTimeout = std::chrono::seconds(1);
-
-}  // namespace
 
 Mutex::Mutex(Session& session, std::string name, MutexOptions options)
     : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
@@ -85,13 +79,11 @@ bool Mutex::lock_for(Timeout timeout) {
 }
 
 void Mutex::unlock() noexcept {
+  // Its destructor releases the lock, after the mutex.
   std::map<std::thread::id, Lock>::node_type released;
-  {
-    const std::lock_guard guard(mutex_);
-    released = held_.extract(std::this_thread::get_id());
-  }
+  const std::lock_guard guard(mutex_);
+  released = held_.extract(std::this_thread::get_id());
   CONCLAVE_CHECK(released, "unlock() by a thread that has not locked");
-  static_cast<void>(released.mapped().release(kUnlockTimeout));
 }
 
 const Lock& Mutex::held() const {

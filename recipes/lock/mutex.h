@@ -89,7 +89,8 @@ class Mutex {
   // requested. session_lost: the session ended first. not_held: an operator deleted our key while
   // we waited. timed_out: the deadline passed. unavailable: it passed, and the store had not
   // responded for a second or more. permission_denied, resource_exhausted, refused: the store's
-  // error, with its message.
+  // error, with its message. If the store does not answer, a deadline or a stop takes effect up to
+  // half a second late, because the call first tries to remove its key.
   Result<Lock> acquire(std::stop_token stop = {});
   Result<Lock> acquire(const AcquireOptions& options);
   // The same with a handler instead of a waiting thread; see session/handler.h.
@@ -102,9 +103,12 @@ class Mutex {
   Result<Lock> try_acquire_until(Instant deadline, std::stop_token stop = {});
   Result<Lock> try_acquire_for(Timeout timeout, std::stop_token stop = {});
 
-  // For std::lock_guard, std::unique_lock and std::scoped_lock (std TimedLockable). lock() throws
-  // Failure where acquire() would return an error; the try_ calls do so too, but return false for
-  // would_block and timed_out.
+  // For std::lock_guard and std::unique_lock (std TimedLockable). lock() throws Failure where
+  // acquire() would return an error; the try_ calls do so too, but return false for would_block and
+  // timed_out.
+  //
+  // To take several locks, use MultiMutex (multi_mutex.h) and not std::scoped_lock or std::lock().
+  // Those give the first lock back whenever somebody is queued for the second, so they can starve.
   void lock();
   bool try_lock();
   template <class Rep, class Period>

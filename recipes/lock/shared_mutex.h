@@ -30,6 +30,7 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   using Holding::lost;
   using Holding::valid;
   using Holding::valid_until;
+  using Holding::why_lost;
 
   bool shared() const { return shared_; }
 
@@ -69,6 +70,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 // with their number.
 //
 // Threads: any. Lifetime: as a Mutex.
+//
+//   #include <shared_mutex>
 //
 //   SharedMutex schema(session, "schema");
 //   {

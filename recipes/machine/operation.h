@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -13,6 +14,7 @@
 #include "conclave/machine/driver.h"
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/own_thread.h"
+#include "conclave/store/patience.h"
 
 namespace conclave::machine {
 
@@ -55,6 +57,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
         on_fact_(std::move(on_fact)) {}
 
   void start() {
+    has_started_ = true;
     operation_->start(present());
     this->run();
   }
@@ -64,6 +67,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
     start();
   }
   void give_up(bool cancelled) {
+    if (!has_started_ || this->stopped()) return;
     operation_->give_up(present(), cancelled);
     this->run();
   }
@@ -87,37 +91,88 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   std::shared_ptr<Operation> operation_;
   std::function<void(Result<Value>)> on_end_;
   std::function<void(Fact)> on_fact_;
+  bool has_started_ = false;
+};
+
+// A thread's wait for an operation; see run_operation().
+template <class Operation>
+class OperationWait {
+ public:
+  using Fact = typename Operation::Fact;
+  using Value = typename Operation::Value;
+  using OnFact = std::function<void(const Fact&)>;
+
+  OperationWait(Store& store, std::shared_ptr<Operation> operation)
+      : executor_(store.executor()),
+        driver_(std::make_shared<OperationDriver<Operation>>(
+            store, std::move(operation),
+            [inbox = inbox_](Result<Value> result) {
+              inbox->push(Ended<Value>{std::move(result)});
+            },
+            [inbox = inbox_](Fact fact) { inbox->push(std::move(fact)); })) {
+    executor_.post([driver = driver_, is_decided = is_start_decided_] {
+      if (!is_decided->test_and_set()) driver->start();
+    });
+  }
+
+  // nullopt: the deadline has passed, or a stop is requested.
+  std::optional<Result<Value>> until(const std::stop_token& stop, std::optional<Instant> deadline,
+                                     const OnFact& on_fact) {
+    while (std::optional<Fact> fact = inbox_->pop(executor_, stop, deadline)) {
+      if (auto* ended = std::get_if<Ended<Value>>(&*fact)) return std::move(ended->result);
+      on_fact(*fact);
+    }
+    return std::nullopt;
+  }
+
+  void give_up(bool cancelled) {
+    executor_.post([driver = driver_, cancelled] { driver->give_up(cancelled); });
+  }
+
+  // For an operation that is due to end.
+  Result<Value> until_end(bool cancelled, const OnFact& on_fact) {
+    // An operation may still wait for a request that is under way.
+    Patience patience(executor_, 3 * kRequestTimeout);
+    for (std::optional<Duration> length = Duration(); length;
+         length = patience.next_wait(Instant::min())) {
+      if (auto result = until({}, executor_.now() + *length, on_fact)) return *std::move(result);
+    }
+    const bool has_begun = is_start_decided_->test_and_set();
+    // The task takes the last reference along, because a watch must end on the executor.
+    executor_.post([driver = std::move(driver_)] { driver->give_up(/*cancelled=*/true); });
+    if (cancelled && !has_begun) return Error{Errc::cancelled, "the wait was cancelled"};
+    return no_reply_error(executor_, has_begun, /*is_write=*/true);
+  }
+
+ private:
+  Executor& executor_;
+  std::shared_ptr<Inbox<Fact>> inbox_ = std::make_shared<Inbox<Fact>>();
+  // Set by the task that starts the operation, or by a thread that gives up before that.
+  std::shared_ptr<std::atomic_flag> is_start_decided_ = std::make_shared<std::atomic_flag>();
+  std::shared_ptr<OperationDriver<Operation>> driver_;
 };
 
 // Blocks until the operation has ended. `on_fact` gets its other facts on the calling thread, so it
-// may block without holding up the client.
+// may block without holding up the client. If it throws, the operation is cancelled first. With
+// `keeps_deadline`, the operation knows the deadline and ends by itself.
 template <class Operation>
 Result<typename Operation::Value> run_operation(
     Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,
     std::optional<Instant> deadline,
-    const std::function<void(const typename Operation::Fact&)>& on_fact) {
-  using Fact = typename Operation::Fact;
-  using Value = typename Operation::Value;
-  Executor& executor = store.executor();
-  if (!executor.runs_here()) return forked_child_error();
-  if (is_own_thread(executor)) return own_thread_error();
-  const auto inbox = std::make_shared<Inbox<Fact>>();
-  const auto driver = std::make_shared<OperationDriver<Operation>>(
-      store, std::move(operation),
-      [inbox](Result<Value> result) { inbox->push(Ended<Value>{std::move(result)}); },
-      [inbox](Fact fact) { inbox->push(std::move(fact)); });
-  executor.post([driver] { driver->start(); });
-  for (bool ending = false;;) {
-    std::optional<Fact> fact =
-        ending ? inbox->pop(executor, {}, {}) : inbox->pop(executor, stop, deadline);
-    if (!fact) {
-      ending = true;
-      executor.post([driver, cancelled = stop.stop_requested()] { driver->give_up(cancelled); });
-    } else if (auto* ended = std::get_if<Ended<Value>>(&*fact)) {
-      return std::move(ended->result);
-    } else {
-      on_fact(*fact);
-    }
+    const std::function<void(const typename Operation::Fact&)>& on_fact,
+    bool keeps_deadline = false) {
+  if (!store.executor().runs_here()) return forked_child_error();
+  if (is_own_thread(store.executor())) return own_thread_error();
+  OperationWait<Operation> wait(store, std::move(operation));
+  try {
+    if (auto result = wait.until(stop, deadline, on_fact)) return *std::move(result);
+    const bool cancelled = stop.stop_requested();
+    if (cancelled || !keeps_deadline) wait.give_up(cancelled);
+    return wait.until_end(cancelled, on_fact);
+  } catch (...) {
+    wait.give_up(/*cancelled=*/true);
+    static_cast<void>(wait.until_end(/*cancelled=*/true, [](const auto&) {}));
+    throw;
   }
 }
 

@@ -173,11 +173,15 @@ Result<TickAnswer> Once::begin(const AcquireOptions& wait) {
 
 Result<TickAnswer> Once::ask(const AcquireOptions& wait, bool for_the_last_time) {
   Store& store = session_->store();
-  Result<Newest> newest = read_newest(store, Keys(name_));
+  Result<Newest> newest = [&]() -> Result<Newest> {
+    const session::ScopedCallLimit limit(for_the_last_time ? std::nullopt : wait.deadline,
+                                         wait.stop);
+    Result<Newest> read = read_newest(store, Keys(name_));
+    if (!read || !read->run) return read;
+    if (Result<void> looked = look_for_death(store, *read->run); !looked) return looked.error();
+    return read;
+  }();
   if (!newest) return newest.error();
-  if (newest->run) {
-    if (Result<void> looked = look_for_death(store, *newest->run); !looked) return looked.error();
-  }
   const once::Ask asked = ask_of(options_, *newest);
   const TickState state = once::decide(newest->run, asked).state;
   const bool waits = options_.standby && !for_the_last_time;

@@ -101,9 +101,9 @@ class Once {
   // Begins a run if one is due, and otherwise returns the reason. Blocks until it is decided which
   // machine runs the job; a standby machine that does not take over blocks until the other's run
   // succeeds. During a store outage it waits for as long as the session lives. At `wait.deadline`
-  // it returns the state that it knows; set a deadline at most `every` after `asked_at`. After an
-  // error no run has begun here. Errors: those of check(), and those of Mutex::acquire() except
-  // not_held and timed_out.
+  // it asks once more, which takes 5 s if the store is silent, and returns that state. Set a
+  // deadline at most `every` after `asked_at`. After an error no run has begun here. Errors: those
+  // of check(), and those of Mutex::acquire() except not_held.
   Result<TickAnswer> begin(const AcquireOptions& wait = {});
 
   // invalid_argument, with the field's name.

@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/timeout.h"
 #include "conclave/machine/own_thread.h"
@@ -14,6 +15,7 @@
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/wall_clock.h"
+#include "conclave/store/patience.h"
 
 namespace conclave::registry {
 
@@ -25,7 +27,8 @@ class CopyKeeper {
   CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path)
       : core_(std::move(core)),
         path_(std::move(path)),
-        thread_([this](const std::stop_token& stop) { keep(stop); }) {}
+        thread_(thread_without_signals<std::jthread>(
+            [this](const std::stop_token& stop) { keep(stop); })) {}
 
   std::optional<Error> problem() const {
     const std::lock_guard lock(mutex_);
@@ -34,6 +37,7 @@ class CopyKeeper {
 
  private:
   static constexpr Duration kIntervalMax = std::chrono::minutes(1);
+  static constexpr Duration kCopyTimeout = std::chrono::seconds(2);
 
   void keep(const std::stop_token& stop);
   void write(const DirectoryCore::State& state);
@@ -50,19 +54,23 @@ void CopyKeeper::keep(const std::stop_token& stop) {
   CopyPace pace;
   while (!stop.stop_requested()) {
     static_cast<void>(core_->next(written, stop, core_->executor().now() + kIntervalMax));
+    if (stop.stop_requested() && is_blocked(core_->executor())) break;
     const DirectoryCore::State state = core_->state();
     write(state);
     written = state.view;
     sleep_for(state.live ? pace.pause_after_write(core_->executor().now()) : CopyPace::kPrompt,
               stop);
   }
+  // The directory's destructor is waiting, and a blocked loop would not provide the copy.
+  if (is_blocked(core_->executor())) return;
   if (const DirectoryCore::State state = core_->state(); state.view != written) write(state);
 }
 
 void CopyKeeper::write(const DirectoryCore::State& state) {
   if (!state.live) return;
   Result<DirectoryCopy> copy = session::await<Result<DirectoryCopy>>(
-      core_->executor(), [core = core_](auto set) { set(core->copy()); });
+      core_->executor(), [core = core_](auto set) { set(core->copy()); },
+      {.deadline = core_->executor().now() + kCopyTimeout});
   if (!copy) return;
   const Duration age = core_->executor().now() - state.heard_at;
   copy->written_ms =
@@ -192,7 +200,7 @@ Directory::~Directory() {
 void Directory::close() {
   // The keeper's thread may be waiting for a task, so a task cannot wait for that thread.
   if (keeper_ && machine::is_own_thread(core_->executor())) {
-    std::thread([keeper = std::move(keeper_)] {}).detach();
+    thread_without_signals<std::thread>([keeper = std::move(keeper_)] {}).detach();
   }
   keeper_.reset();
   if (core_) core_->executor().post([core = core_] { core->stop(); });

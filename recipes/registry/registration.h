@@ -10,6 +10,7 @@
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/registry/instance.h"
+#include "conclave/session/handler.h"
 
 namespace conclave {
 
@@ -57,11 +58,16 @@ class [[nodiscard]] Registration {
   // instance is replaced or withdrawn. After the first two the registry keeps trying to announce
   // it.
   Result<void> wait(std::stop_token stop = {}, std::optional<Instant> deadline = {});
+  // The same with a handler; see session/handler.h.
+  void async_wait(AsyncOptions options, Handler<void> done);
 
   // Removes the instance and waits until the store has done so. Errors: timed_out: there was no
   // answer in time; the removal is tried for as long as the Registry lives, and the key ends with
   // the lease. Afterwards the registration is withdrawn, whatever it returns.
   Result<void> withdraw(Timeout timeout = std::chrono::seconds(5));
+  // The same with a handler, which is called within 5 s. The registration may be destroyed
+  // meanwhile, and that does not block.
+  void async_withdraw(Handler<void> done);
 
  private:
   friend class Registry;

@@ -35,6 +35,35 @@ void RegistrationCore::withdraw() {
   run();
 }
 
+// In a task, the blocking calls return at once. The waits keep this object alive.
+void RegistrationCore::async_wait(AsyncOptions options, Handler<void> done) {
+  machine::ChangeWait change{.stop = std::move(options.stop), .deadline = options.deadline};
+  change.attempt = [self = shared_from_this(), done] {
+    const Result<void> result = self->wait({}, Instant::min());
+    if (!result && result.error().code == Errc::timed_out) return false;
+    done(result);
+    return true;
+  };
+  change.fail = [self = shared_from_this(), done = std::move(done)](const Error& error) {
+    const bool knows_more = error.code == Errc::timed_out || self->stopped();
+    done(knows_more ? self->wait({}, Instant::min()) : error);
+  };
+  add_wait(std::move(change));
+}
+
+void RegistrationCore::async_wait_withdrawn(Instant deadline, Handler<void> done) {
+  machine::ChangeWait change{.deadline = deadline};
+  change.attempt = [self = shared_from_this(), done] {
+    if (self->standing().state != RegistrationState::withdrawn) return false;
+    done({});
+    return true;
+  };
+  change.fail = [self = shared_from_this(), done = std::move(done)](const Error&) {
+    done(self->wait_withdrawn(Instant::min()));
+  };
+  add_wait(std::move(change));
+}
+
 void RegistrationCore::after_actions() {
   if (!machine_.done()) return;
   stop();
@@ -42,8 +71,9 @@ void RegistrationCore::after_actions() {
 }
 
 void RegistrationCore::end() {
-  stop();
+  // Stopping ends the waits, which then look at the state.
   report({.state = RegistrationState::withdrawn});
+  stop();
 }
 
 void RegistrationCore::report(RegistrationStatus standing) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -12,6 +13,7 @@
 #include "conclave/machine/driver.h"
 #include "conclave/registry/registration.h"
 #include "conclave/registry/registration_machine.h"
+#include "conclave/session/handler.h"
 
 namespace conclave::registry {
 
@@ -28,6 +30,9 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   void on_lease(LeaseId lease, std::optional<Error> problem = {});
   void set(Instance instance, std::uint64_t change);
   void withdraw();
+  // Like wait() and wait_withdrawn(), with a handler.
+  void async_wait(AsyncOptions options, Handler<void> done);
+  void async_wait_withdrawn(Instant deadline, Handler<void> done);
   // The lease is gone, and all that is on it.
   void end();
   const Announcer& announcer() const { return machine_.announcer(); }
@@ -38,6 +43,8 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   // Blocks until the last change() is in the store.
   Result<void> wait(const std::stop_token& stop, std::optional<Instant> deadline);
   Result<void> wait_withdrawn(Instant deadline);
+  // A task that calls withdraw() is about to be posted. Returns false if one was posted before.
+  bool announce_withdrawal() { return !is_withdrawal_announced_.exchange(true); }
 
  private:
   friend Driver;
@@ -48,6 +55,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
 
   RegistrationMachine machine_;
   std::function<void()> done_;
+  std::atomic<bool> is_withdrawal_announced_ = false;
 
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;

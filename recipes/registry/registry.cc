@@ -1,16 +1,15 @@
 #include "conclave/registry/registry.h"
 
 #include <utility>
-#include <vector>
 
 #include "conclave/base/check.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry_core.h"
-#include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/store/reply.h"
 
 namespace conclave {
 namespace {
@@ -21,6 +20,40 @@ using registry::RegistryCore;
 Result<void> check_name(const std::string& service, const std::string& id) {
   if (Result<void> good = session::check_part("service", service); !good) return good;
   return session::check_part("id", id);
+}
+
+void start_closing(const std::shared_ptr<RegistryCore>& core, Handler<void> done) {
+  Executor& executor = core->store().executor();
+  executor.post([core, done = std::move(done), &executor,
+                 deadline = executor.now() + core->config().close_timeout] {
+    machine::mark_own_thread(executor);
+    core->withdraw_and_close(deadline, done);
+  });
+}
+
+Result<void> close_within(const std::shared_ptr<RegistryCore>& core, Duration timeout) {
+  Executor& executor = core->store().executor();
+  if (!executor.runs_here()) return forked_child_error();
+  if (!core->announce_close()) return {};
+  const auto reply = std::make_shared<Reply<Result<void>>>();
+  reply->begin();
+  start_closing(core, [reply](Result<void> closed) { reply->set(std::move(closed)); });
+  if (machine::is_own_thread(executor)) return machine::background_error("closing the registry");
+  return reply->wait(executor,
+                     {.deadline = executor.now() + timeout, .is_write = true, .slack = {}});
+}
+
+void close_quietly(const std::shared_ptr<RegistryCore>& core) {
+  if (!core) return;
+  const DestructorWait wait(core->store().executor(), core->config().close_timeout);
+  static_cast<void>(close_within(core, wait.timeout()));
+}
+
+void withdraw_quietly(const std::shared_ptr<RegistrationCore>& core) {
+  if (!core || !core->announce_withdrawal()) return;
+  const DestructorWait wait(core->executor(), std::chrono::seconds(1));
+  core->executor().post([core] { core->withdraw(); });
+  static_cast<void>(core->wait_withdrawn(core->executor().now() + wait.timeout()));
 }
 
 }  // namespace
@@ -39,13 +72,13 @@ Registry::Registry(std::shared_ptr<RegistryCore> core) : core_(std::move(core)) 
 Registry::Registry(Registry&&) noexcept = default;
 Registry& Registry::operator=(Registry&& other) noexcept {
   if (this != &other) {
-    if (core_) static_cast<void>(close());
+    close_quietly(core_);
     core_ = std::move(other.core_);
   }
   return *this;
 }
 Registry::~Registry() {
-  if (core_) static_cast<void>(close());
+  close_quietly(core_);
 }
 
 Result<Registration> Registry::announce(Instance instance) {
@@ -58,27 +91,14 @@ Result<Registration> Registry::announce(Instance instance) {
 
 Result<void> Registry::close() {
   CONCLAVE_CHECK(core_, "close() of a Registry that was moved from");
-  Executor& executor = core_->store().executor();
-  if (machine::is_own_thread(executor)) {
-    executor.post([core = core_] {
-      for (const auto& registration : core->registrations()) registration->withdraw();
-      core->close([](const Result<void>&) {});
-    });
-    return machine::background_error("closing the registry");
-  }
-  using All = std::vector<std::shared_ptr<RegistrationCore>>;
-  const auto all = session::await<Result<All>>(executor, [core = core_](auto set) {
-    const All registrations = core->registrations();
-    for (const auto& registration : registrations) registration->withdraw();
-    set(registrations);
-  });
-  if (!all) return all.error();
-  const Instant deadline = executor.now() + core_->config().close_timeout;
-  for (const auto& registration : *all) {
-    if (!registration->wait_withdrawn(deadline)) break;
-  }
-  return session::await<Result<void>>(
-      executor, [core = core_](RegistryCore::Done done) { core->close(std::move(done)); });
+  return close_within(core_, core_->config().close_timeout);
+}
+
+void Registry::async_close(Handler<void> done) {
+  CONCLAVE_CHECK(core_, "async_close() of a Registry that was moved from");
+  if (!core_->store().executor().runs_here()) return done(forked_child_error());
+  core_->announce_close();
+  start_closing(core_, std::move(done));
 }
 
 Result<bool> Registry::decide(Store& store, const std::string& service, const std::string& id,
@@ -116,13 +136,13 @@ Registration::Registration(std::shared_ptr<RegistrationCore> core) : core_(std::
 Registration::Registration(Registration&&) noexcept = default;
 Registration& Registration::operator=(Registration&& other) noexcept {
   if (this != &other) {
-    if (core_) static_cast<void>(withdraw(std::chrono::seconds(1)));
+    withdraw_quietly(core_);
     core_ = std::move(other.core_);
   }
   return *this;
 }
 Registration::~Registration() {
-  if (core_) static_cast<void>(withdraw(std::chrono::seconds(1)));
+  withdraw_quietly(core_);
 }
 
 Instance Registration::instance() const {
@@ -147,9 +167,28 @@ Result<void> Registration::wait(std::stop_token stop, std::optional<Instant> dea
 }
 Result<void> Registration::withdraw(Timeout timeout) {
   Executor& executor = core_->executor();
+  core_->announce_withdrawal();
   executor.post([core = core_] { core->withdraw(); });
   if (machine::is_own_thread(executor)) return machine::background_error("the withdrawal");
   return core_->wait_withdrawn(timeout.deadline_from(executor.now()));
+}
+
+void Registration::async_wait(AsyncOptions options, Handler<void> done) {
+  if (!core_->executor().runs_here()) return done(forked_child_error());
+  core_->executor().post([core = core_, options = std::move(options), done = std::move(done)] {
+    core->async_wait(options, done);
+  });
+}
+
+void Registration::async_withdraw(Handler<void> done) {
+  Executor& executor = core_->executor();
+  if (!executor.runs_here()) return done(forked_child_error());
+  core_->announce_withdrawal();
+  executor.post(
+      [core = core_, done = std::move(done), deadline = executor.now() + std::chrono::seconds(5)] {
+        core->withdraw();
+        core->async_wait_withdrawn(deadline, done);
+      });
 }
 
 }  // namespace conclave

@@ -56,13 +56,17 @@ class Registry {
   // Calls close() and ignores its result.
   ~Registry();
 
-  // Announces the instance as soon as the store can be reached; Registration::wait() waits for
-  // that. Errors: invalid_argument, with the name of the field that is wrong.
+  // Returns at once, and announces the instance as soon as the store can be reached. The
+  // registration's wait() and async_wait() wait for that. Errors: invalid_argument, with the name
+  // of the field that is wrong.
   Result<Registration> announce(Instance instance);
 
   // Withdraws all instances and gives the lease back. Waits for the session's close_timeout at
   // most; what the store has not confirmed by then ends with the lease.
   Result<void> close();
+  // The same with a handler; see session/handler.h. The registry may be destroyed meanwhile, and
+  // that does not block.
+  void async_close(Handler<void> done);
 
   // For operators. `store` may be a Client. Each call waits 5 s at most. Errors: invalid_argument;
   // those of a transaction, after which nothing has changed, except that after unknown_outcome it

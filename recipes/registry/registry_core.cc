@@ -1,6 +1,8 @@
 #include "conclave/registry/registry_core.h"
 
 #include <algorithm>
+#include <optional>
+#include <stop_token>
 #include <utility>
 
 #include "conclave/registry/planted_bugs.h"
@@ -100,6 +102,48 @@ void RegistryCore::abandon() {
   closed_ = true;
   for (const auto& [number, one] : std::exchange(registrations_, {})) one->end();
   if (const auto session = std::exchange(session_, nullptr)) session->dismiss(shared_from_this());
+}
+
+void RegistryCore::withdraw_and_close(Instant deadline, Done done) {
+  struct Closing {
+    void finish(const Result<void>& result) {
+      if (const Done told = std::exchange(done, nullptr)) told(result);
+    }
+
+    Done done;
+    std::size_t withdrawals = 1;  // counts this call too
+    Executor::TimerId timer = 0;
+    std::optional<std::stop_callback<Executor::Task>> on_shutdown;
+  };
+  const auto closing = std::make_shared<Closing>();
+  closing->done = std::move(done);
+  closing->timer = executor().run_at(deadline, [closing] {
+    closing->finish(
+        Error{Errc::unknown_outcome,
+              "the cluster has not answered in time; the instances end with the lease"});
+  });
+  closing->on_shutdown.emplace(executor().shutdown_token(), [&pending = *closing] {
+    pending.finish(
+        Error{Errc::session_lost, "the client was destroyed", ErrorReason::session_closed});
+  });
+  const auto revoke = [self = shared_from_this(), closing] {
+    self->close([self, closing](const Result<void>& closed) {
+      self->executor().cancel(closing->timer);
+      closing->finish(closed);
+    });
+  };
+  // A registration reports from within its own actions, which closing would interrupt.
+  const auto count_down = [&executor = executor(), closing, revoke](const Result<void>&) {
+    if (--closing->withdrawals == 0) executor.post(revoke);
+  };
+  // Revoking the lease removes whatever is left, so it gets some of the time.
+  const Instant withdrawn_by = deadline - (deadline - executor().now()) / 4;
+  for (const auto& registration : registrations()) {
+    ++closing->withdrawals;
+    registration->withdraw();
+    registration->async_wait_withdrawn(withdrawn_by, count_down);
+  }
+  count_down({});
 }
 
 void RegistryCore::close(Done done) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -34,6 +35,11 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   void announce(const std::shared_ptr<RegistrationCore>& registration);
   std::vector<std::shared_ptr<RegistrationCore>> registrations() const;
   std::shared_ptr<RegistrationCore> make_registration(Instance instance, std::uint64_t nonce) const;
+  // Withdraws all instances, and then closes. Calls `done` at `deadline` at the latest.
+  void withdraw_and_close(Instant deadline, Done done);
+  // From any thread: a task that calls withdraw_and_close() is about to be posted. Returns false if
+  // one was posted before.
+  bool announce_close() { return !is_close_announced_.exchange(true); }
   // Revokes the lease, which deletes all its keys.
   void close(Done done);
   // Stops without a word to the store. The instances stay until the lease expires.
@@ -59,6 +65,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   LeaseId lease_ = 0;       // the lease last passed to the registrations
   LeaseId keys_lease_ = 0;  // the last such lease other than 0
   bool closed_ = false;
+  std::atomic<bool> is_close_announced_ = false;
   std::uint64_t announced_ = 0;
   std::map<std::uint64_t, std::shared_ptr<RegistrationCore>> registrations_;  // by announced_
 };

@@ -18,9 +18,9 @@ namespace conclave {
 // soaks and deadlines, so they can end a few seconds late, but never early. Hosts of release 0.2.0
 // refuse a plan with `keep_up`, `recheck` or `hosts`.
 //
-//   RolloutPlan{.version = "2026-12", .fleet = 40, .limit = {10, true},
-//               .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),
-//               .windows = {"Mon-Thu 02:00-05:00 Europe/Berlin"}}
+//   RolloutPlan plan{.version = "2026-12", .fleet = 40, .limit = {10, true},
+//                    .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),
+//                    .windows = {"Mon-Thu 02:00-05:00 Europe/Berlin"}};
 struct RolloutPlan {
   static constexpr std::int64_t kEverybody = std::numeric_limits<std::int64_t>::max();
 

@@ -398,7 +398,18 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
                             const RolloutWait& wait) const {
   if (auto good = check_name(name_); !good) return good;
   const Keys keys(name_);
-  const Result<GetResult> plan = session::read(*store_, {.key = keys.plan, .keys_only = true});
+  // Unlike the callbacks, the requests must not outlast the wait.
+  std::optional<Instant> requests_end = wait.deadline;
+  // A deadline that has passed already still allows one look at the plan.
+  if (requests_end)
+    requests_end = std::max(*requests_end, store_->executor().now() + std::chrono::seconds(1));
+  const auto within_wait = [&](const auto& call) {
+    const session::ScopedCallLimit limit(requests_end, wait.stop);
+    return call();
+  };
+  const Result<GetResult> plan =
+      within_wait([&] { return session::read(*store_, {.key = keys.plan, .keys_only = true}); });
+  if (!plan && plan.error().code == Errc::cancelled) return {};
   if (!plan) return plan.error();
   if (plan->kvs.empty()) return rollout::no_such_rollout(keys);
   Executor& executor = store_->executor();
@@ -409,10 +420,11 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   if (wait.on_note) wait.on_note("watching " + name_);
   EventReader reader(keys);
   const auto count_or_foresee = [&] {
-    const Result<void> counted = count_overdue();
+    const Result<void> counted = within_wait([this] { return count_overdue(); });
     if (counted) return reader.on_counted();
     if (counted.error().code != Errc::permission_denied) return;
-    const Result<Snapshot> snapshot = read_snapshot(*store_, keys, *timers_, {});
+    const Result<Snapshot> snapshot =
+        within_wait([&] { return read_snapshot(*store_, keys, *timers_, {}); });
     if (!snapshot) return;
     reader.on_counted();
     std::ranges::for_each(reader.foresee(*snapshot, executor.wall_clock_ms()), std::cref(on_event));

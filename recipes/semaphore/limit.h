@@ -25,7 +25,8 @@ struct Share {
 
 // A semaphore's capacity. The store keeps one limit per semaphore, which all its users share.
 //
-//   SemaphoreLimit{.total = {10, true}, .zone = Share{1}, .fleet = 60}   6 at once, 1 in each zone
+//   // 6 at once, and 1 in each zone
+//   SemaphoreLimit limit{.total = {10, true}, .zone = Share{1}, .fleet = 60};
 struct SemaphoreLimit {
   Share total{1};               // the sum of the holders' weights
   std::optional<Share> zone{};  // the same for the holders of one zone; nullopt: no cap

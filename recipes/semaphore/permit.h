@@ -42,6 +42,7 @@ class [[nodiscard]] Permit : private Holding {
   using Holding::txn;
   using Holding::valid;
   using Holding::valid_until;
+  using Holding::why_lost;
 
   std::int64_t weight() const;
   // A number from 0 on that no other holder has. It is below the limit that was in force when the

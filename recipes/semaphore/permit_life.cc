@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/planted_bugs.h"
+#include "conclave/session/session_machine.h"
 
 // How a PermitMachine sleeps and wakes, holds, and leaves.
 
@@ -157,7 +158,7 @@ void PermitMachine::on_holder_read(Moment moment, const Result<TxnResult>& answe
   if (own->kvs.empty() || own->kvs.front().create_revision != create_revision_) {
     // A process that was paused may see this before the session notices that its lease has expired.
     if (!config_.demand.durable && !moment.session_valid()) {
-      return on_session_lost({Errc::session_lost, "no renewal was acknowledged in time"});
+      return on_session_lost(session::overdue_renewal_error());
     }
     return holder_gone("somebody else has deleted " + key);
   }

@@ -142,7 +142,12 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_fre
   config->only_if_free = only_if_free;
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
   const auto claim = semaphore::make_permit(session_, *std::move(config));
-  session::ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
+  session::ClaimWait wait{.stop = options.stop,
+                          .deadline = options.deadline,
+                          .status_interval = options.status_interval};
+  wait.give_back_unused = [claim, terms] {
+    static_cast<void>(Permit(claim, terms).release_unused());
+  };
   Place place;
   Duration told_after{};
   if (options.on_wait) {
@@ -151,6 +156,7 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_fre
       const auto since = std::chrono::floor<milliseconds>(waited - told_after);
       told_after = waited;
       if (stale) {
+        const session::ScopedCallLimit limit(options.deadline, options.stop);
         Result<Place> read = read_place(claim->store(), *terms, options);
         if (!read) return 0;
         place = *std::move(read);

@@ -55,8 +55,8 @@ struct PermitOptions {
   std::optional<Instant> deadline{};  // of the wait
   // Called on the waiting thread, as soon as the permit has to be waited for, whenever what it
   // waits for changes, and every `status_interval`. If the semaphore has more than 64 keys, the
-  // state may be old, by a tenth of a second for each. acquire() returns only after the call. It
-  // must not throw.
+  // state may be old, by a tenth of a second for each. acquire() returns only after the call. If
+  // it throws, acquire() leaves the queue and passes the exception on.
   std::function<void(const PermitWait&)> on_wait{};
   std::chrono::milliseconds status_interval{5000};
   // False: on_wait gets no `state.queue` if more than 64 wait, which spares the read of it.
@@ -89,7 +89,7 @@ struct PermitOptions {
 //                                                                    .fleet = 60}});
 //   Result<Permit> permit = upgrades.acquire({.zone = "rack-7", .id = "web-3", .stop = stop});
 //   if (!permit) return permit.error();
-//   …
+//   upgrade();
 //   return permit->release();
 class Semaphore {
  public:

@@ -29,14 +29,23 @@
 #include "conclave/session/session.h"
 #include "conclave/store/types.h"
 
+// A #warning would stop correct programs that are built with -Werror.
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13 && !defined(CONCLAVE_NO_GCC12_WARNING)
+#pragma message(                                                                                  \
+    "warning: GCC 12 corrupts the heap if a Put, a Get or options are written inside a co_await " \
+    "expression. Put them into a variable first. Define CONCLAVE_NO_GCC12_WARNING to hide this.")
+#endif
+
 // The waits of handler.h for Boost.Asio's completion tokens: use_awaitable, use_future, callbacks.
 // Only this header needs Boost, 1.74 or later; include the recipe's own header beside it.
 //
 // Caveats. The Mutex (or whatever is waited for) must live until the wait has begun, which for a
 // coroutine is at its co_await. The destructor of a held handle or an open Session blocks until the
-// store has answered: co_await async_release() or async_close() first. GCC 12 miscompiles
-// aggregates that are made within a co_await expression: put options, a Get or a Put into a
-// variable.
+// store has answered: co_await async_release() or async_close() first.
+//
+// GCC 12 destroys the members of an aggregate twice if it is made inside a co_await expression, and
+// so corrupts the heap. No library can prevent or detect that. Put a Get, a Put, a transaction or
+// options into a variable first, as the example below does.
 //
 // The io_context, the Client, the Session and the handles may be destroyed in any order. Destroying
 // the io_context cancels its waits, and destroys their handlers without calling them.
@@ -45,6 +54,8 @@
 // executor, and counts as work of that executor until then. A handler without an executor runs on
 // the client's loop thread, under the rules of handler.h. The options' stop token cancels the wait.
 // From Boost 1.77 on, so does the handler's cancellation slot, for every type of cancellation.
+//
+//   #include <boost/asio/use_awaitable.hpp>
 //
 //   boost::asio::awaitable<void> deploy(conclave::Mutex& mutex) {
 //     using boost::asio::use_awaitable;
@@ -254,6 +265,22 @@ auto async_lost(const Held& held, Token&& token) {
   return conclave::async_lost(held, {}, std::forward<Token>(token));
 }
 
+// Session::next_state().
+template <class Token>
+auto async_next_state(const Session& session, SessionState seen, AsyncOptions options,
+                      Token&& token) {
+  return asio_detail::initiate<Result<SessionState>>(
+      std::move(options),
+      [&session, seen](auto own, auto done) {
+        session.async_next_state(seen, std::move(own), std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class Token>
+auto async_next_state(const Session& session, SessionState seen, Token&& token) {
+  return conclave::async_next_state(session, seen, {}, std::forward<Token>(token));
+}
+
 // For the txn() of a holder, which takes AsyncOptions, or of a Client, which takes CallOptions.
 template <class Transaction, class Token>
 auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> options,
@@ -370,6 +397,39 @@ template <class DirectoryType, class Token>
 auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
                      Token&& token) {
   return conclave::async_next_view(directory, std::move(seen), {}, std::forward<Token>(token));
+}
+
+// Registration::wait(). Registry::announce() itself does not block.
+template <class RegistrationType, class Token>
+auto async_wait_registered(RegistrationType& registration, AsyncOptions options, Token&& token) {
+  return asio_detail::initiate<Result<void>>(
+      std::move(options),
+      [&registration](auto own, auto done) {
+        registration.async_wait(std::move(own), std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class RegistrationType, class Token>
+auto async_wait_registered(RegistrationType& registration, Token&& token) {
+  return conclave::async_wait_registered(registration, {}, std::forward<Token>(token));
+}
+
+// Registration::withdraw(). It cannot be cancelled, and takes 5 s at most.
+template <class RegistrationType, class Token>
+auto async_withdraw(RegistrationType& registration, Token&& token) {
+  return asio_detail::initiate<Result<void>>(
+      AsyncOptions(),
+      [&registration](const auto&, auto done) { registration.async_withdraw(std::move(done)); },
+      std::forward<Token>(token));
+}
+
+// Registry::close(). It cannot be cancelled.
+template <class RegistryType, class Token>
+auto async_close_registry(RegistryType& registry, Token&& token) {
+  return asio_detail::initiate<Result<void>>(
+      AsyncOptions(),
+      [&registry](const auto&, auto done) { registry.async_close(std::move(done)); },
+      std::forward<Token>(token));
 }
 
 // Gives back a lock, a leadership or a permit. It cannot be cancelled, and takes 5 s at most.

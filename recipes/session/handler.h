@@ -25,6 +25,9 @@ namespace conclave {
 //
 // Both errors have the reason ErrorReason::would_deadlock.
 //
+// While a handler blocks, no session is renewed and no other handler runs. Blocking calls on other
+// threads still return at their timeout or stop, with the reason ErrorReason::loop_blocked.
+//
 // The handler is called exactly once, with the result that the blocking call would return. Closing
 // the Session or destroying the Client ends its waits with session_lost; destroying an Observer or
 // a Directory ends theirs with cancelled. The Mutex, Election or Semaphore may be destroyed while

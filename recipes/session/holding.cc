@@ -7,26 +7,20 @@
 #include "conclave/session/turn/claim_wait.h"
 
 namespace conclave {
-namespace {
-
-// How long a handle that is destroyed waits for the store.
-constexpr std::chrono::milliseconds kQuietTimeout = std::chrono::seconds(1);
-
-}  // namespace
 
 Holding::Holding(std::shared_ptr<session::Claim> claim) : claim_(std::move(claim)) {}
 Holding::Holding(Holding&&) noexcept = default;
 
 Holding& Holding::operator=(Holding&& other) noexcept {
   if (this != &other) {
-    static_cast<void>(give_back(kQuietTimeout));
+    session::release_quietly(claim_);
     claim_ = std::move(other.claim_);
   }
   return *this;
 }
 
 Holding::~Holding() {
-  static_cast<void>(give_back(kQuietTimeout));
+  session::release_quietly(claim_);
 }
 
 Result<void> Holding::give_back(Timeout timeout) {
@@ -59,6 +53,9 @@ Instant Holding::valid_until() const {
 }
 std::stop_token Holding::lost() const {
   return claim_ ? claim_->lost() : std::stop_token{};
+}
+std::optional<Error> Holding::why_lost() const {
+  return claim_ ? claim_->why_lost() : std::nullopt;
 }
 
 void Holding::async_lost(AsyncOptions options, Handler<void> done) const {

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -20,7 +21,7 @@ class Claim;
 
 // The base of Lock (lock/mutex.h) and Leadership (election/election.h). It holds a name until the
 // user releases it, somebody deletes its key, or the session ends. Move-only. The destructor
-// releases the name, and waits up to a second for the store.
+// releases the name, and waits up to a second for the store; session.h says when it waits less.
 //
 // Caveat: it cannot stop a process that is paused. Between the moment at which valid() said yes and
 // the moment at which your write arrives, the process can stand still for longer than its session's
@@ -48,6 +49,9 @@ class Holding {
   // Fires once: when the session is lost or closed, or an operator has deleted the key. It does not
   // fire when the name is given back.
   std::stop_token lost() const;
+  // Why the name was lost: not_held if its key was deleted, or else as Session::why_lost(). nullopt
+  // while it is held, and if it was given back before any loss.
+  std::optional<Error> why_lost() const;
   // Calls `done` with success when lost() fires; see handler.h. Errors: cancelled: the name was
   // given back, or the stop was requested. timed_out: the deadline has passed.
   void async_lost(AsyncOptions options, Handler<void> done) const;

@@ -86,7 +86,7 @@ struct AcquireOptions {
   // acquire() calls this on the waiting thread when it finds another contender ahead, whenever our
   // predecessor changes, and every `status_interval`. In a queue of more than 64 the status may be
   // old, by a tenth of a second for each contender. The callback may be slow, but acquire() waits
-  // for it to return. It must not throw.
+  // for it to return. If it throws, acquire() leaves the queue and passes the exception on.
   std::function<void(const WaitStatus&)> on_wait{};
   std::chrono::milliseconds status_interval{5000};
 };

@@ -21,28 +21,41 @@ using session::SessionCore;
 
 void start_closing(const std::shared_ptr<SessionCore>& core, Handler<void> done) {
   if (!core->executor().runs_here()) return done(forked_child_error());
+  core->announce_close();
   core->executor().post([core, done = std::move(done)] {
     machine::mark_own_thread(core->executor());
     // The callback keeps the core alive until the store has answered.
-    core->close({Errc::session_lost, "the session was closed"},
+    core->close(session::closed_session_error(),
                 [core, done](Result<void> closed) { done(std::move(closed)); });
   });
 }
 
-Result<void> close_blocking(const std::shared_ptr<SessionCore>& core) {
-  if (core->executor().runs_here() && machine::is_own_thread(core->executor())) {
+Result<void> close_blocking(const std::shared_ptr<SessionCore>& core, Duration timeout) {
+  Executor& executor = core->executor();
+  if (!executor.runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor)) {
     start_closing(core, [](const Result<void>&) {});
     return machine::background_error("closing the session");
   }
-  return session::await_inline<Result<void>>(core->store(), [core](SessionCore::Done done) {
+  if (!core->announce_close()) return {};
+  const auto close = [core](SessionCore::Done done) {
     const auto after_lost_callbacks = [core, done = std::move(done)](const Result<void>& end) {
       core->executor().post([done, end] { done(end); });
     };
     // There the lost() callbacks run at once, and so before the lease is revoked.
     caller_runs::post_to_own_thread(core->executor(), [core, after_lost_callbacks] {
-      core->close({Errc::session_lost, "the session was closed"}, after_lost_callbacks);
+      core->close(session::closed_session_error(), after_lost_callbacks);
     });
-  });
+  };
+  const bool is_cut_short = timeout < core->close_timeout();
+  return session::await_giving_back(core->store(), close, executor.now() + timeout,
+                                    is_cut_short ? Duration() : Patience::kUsualSlack);
+}
+
+void close_quietly(const std::shared_ptr<SessionCore>& core) {
+  if (!core) return;
+  const DestructorWait wait(core->executor(), core->close_timeout());
+  static_cast<void>(close_blocking(core, wait.timeout()));
 }
 
 }  // namespace
@@ -73,19 +86,20 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
   const Result<SessionConfig> config = session::config_of(options);
   if (!config) return config.error();
   const auto core = std::make_shared<SessionCore>(store, *config, random_seed());
-  const std::stop_callback on_stop(stop, [core] {
-    caller_runs::post_to_own_thread(core->executor(), [core] {
-      core->close({Errc::cancelled, "opening the session was cancelled"}, [](Result<void>) {});
-    });
-  });
+  const Error cancelled{Errc::cancelled, "opening the session was cancelled"};
   const Result<void> opened = session::await_inline<Result<void>>(
-      store, [core](SessionCore::Done done) { core->open(std::move(done)); });
-  if (!opened) return opened.error();
-  if (stop.stop_requested()) {
-    static_cast<void>(close_blocking(core));
-    return Error{Errc::cancelled, "opening the session was cancelled"};
+      store, [core](SessionCore::Done done) { core->open(std::move(done)); },
+      {.deadline = store.executor().now() + config->open_timeout, .stop = stop});
+  if (opened && !stop.stop_requested()) return Session(core);
+  if (opened) {
+    close_quietly(core);
+  } else {
+    // The session may still be opening.
+    caller_runs::post_to_own_thread(store.executor(), [core, cancelled] {
+      core->close(cancelled, [core](const Result<void>&) {});
+    });
   }
-  return Session(core);
+  return stop.stop_requested() ? cancelled : opened.error();
 }
 
 void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait,
@@ -109,14 +123,14 @@ void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait
 
 Session& Session::operator=(Session&& other) noexcept {
   if (this != &other) {
-    if (core_) static_cast<void>(close_blocking(core_));
+    close_quietly(core_);
     core_ = std::move(other.core_);
   }
   return *this;
 }
 
 Session::~Session() {
-  if (core_) static_cast<void>(close_blocking(core_));
+  close_quietly(core_);
 }
 
 LeaseId Session::lease() const {
@@ -134,6 +148,33 @@ Instant Session::valid_until() const {
 std::stop_token Session::lost() const {
   return core_->lost();
 }
+std::optional<Error> Session::why_lost() const {
+  return core_->why_lost();
+}
+
+Result<SessionState> Session::next_state(SessionState seen, const std::stop_token& stop,
+                                         std::optional<Instant> deadline) const {
+  return core_->next_state(seen, stop, deadline);
+}
+
+void Session::async_next_state(SessionState seen, AsyncOptions options,
+                               Handler<SessionState> done) const {
+  if (!core_->executor().runs_here()) return done(forked_child_error());
+  machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
+  // The wait keeps the core alive, since the handle may be destroyed meanwhile.
+  wait.attempt = [core = core_, seen, done] {
+    const SessionState present = core->state();
+    if (present == seen && seen != SessionState::lost) return false;
+    done(present != seen ? present : core->next_state(seen, {}, {}));
+    return true;
+  };
+  wait.fail = [core = core_, done = std::move(done)](Error error) {
+    const bool is_lost = core->executor().shutdown_token().stop_requested();
+    done(is_lost ? Result<SessionState>(SessionState::lost) : std::move(error));
+  };
+  core_->executor().post(
+      [core = core_, wait = std::move(wait)]() mutable { core->add_state_wait(std::move(wait)); });
+}
 
 void Session::async_lost(AsyncOptions options, Handler<void> done) const {
   session::async_wait_for_loss(core_, std::move(options), std::move(done));
@@ -144,7 +185,7 @@ void Session::async_close(Handler<void> done) {
 }
 
 Result<void> Session::close() {
-  return close_blocking(core_);
+  return close_blocking(core_, core_->close_timeout());
 }
 
 }  // namespace conclave

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <stop_token>
 
 #include "conclave/base/clock.h"
@@ -84,7 +85,9 @@ class Session {
 
   Session(Session&&) noexcept = default;
   Session& operator=(Session&&) noexcept;
-  // Calls close() and ignores its result.
+  // Calls close() and ignores its result. While the store does not answer, the destructors of one
+  // client's sessions and handles share their waiting time: together they take 2 s longer than the
+  // slowest of them would alone.
   ~Session();
 
   LeaseId lease() const;
@@ -97,6 +100,23 @@ class Session {
   std::stop_token lost() const;
   // Calls `done` with success at that moment. Errors: cancelled and timed_out, as `options` say.
   void async_lost(AsyncOptions options, Handler<void> done) const;
+  // nullopt while valid() is true. After that it is session_lost, with one of these reasons:
+  //
+  //   renewal_overdue   the store was unreachable for too long, or this process was paused
+  //   lease_gone        somebody has revoked the lease, or the store has lost it
+  //   store_replaced    another cluster answers, such as one that was restored from a backup
+  //   login_refused     the password has changed
+  //   loop_blocked      a callback of yours is blocking the thread that renews the session
+  //   session_closed    you have closed the session, or destroyed its client
+  std::optional<Error> why_lost() const;
+
+  // Blocks until state() differs from `seen`, and returns it. Use it to learn that the session is
+  // in jeopardy, or safe again. It goes by the calling thread's clock, so it also works while the
+  // loop thread is blocked. Errors: cancelled; timed_out; that of why_lost(), if `seen` is `lost`.
+  Result<SessionState> next_state(SessionState seen, const std::stop_token& stop = {},
+                                  std::optional<Instant> deadline = {}) const;
+  // The same with a handler.
+  void async_next_state(SessionState seen, AsyncOptions options, Handler<SessionState> done) const;
 
   // Revokes the lease. Everything that depends on the session ends at once, first in this process,
   // then in the store. Waits close_timeout at most. A second call does nothing and succeeds. Even

@@ -1,11 +1,18 @@
 #include "conclave/session/session_core.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "conclave/machine/wait_until.h"
 #include "conclave/session/planted_bugs.h"
 #include "conclave/store/caller_runs.h"
+#include "conclave/store/patience.h"
 
 namespace conclave::session {
+
+Error closed_session_error() {
+  return {Errc::session_lost, "the session was closed", ErrorReason::session_closed};
+}
 
 SessionCore::SessionCore(Store& store, SessionConfig config, std::uint64_t seed)
     : Driver(store),
@@ -13,7 +20,8 @@ SessionCore::SessionCore(Store& store, SessionConfig config, std::uint64_t seed)
       machine_(config, Random(random_.next())),
       watches_(store),
       valid_until_ns_(Instant::min().time_since_epoch().count()),
-      jeopardy_at_ns_(Instant::min().time_since_epoch().count()) {}
+      jeopardy_at_ns_(Instant::min().time_since_epoch().count()),
+      close_timeout_(config.close_timeout) {}
 
 void SessionCore::open(Done done) {
   if (machine_.phase() != SessionMachine::Phase::idle) {
@@ -21,7 +29,7 @@ void SessionCore::open(Done done) {
   }
   opened_ = std::move(done);
   const auto shut_down = [this] {
-    const Error reason{Errc::session_lost, "the client was destroyed"};
+    const Error reason{Errc::session_lost, "the client was destroyed", ErrorReason::session_closed};
     if (const Done closed = std::exchange(closed_, nullptr)) closed(reason);
     close(reason, [](const Result<void>&) {});
   };
@@ -44,10 +52,77 @@ void SessionCore::vouch(Instant until) {
 }
 
 SessionState SessionCore::state() const {
-  if (ended_.load()) return SessionState::lost;
+  if (ended_.load() || is_close_announced_.load()) return SessionState::lost;
   const Duration::rep now = executor().now().time_since_epoch().count();
   if (now >= valid_until_ns_.load() && !CONCLAVE_PLANTED(ignore_expiry)) return SessionState::lost;
   return now >= jeopardy_at_ns_.load() ? SessionState::jeopardy : SessionState::safe;
+}
+
+Instant SessionCore::valid_until() const {
+  const Instant renewed_until{Duration(valid_until_ns_.load())};
+  return is_close_announced_ ? std::min(renewed_until, executor().now()) : renewed_until;
+}
+
+std::optional<Error> SessionCore::why_lost() const {
+  if (valid()) return std::nullopt;
+  const std::lock_guard lock(mutex_);
+  // Without a reason, the clock shows a loss that no task has noticed yet.
+  if (!loss_ && is_blocked(executor())) {
+    loss_ = {Errc::session_lost, "a callback has blocked the thread that renews the session",
+             ErrorReason::loop_blocked};
+  }
+  return loss_.value_or(overdue_renewal_error());
+}
+
+void SessionCore::note_loss(const Error& reason) {
+  const std::lock_guard lock(mutex_);
+  if (!loss_) loss_ = reason;
+}
+
+bool SessionCore::announce_close() {
+  note_loss(why_lost().value_or(closed_session_error()));
+  const bool is_first = !is_close_announced_.exchange(true);
+  wake_state_waiters();
+  return is_first;
+}
+
+void SessionCore::wake_state_waiters() {
+  const std::lock_guard lock(mutex_);
+  state_changed_.notify_all();
+}
+
+Result<SessionState> SessionCore::next_state(SessionState seen, const std::stop_token& stop,
+                                             std::optional<Instant> deadline) {
+  const Instant end = deadline.value_or(Instant::max());
+  for (;;) {
+    if (const SessionState present = state(); present != seen) return present;
+    if (seen == SessionState::lost) return why_lost().value_or(closed_session_error());
+    if (!executor().runs_here()) return forked_child_error();
+    if (stop.stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
+    if (executor().now() >= end) return Error{Errc::timed_out, "no change in time"};
+    if (machine::is_own_thread(executor())) return own_thread_error();
+    // The state worsens by the clock alone, so this works while the executor is blocked.
+    const Instant worsens_at =
+        seen == SessionState::safe ? Instant(Duration(jeopardy_at_ns_.load())) : valid_until();
+    std::unique_lock lock(mutex_);
+    machine::wait_until(executor(), state_changed_, lock, stop, std::min(end, worsens_at),
+                        [&] { return state() != seen; });
+  }
+}
+
+void SessionCore::add_state_wait(machine::ChangeWait wait) {
+  has_state_waits_ = true;
+  add_wait(std::move(wait));
+  after_actions();
+}
+
+void SessionCore::after_actions() {
+  wake_state_waiters();
+  if (!has_state_waits_) return;
+  executor().cancel(std::exchange(jeopardy_timer_, 0));
+  if (state() != SessionState::safe) return;
+  jeopardy_timer_ =
+      executor().run_at(machine_.jeopardy_at(), machine::if_alive(*this, [this] { run(); }));
 }
 
 void SessionCore::before_answer() {
@@ -56,6 +131,7 @@ void SessionCore::before_answer() {
 
 // Publish the new state to other threads before any callback reports it.
 void SessionCore::before_actions() {
+  if (const std::optional<Error>& loss = machine_.loss()) note_loss(*loss);
   lease_ = machine_.lease();
   jeopardy_at_ns_ = machine_.jeopardy_at().time_since_epoch().count();
   valid_until_ns_ = machine_.valid_until().time_since_epoch().count();
@@ -81,7 +157,10 @@ void SessionCore::report(const Closed& closed) {
 }
 
 void SessionCore::end(const Error& reason) {
+  note_loss(reason);
   ended_ = true;
+  // Before any callback, which might block.
+  wake_state_waiters();
   // The store deletes the keys with the lease, and then rejects delayed requests that use it.
   for (const auto& [id, remover] : removers_) remover->stop();
   removers_.clear();

@@ -1,10 +1,12 @@
 #pragma once
 
 #include <atomic>
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <vector>
@@ -25,6 +27,9 @@ namespace conclave::session {
 
 // Errors: those that Session::open() returns for invalid options.
 Result<SessionConfig> config_of(const SessionOptions& options);
+
+// Why a session is lost when its user has closed it.
+Error closed_session_error();
 
 // Something that cannot go on without its session.
 class SessionMember {
@@ -77,6 +82,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   // The session holds its members, and tells them when it ends.
   void enlist(std::shared_ptr<SessionMember> member);
   void dismiss(const std::shared_ptr<SessionMember>& member);
+  // Like add_wait(), but also attempts the wait when the session falls into jeopardy.
+  void add_state_wait(machine::ChangeWait wait);
   EntryGate& gate() { return gate_; }
   KeptWatches& watches() { return watches_; }
 
@@ -87,7 +94,15 @@ class SessionCore : public machine::Driver<SessionCore> {
   LeaseId lease() const { return lease_.load(); }
   SessionState state() const;
   bool valid() const { return state() != SessionState::lost; }
-  Instant valid_until() const { return Instant(Duration(valid_until_ns_.load())); }
+  Instant valid_until() const;
+  std::optional<Error> why_lost() const;
+  // As Session::next_state().
+  Result<SessionState> next_state(SessionState seen, const std::stop_token& stop,
+                                  std::optional<Instant> deadline);
+  // A task that calls close() is about to be posted. The session counts as lost from now on, even
+  // if the executor is blocked. Returns false if this was announced before.
+  bool announce_close();
+  Duration close_timeout() const { return close_timeout_; }
   std::stop_token lost() const { return lost_.get_token(); }
 
  private:
@@ -95,6 +110,10 @@ class SessionCore : public machine::Driver<SessionCore> {
   SessionMachine& machine() { return machine_; }
   void before_answer();
   void before_actions();
+  void after_actions();
+  // From any thread. The first reason stays.
+  void note_loss(const Error& reason);
+  void wake_state_waiters();
 
   void report(const Opened& opened);
   void report(const FailedToOpen& failed);
@@ -114,6 +133,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::vector<std::uint64_t> spare_nonces_;
   int low_needs_ = 0;
   int full_needs_ = 0;
+  bool has_state_waits_ = false;
+  Executor::TimerId jeopardy_timer_ = 0;
 
   // Read by any thread.
   std::atomic<LeaseId> lease_ = 0;
@@ -122,7 +143,12 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::atomic<bool> catching_up_ = false;
   std::atomic<Duration::rep> valid_until_ns_;
   std::atomic<Duration::rep> jeopardy_at_ns_;
+  std::atomic<bool> is_close_announced_ = false;
+  const Duration close_timeout_;
   std::stop_source lost_;
+  mutable std::mutex mutex_;
+  std::condition_variable_any state_changed_;
+  mutable std::optional<Error> loss_;  // under mutex_
 
   std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
 };

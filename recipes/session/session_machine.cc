@@ -20,6 +20,10 @@ constexpr Duration kGrantTimeout = 1s;
 
 }  // namespace
 
+Error overdue_renewal_error() {
+  return {Errc::session_lost, "no renewal was acknowledged in time", ErrorReason::renewal_overdue};
+}
+
 Duration default_margin(Duration ttl) {
   return std::max<Duration>(ttl / 10, 200ms);
 }
@@ -72,8 +76,10 @@ void SessionMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   if (cluster_id == 0 || cluster_id == cluster_id_) return;
   if (phase_ == Phase::opening) cluster_id_ = cluster_id;
   if (phase_ != Phase::open) return;
-  lose(now, {Errc::session_lost, "another cluster answers (" + hex(cluster_id) + " instead of " +
-                                     hex(cluster_id_) + "), which knows nothing of this session"});
+  lose(now, {Errc::session_lost,
+             "another cluster answers (" + hex(cluster_id) + " instead of " + hex(cluster_id_) +
+                 "), which knows nothing of this session",
+             ErrorReason::store_replaced});
 }
 
 void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
@@ -129,7 +135,8 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
   last_error_ = error;
   if (error.code == Errc::not_found) {
     if (phase_ == Phase::open) {
-      return lose(now, {Errc::session_lost, "the store has no such lease any more"});
+      return lose(now, {Errc::session_lost, "the store has no such lease any more",
+                        ErrorReason::lease_gone});
     }
     // The lease was granted, but expired before an answer came: begin again with another id.
     grant_unknown_ = granted_ = false;
@@ -142,7 +149,7 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
 
 bool SessionMachine::expire(Instant now) {
   if (phase_ != Phase::open || now < valid_until() || CONCLAVE_PLANTED(ignore_expiry)) return false;
-  Error reason{Errc::session_lost, "no renewal was acknowledged in time"};
+  Error reason = overdue_renewal_error();
   if (last_error_.reason == ErrorReason::login_refused) {
     reason.message = "the cluster refuses the login that a renewal needs: " + last_error_.message;
     reason.reason = last_error_.reason;
@@ -156,6 +163,7 @@ void SessionMachine::lose(Instant now, Error reason) {
   valid_until_ = std::min(valid_until_, now);
   vouched_until_ = Instant::min();
   next_send_ = Instant::max();
+  loss_ = reason;
   actions_.emplace_back(Lost{std::move(reason)});
   if (config_.leave_lost_lease) return;
   // Revoke the lease, so that others need not wait until it expires. One attempt is enough: if the
@@ -184,6 +192,7 @@ void SessionMachine::close(Instant now, Error reason) {
       vouched_until_ = Instant::min();
       close_deadline_ = now + config_.close_timeout;
       next_send_ = Instant::max();
+      loss_ = reason;
       actions_.emplace_back(Lost{std::move(reason)});
       actions_.emplace_back(SendRevoke{lease_, close_deadline_});
       return;

@@ -29,6 +29,9 @@ struct SessionConfig {
 // drifts by a tenth; the 200 ms allow for the coarse timers of some stores.
 Duration default_margin(Duration ttl);
 
+// Why a session is lost when its validity has run out.
+Error overdue_renewal_error();
+
 using machine::SendGrant;
 using machine::SendRenew;
 using machine::SendRevoke;
@@ -99,6 +102,8 @@ class SessionMachine {
   Instant renewed_until() const { return valid_until_; }
   // The session is in jeopardy from this instant on, unless it is renewed before.
   Instant jeopardy_at() const { return jeopardy_at_; }
+  // The reason of the fact Lost, as soon as the machine has decided on it.
+  const std::optional<Error>& loss() const { return loss_; }
   bool is_relaxed() const { return relaxed_; }
   // It was relaxed, and the renewal that renew_interval asks for has not been acknowledged yet.
   bool is_catching_up() const { return catching_up_; }
@@ -121,6 +126,7 @@ class SessionMachine {
   bool grant_unknown_ = false;    // some grant of lease_ was sent and not answered
   bool granted_ = false;
   Error last_error_{Errc::timed_out, "no answer from the cluster"};
+  std::optional<Error> loss_;
   Instant open_deadline_{};
   Instant close_deadline_{};
   Instant valid_until_ = Instant::min();

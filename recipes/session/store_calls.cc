@@ -1,24 +1,54 @@
 #include "conclave/session/store_calls.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "conclave/base/timeout.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/session/await.h"
 
 namespace conclave::session {
+namespace {
+
+thread_local const WaitLimit* scoped_limit = nullptr;
+
+WaitLimit limit_of_call(Store& store, Timeout timeout) {
+  WaitLimit limit = scoped_limit != nullptr ? *scoped_limit : WaitLimit();
+  limit.deadline = std::min(limit.deadline, timeout.deadline_from(store.executor().now()));
+  return limit;
+}
+
+}  // namespace
 
 Result<GetResult> read(Store& store, Get get, Duration timeout) {
+  const WaitLimit limit = limit_of_call(store, timeout);
   return await_inline<Result<GetResult>>(
-      store, [&store, timeout, get = std::move(get)](Store::Done<GetResult> done) mutable {
-        store.get(std::move(get), store.executor().now() + timeout, std::move(done));
-      });
+      store,
+      [&store, deadline = limit.deadline,
+       get = std::move(get)](Store::Done<GetResult> done) mutable {
+        store.get(std::move(get), deadline, std::move(done));
+      },
+      limit);
 }
 
 Result<TxnResult> commit(Store& store, Txn txn, Duration timeout) {
+  WaitLimit limit = limit_of_call(store, timeout);
+  limit.is_write = !is_read_only(txn);
   return await_inline<Result<TxnResult>>(
-      store, [&store, timeout, txn = std::move(txn)](Store::Done<TxnResult> done) mutable {
-        machine::send_txn(store, std::move(txn), store.executor().now() + timeout, std::move(done));
-      });
+      store,
+      [&store, deadline = limit.deadline,
+       txn = std::move(txn)](Store::Done<TxnResult> done) mutable {
+        machine::send_txn(store, std::move(txn), deadline, std::move(done));
+      },
+      limit);
+}
+
+ScopedCallLimit::ScopedCallLimit(std::optional<Instant> deadline, std::stop_token stop)
+    : limit_{.deadline = deadline.value_or(Instant::max()), .stop = std::move(stop)},
+      outer_(std::exchange(scoped_limit, &limit_)) {}
+
+ScopedCallLimit::~ScopedCallLimit() {
+  scoped_limit = outer_;
 }
 
 }  // namespace conclave::session

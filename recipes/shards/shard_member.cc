@@ -7,6 +7,7 @@
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/key_part.h"
 #include "conclave/shards/shards_core.h"
+#include "conclave/store/patience.h"
 
 namespace conclave {
 namespace {
@@ -48,13 +49,13 @@ ShardMember::ShardMember(std::shared_ptr<ShardsCore> core) : core_(std::move(cor
 ShardMember::ShardMember(ShardMember&&) noexcept = default;
 ShardMember& ShardMember::operator=(ShardMember&& other) noexcept {
   if (this != &other) {
-    if (core_) static_cast<void>(leave());
+    leave_quietly();
     core_ = std::move(other.core_);
   }
   return *this;
 }
 ShardMember::~ShardMember() {
-  if (core_) static_cast<void>(leave());
+  leave_quietly();
 }
 
 std::vector<OwnedShard> ShardMember::shards() const {
@@ -75,6 +76,12 @@ Guard ShardMember::guard(const OwnedShard& shard) const {
 }
 GuardedTxn ShardMember::txn(const OwnedShard& shard) const {
   return {core_->store(), guard(shard)};
+}
+
+void ShardMember::leave_quietly() {
+  if (!core_) return;
+  const DestructorWait wait(core_->executor(), std::chrono::seconds(5));
+  static_cast<void>(leave(wait.timeout()));
 }
 
 Result<void> ShardMember::leave(Timeout timeout) {

@@ -58,6 +58,8 @@ struct OwnedShard {
 // Threads: any. Lifetime: the Session's Client should outlive it. A member that loses its session
 // loses all its shards: open a new session and join again.
 //
+//   #include <algorithm>
+//
 //   Result<ShardMember> member = ShardMember::join(session, "mail", {.name = "web-3"});
 //   if (!member) return member.error();
 //   for (std::vector<OwnedShard> owned;;) {
@@ -110,6 +112,7 @@ class ShardMember {
 
  private:
   explicit ShardMember(std::shared_ptr<shards::ShardsCore> core);
+  void leave_quietly();
 
   std::shared_ptr<shards::ShardsCore> core_;
 };

@@ -63,9 +63,23 @@ conclave_test(recipes_lock_modes_test
         conclave_semaphore conclave_shards Boost::headers
   LABELS etcd
   TIMEOUT 300)
-target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)
 add_dependencies(recipes_lock_modes_test conclaved)
 recipe_on_store(lock_modes conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
 add_test(NAME recipes_lock_modes_long COMMAND recipes_lock_modes_test --gtest_also_run_disabled_tests)
 set_tests_properties(recipes_lock_modes_long PROPERTIES TIMEOUT 600 LABELS long
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
+# The bounds of blocking calls, signals and lost sessions. The manual's service is compiled as it stands on its page.
+set(page ${PROJECT_SOURCE_DIR}/docs/library.md)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page})
+file(READ ${page} text)
+string(REGEX MATCH "```cpp\n([^`]*run_scheduler[^`]*)```" block "${text}")
+file(CONFIGURE OUTPUT manual_service.h CONTENT "${CMAKE_MATCH_1}" @ONLY)
+conclave_test(recipes_library_test
+  SOURCES bounds_test.cc long_running_test.cc
+  LINKS conclave_client conclave_lock conclave_election conclave_once conclave_registry conclave_rollout
+        conclave_semaphore conclave_shards Boost::headers
+  LABELS etcd
+  TIMEOUT 300)
+target_include_directories(recipes_library_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)

@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/url.h"
@@ -33,8 +34,10 @@ class UdpLink final : public FailsafeLink {
   std::string seed() const override { return seed_; }
 
   void start(Executor& executor, std::function<void(const std::string&)> receive) override {
-    thread_ = std::jthread([this, &executor, receive = std::move(receive)](
-                               const std::stop_token& stop) { listen(stop, executor, receive); });
+    thread_ = thread_without_signals<std::jthread>(
+        [this, &executor, receive = std::move(receive)](const std::stop_token& stop) {
+          listen(stop, executor, receive);
+        });
   }
 
   // A datagram that cannot be sent is lost like any other.

@@ -7,9 +7,6 @@
 namespace conclave::session {
 namespace {
 
-// A claim delays reporting a failed wait by up to this long, so that it can remove its keys first.
-constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
-
 // A healthy store may take this long to answer, so a shorter wait proves no outage.
 constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
 
@@ -43,6 +40,13 @@ void Claim::start(Done done, std::function<void()> waiting) {
 Instant Claim::valid_until() const {
   if (!held_.load()) return Instant::min();
   return outlives_session_ ? Instant::max() : session_->valid_until();
+}
+
+std::optional<Error> Claim::why_lost() const {
+  // A loss is published before `held_` is cleared.
+  const bool is_held = held_;
+  if (is_lost_) return first_loss_;
+  return is_held && !outlives_session_ ? session_->why_lost() : std::nullopt;
 }
 
 void Claim::cancel() {
@@ -141,8 +145,9 @@ void Claim::report(Ended ended) {
 }
 
 void Claim::report(ClaimLost lost) {
-  held_ = false;
+  if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
+  held_ = false;
   loss_ = std::move(lost.reason);
   caller_runs::request_stop(executor(), lost_);
 }

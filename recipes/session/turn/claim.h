@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -35,6 +36,10 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   using MakeMachine =
       std::function<std::unique_ptr<ClaimMachine>(LeaseId lease, std::uint64_t nonce)>;
 
+  // A claim delays reporting a failed wait by up to this long, so that it can remove its keys
+  // first.
+  static constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
+
   // Each claim gets a nonce that no other has had. With `reuses_keys` it may be that of an earlier
   // claim of the session, whose keys were each created and deleted at the first attempt.
   Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys = false);
@@ -50,6 +55,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   bool valid() const { return held_.load() && (outlives_session_ || session_->valid()); }
   Instant valid_until() const;
+  std::optional<Error> why_lost() const;
   // A task that calls release() has been posted, or is about to be.
   void announce_release() {
     held_ = false;
@@ -93,7 +99,6 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   std::unique_ptr<ClaimMachine> machine_;  // created by start()
   std::uint64_t nonce_ = 0;
   Instant started_at_;
-  bool is_lost_ = false;
   bool returns_nonce_;
   KeptWatches::Subscription subscription_;
   RenewalNeed need_ = RenewalNeed::none;
@@ -112,6 +117,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   std::atomic<bool> release_announced_ = false;
   std::atomic<bool> is_released_ = false;
   bool outlives_session_ = false;  // read once `held_` is set
+  std::atomic<bool> is_lost_ = false;
+  std::optional<Error> first_loss_;  // read once `is_lost_` is set
   std::stop_source lost_;
 
   std::string key_;

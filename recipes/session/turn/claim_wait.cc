@@ -70,7 +70,118 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
   bool started_ = false;
 };
 
+// How long a destructor waits for the store.
+constexpr Duration kQuietTimeout = std::chrono::seconds(1);
+
+// One wait of a thread. Whichever way it ends, the claim is either the caller's or given up.
+class BlockingWait {
+ public:
+  BlockingWait(const std::shared_ptr<Claim>& claim, const ClaimWait& options)
+      : claim_(claim), options_(options), executor_(claim->executor()) {}
+
+  Result<void> run() {
+    start();
+    const std::stop_callback on_stop(options_.stop, [this] { cancel(); });
+    try {
+      return wait(/*tells=*/options_.on_status != nullptr);
+    } catch (...) {
+      cancel();
+      if (wait(/*tells=*/false)) give_back(claim_, options_.give_back_unused);
+      throw;
+    }
+  }
+
+ private:
+  struct Shared : Reply<Result<void>> {
+    using Reply::Reply;
+    std::atomic<bool> has_moved = false;  // another contender comes first now
+  };
+
+  static void give_back(const std::shared_ptr<Claim>& claim, const std::function<void()>& own_way) {
+    caller_runs::post_to_own_thread(claim->executor(), [claim, own_way] {
+      machine::mark_own_thread(claim->executor());
+      if (own_way) return own_way();
+      claim->release(claim->executor().now() + kQuietTimeout, [](const Result<void>&) {});
+    });
+  }
+
+  void start() {
+    Claim::Done done = [claim = claim_, shared = shared_,
+                        own_way = options_.give_back_unused](const Result<void>& granted) {
+      if (!shared->set(granted) && granted) give_back(claim, own_way);
+    };
+    std::function<void()> waiting;
+    if (options_.on_status) {
+      waiting = [shared = shared_] {
+        shared->has_moved = true;
+        shared->nudge();
+      };
+    }
+    caller_runs::run_or_post(claim_->store(),
+                             [claim = claim_, shared = shared_, done = std::move(done),
+                              waiting = std::move(waiting)]() mutable {
+                               if (shared->begin())
+                                 claim->start(std::move(done), std::move(waiting));
+                             });
+  }
+
+  // From any thread.
+  void cancel() {
+    is_cancelled_ = true;
+    caller_runs::post_to_own_thread(executor_, [claim = claim_] { claim->cancel(); });
+    shared_->nudge();
+  }
+
+  Result<void> wait(bool tells) {
+    // A claim that has failed first removes its keys.
+    Patience patience(executor_, Claim::kRemovalGrace + Patience::kUsualSlack);
+    while (!shared_->is_answered()) {
+      const Instant deadline =
+          std::min(options_.deadline.value_or(Instant::max()), claim_->session().valid_until());
+      std::optional<Duration> length =
+          patience.next_wait(is_cancelled_ ? Instant::min() : deadline);
+      if (!length) return give_up();
+      if (tells && tell_at_) length = std::min(*length, *tell_at_ - executor_.now());
+      shared_->sleep_for(*length);
+      if (tells && !is_cancelled_ && !shared_->is_answered()) tell_if_due();
+    }
+    return shared_->take();
+  }
+
+  void tell_if_due() {
+    const Instant now = executor_.now();
+    const bool has_moved = shared_->has_moved.exchange(false);
+    if (!has_moved && now < tell_at_.value_or(Instant::max())) return;
+    const bool is_stale = has_moved || now >= stale_at_;
+    const std::int64_t keys = options_.on_status(now - started_, is_stale);
+    if (is_stale) stale_at_ = now + status_lifetime(keys);
+    tell_at_ = executor_.now() + status_pause(options_.status_interval);
+  }
+
+  Result<void> give_up() {
+    if (shared_->give_up() == PendingReply::State::answered) return shared_->take();
+    const bool was_cancelled = is_cancelled_;
+    cancel();
+    return error_of_unanswered_wait(claim_->session(), was_cancelled);
+  }
+
+  const std::shared_ptr<Claim>& claim_;
+  const ClaimWait& options_;
+  Executor& executor_;
+  const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>(executor_);
+  const Instant started_ = executor_.now();
+  std::atomic<bool> is_cancelled_ = false;
+  std::optional<Instant> tell_at_;  // not before another contender comes first
+  Instant stale_at_ = Instant::min();
+};
+
 }  // namespace
+
+Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled) {
+  if (was_cancelled) return {Errc::cancelled, "the wait was cancelled"};
+  return session.why_lost().value_or(
+      no_reply_error(session.executor(), /*has_begun=*/false, /*is_write=*/false));
+}
 
 Duration status_lifetime(std::int64_t keys) {
   constexpr std::int64_t kShortQueue = 64;
@@ -86,35 +197,7 @@ Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& opti
   Executor& executor = claim->executor();
   if (!executor.runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor)) return machine::own_thread_error();
-  const auto completion = std::make_shared<InlineReply<Result<void>>>(executor);
-  const Instant started = executor.now();
-  const auto moved = std::make_shared<std::atomic<bool>>(false);
-  const bool tells = options.on_status != nullptr;
-  caller_runs::run_or_post(claim->store(), [claim, completion, moved, tells] {
-    claim->start([completion](Result<void> result) { completion->set(std::move(result)); },
-                 [completion, moved, tells] {
-                   if (!tells) return;
-                   *moved = true;
-                   completion->nudge();
-                 });
-  });
-  const std::stop_callback on_stop(options.stop, [claim, &executor] {
-    caller_runs::post_to_own_thread(executor, [claim] { claim->cancel(); });
-  });
-  if (options.on_status) {
-    // The first nudge says that somebody else comes first.
-    bool waiting = false;
-    Instant stale_at = Instant::min();
-    while (!completion->wait_for(waiting ? status_pause(options.status_interval)
-                                         : Timeout::kLongest)) {
-      waiting = true;
-      const Instant now = executor.now();
-      const bool stale = moved->exchange(false) || now >= stale_at;
-      const std::int64_t keys = options.on_status(now - started, stale);
-      if (stale) stale_at = now + status_lifetime(keys);
-    }
-  }
-  return completion->wait();
+  return BlockingWait(claim, options).run();
 }
 
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done) {
@@ -143,9 +226,20 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
     async_release(claim, timeout, [](const Result<void>&) {});
     return machine::background_error("the release");
   }
-  return await_inline<Result<void>>(claim->store(), [claim, timeout](Claim::Done done) {
-    claim->release(claim->executor().now() + timeout, std::move(done));
-  });
+  const Instant deadline = executor.now() + timeout;
+  const Result<void> released = await_giving_back(
+      claim->store(),
+      [claim, deadline](Claim::Done done) { claim->release(deadline, std::move(done)); }, deadline,
+      Patience::kUsualSlack);
+  // The task may not have run yet.
+  if (!released) claim->announce_release();
+  return released;
+}
+
+void release_quietly(const std::shared_ptr<Claim>& claim) {
+  if (!claim || claim->is_released() || claim->release_announced()) return;
+  const DestructorWait wait(claim->executor(), kQuietTimeout);
+  static_cast<void>(release(claim, wait.timeout()));
 }
 
 }  // namespace conclave::session

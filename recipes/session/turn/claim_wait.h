@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <utility>
 
@@ -23,11 +24,15 @@ constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
   std::stop_token stop{};  // ends the wait
+  // The claim's machine keeps this deadline. The thread needs it if the executor is blocked.
+  std::optional<Instant> deadline{};
   // wait_for() calls this on the waiting thread when it finds another contender ahead, whenever
   // that contender changes, and every `status_interval`. `stale`: it is time to read the queue
   // again. Returns the number of keys that the store has walked for that read. May be empty.
   std::function<std::int64_t(Duration waited, bool stale)> on_status{};
   std::chrono::milliseconds status_interval{5000};
+  // Runs as a task if the claim is granted after its user has stopped waiting. Empty: release it.
+  std::function<void()> give_back_unused{};
 };
 
 // How long a waiter goes by what it has read of a queue of so many keys. The time grows with the
@@ -37,7 +42,11 @@ Duration status_lifetime(std::int64_t keys);
 // The time between two reports of a waiter, for any `status_interval` that a user may give.
 Duration status_pause(Timeout interval);
 
+// The error for a thread that has run out of patience (store/patience.h) with a wait.
+Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled);
+
 // Starts the claim and blocks until it is granted. Errors: those with which its machine ends.
+// An exception of `on_status` cancels the wait, and then passes through.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
 // The claim's machine has to know the deadline, too.
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);
@@ -45,6 +54,8 @@ void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::D
 // Blocks until the claim is given back, `timeout` at most.
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout);
 void async_release(const std::shared_ptr<Claim>& claim, Duration timeout, Claim::Done done);
+// For destructors, and for unlock().
+void release_quietly(const std::shared_ptr<Claim>& claim);
 
 // Calls `done` with success once `host`, a SessionCore or a Claim, is lost. The wait keeps the host
 // alive, since its handle may be destroyed meanwhile.

@@ -62,13 +62,16 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
   const std::vector<std::string> names =
       options.on_wait ? config.names() : std::vector<std::string>();
   const std::shared_ptr<Claim> turn = make_turn(session, std::move(config));
-  ClaimWait wait{.stop = options.stop, .status_interval = options.status_interval};
+  ClaimWait wait{.stop = options.stop,
+                 .deadline = options.deadline,
+                 .status_interval = options.status_interval};
   QueuePlace place;
   Duration read_after{};
   if (options.on_wait) {
     wait.on_status = [&](Duration waited, bool stale) -> std::int64_t {
       using std::chrono::duration_cast;
       if (stale) {
+        const ScopedCallLimit limit(options.deadline, options.stop);
         Result<QueuePlace> read = read_waiting_place(*turn, names, place.status.position);
         if (!read) return 0;
         place = *std::move(read);

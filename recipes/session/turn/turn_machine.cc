@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/session/planted_bugs.h"
+#include "conclave/session/session_machine.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::session {
@@ -370,7 +371,7 @@ void TurnMachine::taken_away(Moment moment, QueueEntry& entry, bool overwritten)
   // see the deletion before the session notices the expiry.
   const bool has_expired = !moment.session_valid();
   if (phase_ == Phase::holding) {
-    if (has_expired) gone = {Errc::session_lost, "no renewal was acknowledged in time"};
+    if (has_expired) gone = overdue_renewal_error();
     if (std::ranges::all_of(entries_, &QueueEntry::gone)) phase_ = Phase::ended;
     actions_.emplace_back(StopWatch{entry.watch});
     if (!std::exchange(lost_, true)) actions_.emplace_back(ClaimLost{gone});

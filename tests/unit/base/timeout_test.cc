@@ -19,6 +19,13 @@ TEST(Timeout, TakesWhateverConvertsToADuration) {
   EXPECT_EQ(length_of_timeout(setting), milliseconds(7));
   const Duration exact(5);
   EXPECT_EQ(length_of_timeout(std::cref(exact)), exact);
+  struct Setting {
+    // NOLINTNEXTLINE: a conversion that is implicit and not const is the point
+    operator std::chrono::milliseconds() { return length; }
+    std::chrono::milliseconds length{7};
+  } plain;
+  EXPECT_EQ(length_of_timeout(plain), plain.length);
+  EXPECT_EQ(length_of_timeout(Setting()), plain.length);
   EXPECT_EQ(length_of_timeout(std::chrono::hours::max()), Timeout::kLongest);
   EXPECT_EQ(length_of_timeout({}), Duration::zero());
 }

@@ -5,6 +5,7 @@
 #include "conclave/lock/mutex.h"
 
 #include "tests/support/process.h"
+#include "tests/support/signal_masks.h"
 
 namespace conclave {
 namespace {
@@ -24,6 +25,12 @@ class EmbeddedTest : public testing::Test {
 
   test::TempDir dir_;
 };
+
+TEST_F(EmbeddedTest, LeavesSignalsToTheProgramsOwnThreads) {
+  const EmbeddedServer server = start();
+  ASSERT_TRUE(connect(server).put("k", "v"));
+  EXPECT_EQ(test::other_threads_that_take_sigterm(), 0);
+}
 
 TEST_F(EmbeddedTest, ServesThisProcessAndKeepsWhatItAcknowledged) {
   std::int64_t first_fence = 0;

@@ -11,8 +11,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/session/await.h"
-
+#include "tests/support/completion.h"
 #include "tests/support/local_store.h"
 
 namespace conclave {
@@ -49,7 +48,7 @@ TEST(Mutex, SaysThatAnotherClusterAnswers) {
   Mutex mutex(session, "n");
   Result<Lock> lock = mutex.acquire();
   ASSERT_TRUE(lock);
-  session::Completion<bool> lost;
+  test::Completion<bool> lost;
   const std::stop_callback on_lost(lock->lost(), [&lost] { lost.set(true); });
   store.set_cluster_id(0xb);
   ASSERT_TRUE(Mutex::break_holder(store, "n", lock->fence()));
@@ -68,7 +67,7 @@ TEST(Mutex, GoesToWhoAskedFirst) {
   std::vector<int> order;
   std::vector<std::jthread> waiters;
   for (int i = 0; i < 3; ++i) {
-    session::Completion<bool> waiting;
+    test::Completion<bool> waiting;
     waiters.emplace_back([&, i] {
       AcquireOptions options;
       options.on_wait = [&waiting](const WaitStatus&) { waiting.set(true); };
@@ -128,7 +127,7 @@ TEST(Mutex, LeavesNothingBehindAFailedWait) {
   EXPECT_EQ(Mutex::list(store, "n")->contenders.size(), 1U);
 
   std::stop_source stop;
-  session::Completion<bool> waiting;
+  test::Completion<bool> waiting;
   std::jthread waiter([&] {
     AcquireOptions options;
     options.stop = stop.get_token();
@@ -168,7 +167,7 @@ TEST(Mutex, AnOperatorTakesItFromThatHolderOnly) {
   Lock lock = mutex.acquire().value();
   EXPECT_EQ(Mutex::break_holder(store, "n", {lock.revision() + 1}).error().code, Errc::not_held);
   EXPECT_TRUE(lock.valid());
-  session::Completion<bool> lost;
+  test::Completion<bool> lost;
   const std::stop_callback on_lost(lock.lost(), [&lost] { lost.set(true); });
   EXPECT_TRUE(Mutex::break_holder(store, "n", lock.fence()));
   lost.wait();
@@ -183,7 +182,7 @@ TEST(Mutex, ALostSessionEndsLocksAndWaits) {
   Session session = open(store);
   Mutex mutex(session, "n");
   Lock lock = mutex.acquire().value();
-  session::Completion<bool> waiting;
+  test::Completion<bool> waiting;
   std::jthread waiter([&] {
     AcquireOptions options;
     options.on_wait = [&waiting](const WaitStatus&) { waiting.set(true); };

@@ -12,8 +12,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/once/entries.h"
-#include "conclave/session/await.h"
 
+#include "tests/support/completion.h"
 #include "tests/support/forgetful_store.h"
 #include "tests/support/local_store.h"
 
@@ -47,7 +47,7 @@ TEST(Once, OneOfManyRunsTheJob) {
   for (int tick = 0; tick < 5; ++tick) {
     std::atomic<int> runs = 0;
     std::atomic<int> left = 6;
-    session::Completion<bool> all_asked;
+    test::Completion<bool> all_asked;
     {
       std::vector<std::jthread> machines;
       for (int i = 0; i < 6; ++i) {
@@ -104,7 +104,7 @@ TEST(Once, AFailedRunIsRepeatedUpToTheLimit) {
 std::optional<std::int64_t> attempt_of_standby(Store& store, int status_of_first) {
   Machine first(store);
   Result<TickAnswer> run = first.ask(hourly());
-  session::Completion<bool> waiting;
+  test::Completion<bool> waiting;
   std::optional<std::int64_t> attempt;
   std::jthread standby([&] {
     OnceOptions options = hourly(1min);

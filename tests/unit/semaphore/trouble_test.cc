@@ -10,11 +10,11 @@
 #include <gtest/gtest.h>
 
 #include "conclave/semaphore/entries.h"
-#include "conclave/session/await.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/queue_place.h"
 #include "conclave/session/turn/turn_key.h"
 
+#include "tests/support/completion.h"
 #include "tests/unit/semaphore/semaphore_fixture.h"
 
 namespace conclave {
@@ -104,7 +104,7 @@ TEST_F(SemaphoreTroubleTest, BothReasonsForAStopAreKept) {
 TEST_F(SemaphoreTroubleTest, AWaiterOutlastsAFullStore) {
   const PermitOptions durable{.id = "web", .durable = true};
   const Permit held = Semaphore(session_, "s", test::limit_of(1)).acquire(durable).value();
-  session::Completion<bool> told;
+  test::Completion<bool> told;
   const std::jthread waiter([&] {
     const auto on_wait = [&](const PermitWait& wait) {
       if (wait.store_full) told.set(true);

@@ -7,8 +7,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/clock.h"
-#include "conclave/session/await.h"
 
+#include "tests/support/completion.h"
 #include "tests/support/local_store.h"
 
 namespace conclave {
@@ -58,7 +58,7 @@ TEST(Session, IsLostByItsOwnClockWhenTheStoreIsAway) {
   test::LocalStore store;
   Result<Session> session = Session::open(store, {.ttl = 1s, .close_timeout = 100ms});
   ASSERT_TRUE(session);
-  session::Completion<bool> lost;
+  test::Completion<bool> lost;
   const std::stop_callback on_lost(session->lost(), [&lost] { lost.set(true); });
   store.set_away(true);
   EXPECT_TRUE(lost.wait());

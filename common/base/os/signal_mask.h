@@ -1,0 +1,38 @@
+#pragma once
+
+#include <csignal>
+#include <utility>
+
+// A program decides which of its threads get a signal, and cannot do so for the library's threads.
+// So those block all signals.
+namespace conclave {
+
+// All signals but those of a fault, for which the kernel would end the process instead of calling
+// the handler.
+sigset_t blockable_signals();
+sigset_t signal_mask_of_this_thread();
+
+// Changes this thread's signal mask, as pthread_sigmask() does, until it is destroyed.
+class ScopedSignalMask {
+ public:
+  explicit ScopedSignalMask(int how = SIG_BLOCK, const sigset_t& signals = blockable_signals());
+  ~ScopedSignalMask();
+  ScopedSignalMask(const ScopedSignalMask&) = delete;
+  ScopedSignalMask& operator=(const ScopedSignalMask&) = delete;
+
+ private:
+  sigset_t outer_{};
+};
+
+// Starts a std::thread or std::jthread. The threads that it starts in turn inherit its mask.
+template <class Thread, class Body>
+Thread thread_without_signals(Body body) {
+  const ScopedSignalMask blocked;
+  return Thread(std::move(body));
+}
+
+// raise() addresses the calling thread, so in a user's callback it would have no effect. This sends
+// such signals to the process instead.
+void forward_raised_signals();
+
+}  // namespace conclave

@@ -1,0 +1,72 @@
+#include "conclave/store/patience.h"
+
+#include <algorithm>
+#include <string>
+
+#include "conclave/base/timeout.h"
+
+namespace conclave {
+namespace {
+
+using caller_runs::CallerRunsExecutor;
+
+// On a loaded machine a short task can take a good part of this.
+constexpr Duration kBlockedAfter = std::chrono::milliseconds(250);
+constexpr Duration kOverduePoll = std::chrono::milliseconds(10);
+
+// All destructors together wait this much longer than one, which outlasts a change of Raft leader.
+constexpr Duration kSharedWait = std::chrono::seconds(2);
+// A shorter wait without an answer does not count as silence.
+constexpr Duration kShortestSilence = std::chrono::milliseconds(200);
+// An idle client gets no answer that would show that the store is back.
+constexpr Duration kSilenceMemory = std::chrono::seconds(3);
+
+}  // namespace
+
+bool is_blocked(const Executor& executor) {
+  const auto* loop = dynamic_cast<const CallerRunsExecutor*>(&executor);
+  return loop != nullptr && loop->age_of_running_task() >= kBlockedAfter;
+}
+
+Error no_reply_error(const Executor& executor, bool has_begun, bool is_write) {
+  const Errc code = has_begun && is_write ? Errc::unknown_outcome : Errc::timed_out;
+  if (!is_blocked(executor)) return {code, "the cluster has not answered in time"};
+  return {code, "the call has timed out, because a callback is blocking the client's loop thread",
+          ErrorReason::loop_blocked};
+}
+
+std::optional<Duration> Patience::next_wait(Instant deadline) {
+  const Instant now = executor_.now();
+  if (now < deadline) {
+    noticed_at_.reset();
+    return std::min(deadline, now + Timeout::kLongest) - now;
+  }
+  if (!noticed_at_) noticed_at_ = now;
+  if (now - *noticed_at_ >= slack_ || is_blocked(executor_)) return std::nullopt;
+  return kOverduePoll;
+}
+
+DestructorWait::DestructorWait(Executor& executor, Duration timeout)
+    : loop_(dynamic_cast<CallerRunsExecutor*>(&executor)),
+      timeout_(timeout),
+      began_(executor.now()) {
+  if (loop_ == nullptr) return;
+  const caller_runs::Silence& silence = loop_->silence();
+  answers_ = silence.answers;
+  continues_silence_ = began_ < silence.until.load() && answers_ == silence.answers_before;
+  if (!continues_silence_) return;
+  timeout_ = std::clamp(silence.since.load() + timeout + kSharedWait - began_, Duration(), timeout);
+}
+
+DestructorWait::~DestructorWait() {
+  if (loop_ == nullptr) return;
+  caller_runs::Silence& silence = loop_->silence();
+  if (silence.answers != answers_) return;
+  const Instant now = loop_->now();
+  if (now - began_ < kShortestSilence) return;
+  if (!continues_silence_) silence.since = began_;
+  silence.answers_before = answers_;
+  silence.until = now + kSilenceMemory;
+}
+
+}  // namespace conclave

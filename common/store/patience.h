@@ -1,0 +1,59 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/error.h"
+#include "conclave/store/caller_runs.h"
+#include "conclave/store/executor.h"
+
+// How long a thread waits for an executor's tasks. The tasks keep the deadlines, because they know
+// why a call has failed. But a user's callback can block them, so the thread watches the clock too.
+namespace conclave {
+
+// Whether one task has been running for so long that it is probably waiting for something.
+bool is_blocked(const Executor& executor);
+
+// The error of a thread that has stopped waiting. Unless `has_begun`, nothing was sent or will be.
+Error no_reply_error(const Executor& executor, bool has_begun, bool is_write);
+
+class Patience {
+ public:
+  static constexpr Duration kUsualSlack = std::chrono::milliseconds(500);
+
+  // `slack` is how long after the deadline an executor that is not blocked may still reply.
+  Patience(const Executor& executor, Duration slack) : executor_(executor), slack_(slack) {}
+
+  // How long to wait for the reply before asking again; nullopt: give up.
+  std::optional<Duration> next_wait(Instant deadline);
+
+ private:
+  const Executor& executor_;
+  Duration slack_;
+  // The slack counts from here, because the whole process may have been stopped at the deadline.
+  std::optional<Instant> noticed_at_;
+};
+
+// The wait of a destructor that gives something back. While the store is silent, the destructors of
+// one client share their waiting time, so that a shutdown does not take longer with each handle.
+// Keep the object for as long as the wait lasts.
+class DestructorWait {
+ public:
+  DestructorWait(Executor& executor, Duration timeout);
+  ~DestructorWait();
+  DestructorWait(const DestructorWait&) = delete;
+  DestructorWait& operator=(const DestructorWait&) = delete;
+
+  Duration timeout() const { return timeout_; }
+
+ private:
+  caller_runs::CallerRunsExecutor* loop_;  // may be null
+  Duration timeout_;
+  Instant began_;
+  std::uint64_t answers_ = 0;
+  bool continues_silence_ = false;
+};
+
+}  // namespace conclave
