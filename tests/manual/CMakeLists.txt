@@ -5,7 +5,8 @@ separate_arguments(flags NATIVE_COMMAND "${CMAKE_CXX_FLAGS}")
 add_test(NAME manual_links COMMAND ${python} ${here}/check_links.py ${PROJECT_SOURCE_DIR})
 add_test(NAME manual_cpp
   COMMAND ${python} ${here}/compile_cpp.py ${PROJECT_SOURCE_DIR}
-          ${CMAKE_CXX_COMPILER} ${CMAKE_CXX20_STANDARD_COMPILE_OPTION} ${flags} ${CONCLAVE_WARNINGS} -I${CONCLAVE_INCLUDE_DIR})
+          ${CMAKE_CXX_COMPILER} ${CMAKE_CXX20_STANDARD_COMPILE_OPTION} ${flags} ${CONCLAVE_WARNINGS} -I${CONCLAVE_INCLUDE_DIR}
+          -DCONCLAVE_NO_GCC12_WARNING)
 add_test(NAME manual_examples
   COMMAND ${python} ${here}/run_examples.py ${PROJECT_SOURCE_DIR}
           $<TARGET_FILE_DIR:conclave>:${CONCLAVE_PEERS_DIR}:${CONCLAVE_PEERS_DIR}/../sbin)
