@@ -28,7 +28,7 @@ log = logging.getLogger("conclave")
 
 _PROTOCOL = 1
 _LINE_MAX_BYTES = 4 << 20
-_START_TIMEOUT_S = 30.0
+_START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
 _USAGE_STATUS = 123
 
@@ -54,6 +54,7 @@ class Ticket:
         self.subject = ""  # "the lock deploy"
         self.owner: object = None  # It stays alive for as long as the request waits or holds.
         self.loss = ""
+        self.is_released = False
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
 
@@ -82,7 +83,7 @@ class Child:
         self._received = bytearray()
         self._stderr = b""
         self._has_greeted = False
-        self._silence_max_s = _START_TIMEOUT_S
+        self._silence_max_ns = _START_TIMEOUT_NS
         self._program = command[0]
         # Finalizers use these two, because they must not take a lock.
         self.abandoned: collections.deque[Ticket] = collections.deque()
@@ -182,6 +183,7 @@ class Child:
             self._holds.pop(ticket.id, None)
             ticket.over._set()
             self.send(release, {"op": "release", "of": ticket.id})
+            ticket.is_released = True
         return release
 
     def catch_up(self) -> None:
@@ -265,24 +267,26 @@ class Child:
         poll = select.poll()
         for fd in (self._output, self._errors, self._woken):
             poll.register(fd, select.POLLIN)
-        heard_at = time.monotonic()
+        heard_ns = _now_ns()
         while not self._ended and not self.is_unused:
             poll.register(self._input, select.POLLOUT if self._unsent else 0)
             left_ms = (self._valid_until_ns - _now_ns()) / 1e6 if self._holds else 1000
             ready = dict(poll.poll(min(max(left_ms, 0), 1000)))
+            if self._ended:
+                return  # Under gevent, this thread is a greenlet and goes on after a fork.
             if self._woken in ready:
                 os.read(self._woken, 4096)
             if self._errors in ready and not self._read_stderr():
                 poll.unregister(self._errors)
             with self._lock:
-                # The clocks are read first, so that a pause of this thread expires nothing.
-                now, now_ns = time.monotonic(), _now_ns()
+                # The clock is read first, so that a pause of this thread expires nothing.
+                now_ns = _now_ns()
                 received = self._read()
                 if received is None:
                     self._end(*self._cause_of_exit())
                 elif received:
-                    heard_at = time.monotonic()
-                elif now - heard_at > self._silence_max_s:
+                    heard_ns = _now_ns()
+                elif now_ns - heard_ns > self._silence_max_ns:
                     self._process.kill()
                     self._end("child_ended", "the child process conclave has stopped answering")
                 if now_ns >= self._valid_until_ns:
@@ -365,7 +369,7 @@ class Child:
         with suppress(ValueError, KeyError, TypeError):
             hello = json.loads(line)
             if hello["protocol"] == _PROTOCOL:
-                self._silence_max_s = max(hello["ttl_ms"] / 1000, 5)
+                self._silence_max_ns = max(hello["ttl_ms"], 5000) * 10**6
                 self._has_greeted = True
                 return
         self._end("program", f"{self._program} does not speak protocol {_PROTOCOL}. {HOW_TO_GET}")

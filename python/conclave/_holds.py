@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import functools
+import itertools
 import os
 import sys
 import threading
@@ -32,16 +33,19 @@ def put_request(key: str, value: str | bytes) -> Message:
 class Hold:
     """A lock, a permit or a leadership that this process has got. Any thread may use it."""
 
-    def __init__(self, ticket: Ticket) -> None:
+    _is_scoped = False
+
+    def __init__(self, ticket: Ticket, subject: str) -> None:
+        ticket.subject = subject
         self._ticket = ticket
-        self._is_scoped = False
+        self._is_scoped = True
 
     def __repr__(self) -> str:
         return f"<conclave: {self._ticket.subject}, {'held' if self.held else 'not held'}>"
 
     def __del__(self) -> None:
-        # Ctrl-C can strike where a `with` has entered and will not call __exit__.
-        if self._is_scoped and not self._ticket.over._is_set:
+        # Ctrl-C can strike after the grant, at places from which nobody would call release().
+        if self._is_scoped and not self._ticket.is_released and "error" not in self._ticket.answer:
             self._ticket.child.abandoned.append(self._ticket)
 
     @property
@@ -159,12 +163,18 @@ class Permit(Hold):
         return int(self._ticket.answer["slot"])
 
 
+def _statement() -> object:
+    """Identifies the running function that enters or leaves a block."""
+    frame = sys._getframe(2)
+    return id(frame), frame.f_code
+
+
 class _Block(Generic[H]):
     """One `with` that has been entered."""
 
-    def __init__(self, hold: H, owner: object) -> None:
-        hold._is_scoped = True
+    def __init__(self, hold: H, statement: object, owner: object) -> None:
         self.hold = hold
+        self.statement = statement
         self.owner = owner  # a thread or a task
         self.is_left = False
         self.cancels: list[int] = []  # those that the task had pending when a loss cancelled it
@@ -221,16 +231,36 @@ class Contender(Generic[H]):
         label = f"{program}, pid {os.getpid()}".encode(errors="replace").decode()
         return {**self._request, "label": label}
 
+    def _get(self) -> H:
+        holds: list[H] = []
+        self._link.call(
+            self._labelled_request(),
+            lambda ticket: holds.append(self._hold_type(ticket, self._subject)),
+        )
+        return holds.pop()
+
+    async def _get_async(self) -> H:
+        holds: list[H] = []
+        await self._link.call_async(
+            self._labelled_request(),
+            lambda ticket: holds.append(self._hold_type(ticket, self._subject)),
+        )
+        return holds.pop()
+
     def acquire(self) -> H:
         """Waits, and returns the hold. It lasts until its release() or the connection's end."""
-        return self._hold_type(self._link.call(self._labelled_request(), self._subject))
+        hold = self._get()
+        hold._is_scoped = False
+        return hold
 
     async def acquire_async(self) -> H:
-        return self._hold_type(await self._link.call_async(self._labelled_request(), self._subject))
+        hold = await self._get_async()
+        hold._is_scoped = False
+        return hold
 
     def __enter__(self) -> H:
-        block = _Block(self.acquire(), threading.get_ident())
-        self._blocks.append(block)
+        block = _Block(self._get(), _statement(), threading.get_ident())
+        self._blocks += [block]  # Ctrl-C could strike after a call of append().
         return block.hold
 
     def __exit__(
@@ -239,7 +269,7 @@ class Contender(Generic[H]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        hold = self._leave(threading.get_ident()).hold
+        hold = self._leave(_statement(), threading.get_ident()).hold
         try:
             hold.release()
         except Lost:
@@ -250,7 +280,7 @@ class Contender(Generic[H]):
         import asyncio
 
         task = asyncio.current_task()
-        block = _Block(await self.acquire_async(), task)
+        block = _Block(await self._get_async(), _statement(), task)
         self._blocks.append(block)
         if task:
             block.cancel_on_loss(task)
@@ -264,7 +294,7 @@ class Contender(Generic[H]):
     ) -> None:
         import asyncio
 
-        block = self._leave(asyncio.current_task())
+        block = self._leave(_statement(), asyncio.current_task())
         # Since Python 3.11 a task counts its cancellations, so that none from elsewhere is lost.
         others = getattr(block.owner, "uncancel", int)() - block.cancels[0] if block.cancels else 1
         try:
@@ -273,13 +303,23 @@ class Contender(Generic[H]):
             if _may_replace(error) or (isinstance(error, asyncio.CancelledError) and others <= 0):
                 raise
 
-    def _leave(self, owner: object) -> _Block[H]:
-        # Some frameworks leave a block in another thread or task than the one that entered it.
-        blocks = list(self._blocks)
-        block = next((each for each in reversed(blocks) if each.owner == owner), blocks[0])
-        self._blocks.remove(block)
-        block.is_left = True
-        return block
+    def _leave(self, statement: object, owner: object) -> _Block[H]:
+        # A generator can be resumed by another thread or task, so the `with` statement decides.
+        # ExitStack has none.
+        while True:
+            newest_first = self._blocks[::-1]
+            candidates = itertools.chain(
+                (each for each in newest_first if each.statement == statement),
+                (each for each in newest_first if each.owner == owner),
+                newest_first[-1:],
+            )
+            block = next(candidates, None)
+            if block is None:
+                raise RuntimeError(f"no block of {self._subject} has been entered")
+            with suppress(ValueError):  # Another thread has taken it.
+                self._blocks.remove(block)
+                block.is_left = True
+                return block
 
     def __call__(self, function: Function) -> Function:
         import inspect

@@ -12,6 +12,7 @@ from ._child import Child, Message, Ticket, fork_lock
 from ._errors import Closed, InvalidArgument, error_of
 
 T = TypeVar("T")
+Prepare = Callable[[Ticket], object]
 
 # A request that makes the child crash must not be sent for ever.
 _ATTEMPTS_MAX = 5
@@ -65,11 +66,15 @@ class Link:
         if self._child:
             self._child.close()
 
-    def _attempts(self, request: Message, subject: str) -> Iterator[tuple[Ticket, Message]]:
+    def _attempts(
+        self, request: Message, prepare: Prepare | None
+    ) -> Iterator[tuple[Ticket, Message]]:
         began = time.monotonic()
         for attempt in range(_ATTEMPTS_MAX):
             ticket = self.child().ticket()
-            ticket.subject, ticket.owner = subject, self
+            ticket.owner = self
+            if prepare:
+                prepare(ticket)
             if attempt and request.get("timeout_ms"):
                 now = time.monotonic()
                 left_ms = max(0, request["timeout_ms"] - int((now - began) * 1000))
@@ -79,9 +84,9 @@ class Link:
             if code != "child_ended" or request["op"] in ("put", "delete"):
                 return
 
-    def call(self, request: Message, subject: str = "") -> Ticket:
+    def call(self, request: Message, prepare: Prepare | None = None) -> Ticket:
         """Waits for the answer, and raises its error. An interrupted call leaves nothing behind."""
-        for ticket, sent in self._attempts(request, subject):
+        for ticket, sent in self._attempts(request, prepare):
             try:
                 ticket.child.send(ticket, sent)
                 ticket.answered.wait()
@@ -91,8 +96,8 @@ class Link:
         answer_of(ticket, request["op"])
         return ticket
 
-    async def call_async(self, request: Message, subject: str = "") -> Ticket:
-        for ticket, sent in self._attempts(request, subject):
+    async def call_async(self, request: Message, prepare: Prepare | None = None) -> Ticket:
+        for ticket, sent in self._attempts(request, prepare):
             try:
                 ticket.child.send(ticket, sent)
                 await ticket.answered

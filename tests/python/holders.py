@@ -3,7 +3,9 @@
 They count in the file `count`, slowly, so that two holders would lose a count. Each also adds a line to the file `turns`.
 """
 import asyncio
+import contextlib
 import ctypes
+import itertools
 import multiprocessing
 import os
 import pathlib
@@ -136,26 +138,28 @@ def cancelled_tasks():
 
 
 def interrupts():
-    """Raises KeyboardInterrupt at random places of the package, and goes on."""
-    def interrupt(number, frame):
-        if "conclave" in frame.f_globals["__name__"] and not is_counting:
-            raise KeyboardInterrupt
+    """Raises KeyboardInterrupt at each place of the package in turn where Python runs the handlers of signals."""
+    def interrupt(frame, event, argument):
+        nonlocal left
+        if event in ("call", "c_return") and frame.f_globals["__name__"].startswith("conclave"):
+            left -= 1
+            if left == 0:
+                raise KeyboardInterrupt
 
     count(1)
-    signal.signal(signal.SIGALRM, interrupt)
-    interrupted = 0
-    while interrupted < 200:
-        is_counting = False
-        try:
-            signal.setitimer(signal.ITIMER_REAL, random.random() ** 2 * 0.01 + 1e-6)
+    for place in itertools.count(1):
+        left = place
+        with contextlib.suppress(KeyboardInterrupt):
+            sys.setprofile(interrupt)
             with c.lock("counter"):
-                is_counting = True
                 add()
-                is_counting = False
-        except KeyboardInterrupt:
-            interrupted += 1
-    signal.setitimer(signal.ITIMER_REAL, 0)
-    count(1)
+        sys.setprofile(None)
+        # A lock that had been left behind would block this.
+        with c.lock("counter", timeout=60):
+            add()
+        if left > 0:
+            assert place > 50
+            return
 
 
 def until_ctrl_c():

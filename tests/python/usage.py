@@ -125,6 +125,21 @@ class Blocking(unittest.TestCase):
         lock.__exit__(None, None, None)
         self.assertFalse(held.held)
 
+    def test_generators_that_share_a_semaphore_each_give_back_their_own_permit(self):
+        semaphore = self.c.semaphore("interleaved", 3)
+
+        def use():
+            with semaphore as permit:
+                yield permit
+
+        users = [use() for _ in range(3)]
+        permits = [next(each) for each in users]
+        users[1].close()
+        self.assertEqual([each.held for each in permits], [True, False, True])
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(users[2].close).result()
+        self.assertEqual([each.held for each in permits], [True, False, False])
+
     def test_a_dropped_hold_stays_and_a_dropped_block_does_not(self):
         self.c.lock("acquired").acquire()
         self.c.lock("entered").__enter__()
