@@ -1,11 +1,14 @@
-"""One process `conclave pipe`, and the thread that reads its output.
+"""One process `conclave pipe`, and the thread that talks to it.
 
-Only that thread reads, because Ctrl-C or a cancelled task could make any other drop a line.
+Only that thread reads, writes and changes the state. Other threads hand it their requests, and
+take no lock. So Ctrl-C cannot make them drop half a line, and a signal handler can use the package
+wherever it has interrupted them.
 """
 
 from __future__ import annotations
 
 import collections
+import io
 import itertools
 import json
 import logging
@@ -55,8 +58,13 @@ class Ticket:
         self.owner: object = None  # It stays alive for as long as the request waits or holds.
         self.loss = ""
         self.is_released = False
+        self.ends: Ticket | None = None  # of a release
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
+
+    def give_answer(self, answer: Message) -> None:
+        self.answer = answer
+        self.answered._set()
 
     def lose(self, message: str) -> None:
         self.loss = message
@@ -70,22 +78,24 @@ class Child:
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
         """Call it under `fork_lock`. It does not wait for the program to start."""
         self._pid = os.getpid()
-        self._lock = threading.RLock()
         self._ids = itertools.count(1)
         self._ended: Message | None = None  # the answer to every further request
         self._unanswered: dict[int, Ticket] = {}
         self._holds: dict[int, Ticket] = {}
         self._registrations: dict[int, Ticket] = {}
         self._valid_until_ns = 0
-        self._unsent: collections.deque[bytes] = collections.deque()
-        self._readers: list[Flag] = []  # They wait for the thread's next pass.
+        self._outbox: collections.deque[tuple[Ticket, bytes]] = collections.deque()
+        self._unsent = bytearray()
+        self._readers: collections.deque[Flag] = collections.deque()  # see flush()
+        self._is_busy = False  # The thread may have read what the holds do not show yet.
+        self._heard_ns = _now_ns()
         self._warnings: list[str] = []
         self._received = bytearray()
         self._stderr = b""
         self._has_greeted = False
         self._silence_max_ns = _START_TIMEOUT_NS
         self._program = command[0]
-        # Finalizers use these two, because they must not take a lock.
+        # For finalizers. The thread looks at these at least once a second.
         self.abandoned: collections.deque[Ticket] = collections.deque()
         self.is_unused = False
 
@@ -93,7 +103,7 @@ class Child:
         try:
             # The reading end of the input stays open here too, so that no write raises SIGPIPE.
             stdin, self._input = self._pipe()
-            self._woken, self._wake = self._pipe()
+            self._woken, wake = self._pipe()
             self._output, stdout = self._pipe()
             self._errors, stderr = self._pipe()
             # In a session of its own, the terminal's Ctrl-C and Ctrl-Z do not reach it.
@@ -106,7 +116,7 @@ class Child:
                 start_new_session=True,
             )
             self._close_fds(stdout, stderr)
-            for fd in (self._input, self._woken, self._wake, self._output, self._errors):
+            for fd in (self._input, self._woken, wake, self._output, self._errors):
                 os.set_blocking(fd, False)
             self._thread = threading.Thread(target=self._run, name="conclave", daemon=True)
         except BaseException as error:
@@ -114,6 +124,8 @@ class Child:
             if isinstance(error, OSError):
                 raise ProgramError(f"cannot start {self._program}: {error}") from error
             raise
+        # Unlike a bare descriptor, a file knows when another thread has closed it.
+        self._wake = io.FileIO(wake, "w", closefd=False)
         _children.add(self)
         self._thread.start()
 
@@ -128,6 +140,10 @@ class Child:
             with suppress(OSError):
                 os.close(fd)
 
+    def _close_pipes(self) -> None:
+        self._wake.close()
+        self._close_fds(*reversed(self._fds))
+
     def is_usable(self) -> bool:
         if self._pid != os.getpid():
             self.disown()  # A server that forks in C may not run Python's handlers.
@@ -136,10 +152,11 @@ class Child:
     def disown(self) -> None:
         """In a forked process. The child and its holds remain those of the parent."""
         self._pid = os.getpid()
-        self._lock = threading.RLock()
         self._process.returncode = 0
-        self._close_fds(*self._fds)
+        self._close_pipes()
         self._registrations.clear()
+        self._outbox.clear()
+        self._readers.clear()
         for ticket in (*self._holds.values(), *self._unanswered.values()):
             for flag in (ticket.answered, ticket.over, ticket.lost):
                 flag._wakers.clear()
@@ -158,32 +175,18 @@ class Child:
         if len(line) > _LINE_MAX_BYTES:
             raise InvalidArgument("the request is larger than 4 MiB")
         self.is_usable()
-        with self._lock:
-            if self._ended:
-                ticket.answer = self._ended
-                ticket.answered._set()
-                return
-            self._unanswered[ticket.id] = ticket
-            if ticket.on_state:
-                self._registrations[ticket.id] = ticket
-            # A short line is written whole or not at all, even if Ctrl-C interrupts this.
-            if not self._unsent and len(line) <= select.PIPE_BUF:
-                with suppress(BlockingIOError):
-                    os.write(self._input, line)
-                    return
-            self._unsent.append(line)
-            self._wake_thread()
+        self._outbox.append((ticket, line))
+        if self._ended:
+            ticket.give_answer(self._ended)
+        self._wake_thread()
 
     def release(self, ticket: Ticket) -> Ticket:
         """Ends what the ticket waits for or holds, and returns the ticket of that request."""
         release = self.ticket()
-        with self._lock:
-            self._unanswered.pop(ticket.id, None)
-            self._registrations.pop(ticket.id, None)
-            self._holds.pop(ticket.id, None)
-            ticket.over._set()
-            self.send(release, {"op": "release", "of": ticket.id})
-            ticket.is_released = True
+        release.ends = ticket
+        ticket.over._set()
+        self.send(release, {"op": "release", "of": ticket.id})
+        ticket.is_released = True
         return release
 
     def catch_up(self) -> None:
@@ -191,27 +194,27 @@ class Child:
 
         The thread may not have run for a long time, for example while C code held the GIL.
         """
-        if not self.is_usable() or threading.current_thread() is self._thread:
+        self.is_usable()
+        if self._ended or threading.current_thread() is self._thread:
             return
-        has_read = False
-        while True:
-            with self._lock:
-                if self._ended or not self._holds:
-                    return
-                if (has_read or not self._has_output()) and _now_ns() < self._valid_until_ns:
-                    return
-                passed = Flag()
-                self._readers.append(passed)
-                self._wake_thread()
-            has_read = passed.wait()
+        if self._has_output() or self._is_busy:
+            self.flush()
+        while self._holds and _now_ns() >= self._valid_until_ns:
+            self.flush()
+
+    def flush(self) -> None:
+        """Returns when the thread has once more written the requests and read the answers."""
+        passed = Flag()
+        self._readers.append(passed)
+        self._wake_thread()
+        if not self._ended:
+            passed.wait()
 
     def close(self) -> None:
         """Returns when the child has released everything and has exited."""
-        if self.is_usable():
-            with self._lock:
-                self._wake_thread()
-                self._end("closed", "the connection was closed")
-        if self._thread.is_alive() and threading.current_thread() is not self._thread:
+        self.is_unused = True
+        if self._pid == os.getpid() and self._thread is not threading.current_thread():
+            self._wake_thread()
             self._thread.join()
 
     def _has_output(self, timeout_ms: int = 0) -> bool:
@@ -220,42 +223,41 @@ class Child:
         return bool(poll.poll(timeout_ms))
 
     def _wake_thread(self) -> None:
-        if not self._ended:
-            with suppress(BlockingIOError):
-                os.write(self._wake, b"!")
+        with suppress(ValueError, OSError):  # The thread has ended.
+            self._wake.write(b"!")
+
+    # The methods below run on the thread.
 
     def _end(self, code: str, message: str) -> None:
         if self._ended:
             return
-        self._ended = {"error": {"code": code, "message": message}}
         self._lose_all(message)
+        self._ended = {"error": {"code": code, "message": message}}
+        self._take_requests()
         while self._unanswered:
-            ticket = self._unanswered.popitem()[1]
-            ticket.answer = self._ended
-            ticket.answered._set()
+            self._unanswered.popitem()[1].give_answer(self._ended)
         while self._readers:
-            self._readers.pop()._set()
+            self._readers.popleft()._set()
 
     def _lose_all(self, why: str) -> None:
-        while self._holds:
-            ticket = self._holds.popitem()[1]
+        for ticket in list(self._holds.values()):
             self._lose(ticket, f"lost {ticket.subject}: {why}")
             self.abandoned.append(ticket)
+        self._holds.clear()
 
     def _lose(self, ticket: Ticket, message: str) -> None:
-        self._warnings.append(message)
-        ticket.lose(message)
-
-    # The methods below run on the thread.
+        if not ticket.is_released:
+            self._warnings.append(message)
+            ticket.lose(message)
 
     def _run(self) -> None:
         try:
             self._serve()
+            self._end("closed", "the connection was closed")
         finally:
-            with self._lock:
-                self._end("child_ended", "the thread that reads from conclave has failed")
+            self._end("child_ended", "the thread that talks to conclave has failed")
             with fork_lock:
-                self._close_fds(*self._fds)
+                self._close_pipes()
                 _children.discard(self)
             self._reap()
             self._log_warnings()
@@ -267,7 +269,6 @@ class Child:
         poll = select.poll()
         for fd in (self._output, self._errors, self._woken):
             poll.register(fd, select.POLLIN)
-        heard_ns = _now_ns()
         while not self._ended and not self.is_unused:
             poll.register(self._input, select.POLLOUT if self._unsent else 0)
             left_ms = (self._valid_until_ns - _now_ns()) / 1e6 if self._holds else 1000
@@ -278,25 +279,46 @@ class Child:
                 os.read(self._woken, 4096)
             if self._errors in ready and not self._read_stderr():
                 poll.unregister(self._errors)
-            with self._lock:
-                # The clock is read first, so that a pause of this thread expires nothing.
-                now_ns = _now_ns()
-                received = self._read()
-                if received is None:
-                    self._end(*self._cause_of_exit())
-                elif received:
-                    heard_ns = _now_ns()
-                elif now_ns - heard_ns > self._silence_max_ns:
-                    self._process.kill()
-                    self._end("child_ended", "the child process conclave has stopped answering")
-                if now_ns >= self._valid_until_ns:
-                    self._lose_all("the session was not renewed in time")
-                while self.abandoned:
-                    self.release(self.abandoned.popleft())
-                self._write()
-                while self._readers:
-                    self._readers.pop()._set()
+            readers = [self._readers.popleft() for _ in range(len(self._readers))]
+            self._is_busy = True
+            try:
+                self._exchange()
+            except Exception as error:
+                self._end("child_ended", f"cannot talk to the child process conclave: {error!r}")
+            self._is_busy = False
+            for reader in readers:
+                reader._set()
             self._log_warnings()
+
+    def _exchange(self) -> None:
+        self._take_requests()
+        self._write()
+        # The clock is read first, so that a pause of this thread expires nothing.
+        now_ns = _now_ns()
+        received = self._read()
+        if received is None:
+            self._end(*self._cause_of_exit())
+        elif received:
+            self._heard_ns = _now_ns()
+        elif now_ns - self._heard_ns > self._silence_max_ns:
+            self._process.kill()
+            self._end("child_ended", "the child process conclave has stopped answering")
+        if now_ns >= self._valid_until_ns:
+            self._lose_all("the session was not renewed in time")
+        while self.abandoned:
+            self.release(self.abandoned.popleft())
+
+    def _take_requests(self) -> None:
+        with suppress(IndexError):
+            while True:
+                ticket, line = self._outbox.popleft()
+                self._unanswered[ticket.id] = ticket
+                self._unsent += line
+                if ticket.on_state:
+                    self._registrations[ticket.id] = ticket
+                if ticket.ends:
+                    for table in (self._unanswered, self._holds, self._registrations):
+                        table.pop(ticket.ends.id, None)
 
     def _log_warnings(self) -> None:
         while self._warnings:
@@ -333,13 +355,8 @@ class Child:
 
     def _write(self) -> None:
         with suppress(BlockingIOError):
-            while self._unsent and not self._ended:
-                line = self._unsent[0]
-                written = os.write(self._input, line)
-                if written < len(line):
-                    self._unsent[0] = line[written:]
-                else:
-                    self._unsent.popleft()
+            while self._unsent:
+                del self._unsent[: os.write(self._input, self._unsent)]
 
     def _handle(self, line: bytearray) -> None:
         if not self._has_greeted:
@@ -355,8 +372,7 @@ class Child:
                 self._registrations.pop(ticket.id, None)
             elif ticket.on_state:
                 ticket.on_state(message["state"])
-            ticket.answer = message
-            ticket.answered._set()
+            ticket.give_answer(message)
         elif event == "lost" and (ticket := self._holds.pop(message["of"], None)):
             self._lose(ticket, message["message"])
         elif event == "state" and (ticket := self._registrations.get(message["of"])):

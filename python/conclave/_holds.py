@@ -69,10 +69,12 @@ class Hold:
             raise Lost(self._ticket.loss or f"{self._ticket.subject} has been released")
 
     def heartbeat(self) -> None:
-        """Says that the holder still makes progress. It does not block. Raises as check()."""
+        """Says that the holder still makes progress. Raises as check(). Also for asyncio."""
         self.check()
         child = self._ticket.child
         child.send(child.ticket(), {"op": "heartbeat", "of": self._ticket.id})
+        # The caller may go on to C code that holds the GIL.
+        child.flush()
 
     def put(self, key: str, value: str | bytes) -> None:
         """Writes the key only if this is still held when the cluster carries the write out.
@@ -130,13 +132,12 @@ class Hold:
             raise
 
     def _send_release(self) -> Ticket | None:
+        ticket = self._ticket
         try:
-            if self._ticket.over:
-                return None
-        except BaseException:
-            self._ticket.child.release(self._ticket)
-            raise
-        return self._ticket.child.release(self._ticket)
+            ticket.child.catch_up()
+        finally:
+            release = None if ticket.is_released or ticket.loss else ticket.child.release(ticket)
+        return release
 
     def _finish_release(self, release: Ticket | None) -> None:
         ticket = self._ticket
@@ -191,7 +192,7 @@ class _Block(Generic[H]):
                 task.get_loop().call_soon_threadsafe(cancel)
 
         self.hold.lost._wakers.add(wake)
-        if self.hold.lost:
+        if self.hold.lost._is_set:
             self.hold.lost._set()
 
 

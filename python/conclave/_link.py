@@ -51,7 +51,7 @@ class Link:
 
     def child(self) -> Child:
         child = self._child
-        if child and child.is_usable():
+        if child and child.is_usable() and not self.is_closed:
             return child
         with fork_lock:
             if self.is_closed:

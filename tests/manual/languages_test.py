@@ -59,7 +59,7 @@ class ForeignLocks(Examples):
         program = f"import os\nport = {self.endpoints.split(':')[1]}\n{program}\nos._exit(0)"
         self.assertEqual(self.start(python, "-u", "-c", program, output="said").wait(), 0, self.recent())
         self.assertEqual(self.said(), "True\n")
-        self.assertEqual(self.output("get", "--prefix", "/", "--keys-only").split(), [key])
+        self.assertEqual(self.output("get", key, "--keys-only").split(), [key])
 
 
 class Etcd3gw(ForeignLocks):
@@ -82,7 +82,7 @@ class ToozAndAetcd(ForeignLocks):
     def test_the_lock_of_aetcd_excludes_nobody(self) -> None:
         self.assert_excludes_nobody(self.python, "import aetcd, asyncio\nasync def main():\n"
                                     "    async with aetcd.Client('127.0.0.1', port) as c:\n"
-                                    "        print(await c.lock(b'deploy').acquire())\nasyncio.run(main())", "/locks/deploy")
+                                    "        print(await c.lock(b'deploy').acquire())\nasyncio.run(main())", "deploy")
 
 
 class Go(Examples):

@@ -105,6 +105,11 @@ class BadDays(Counting):
         self.succeed(self.program("interrupts"))
         self.finish(rival)
 
+    def test_a_signal_handler_may_take_a_lock(self) -> None:
+        rival = self.rival()
+        self.succeed(self.program("lock_in_a_signal_handler"))
+        self.finish(rival)
+
     def test_the_lock_is_kept_while_the_holder_tidies_up_after_ctrl_c(self) -> None:
         holder, rival = self.holder_and_rival("until_ctrl_c")
         [child] = self.children(holder.pid)

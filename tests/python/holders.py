@@ -162,6 +162,27 @@ def interrupts():
             return
 
 
+def lock_in_a_signal_handler():
+    """The handler runs at each place of the package in turn."""
+    def handle(frame, event, argument):
+        nonlocal left
+        if event in ("call", "c_return") and frame.f_globals["__name__"].startswith("conclave"):
+            left -= 1
+            if left == 0:
+                count(1)
+
+    count(1)
+    for place in itertools.count(1):
+        left = place
+        sys.setprofile(handle)
+        with c.lock("other") as held:
+            held.heartbeat()
+        sys.setprofile(None)
+        if left > 0:
+            assert place > 50
+            return
+
+
 def until_ctrl_c():
     def wait_and_tidy_up():
         try:
