@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/base/overloaded.h"
+#include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/semaphore/semaphore.h"
@@ -22,11 +23,19 @@ Handler<From> converting(Handler<To> done) {
   };
 }
 
+// A program's user may not know which endpoints it has found in its environment.
+Error with_endpoints(Error error, const ClientOptions& client) {
+  if (!machine::is_transient(error.code)) return error;
+  const char* separator = " (endpoints: ";
+  for (const std::string& each : client.endpoints) {
+    error.message.append(std::exchange(separator, ",")).append(each);
+  }
+  error.message += ")";
+  return error;
+}
+
 Error silence_of(const ClientOptions& client) {
-  std::string endpoints;
-  for (const std::string& each : client.endpoints)
-    endpoints += (endpoints.empty() ? "" : ",") + each;
-  return {Errc::unavailable, "no answer from " + endpoints};
+  return with_endpoints({Errc::unavailable, "the cluster does not answer"}, client);
 }
 
 }  // namespace
@@ -143,7 +152,8 @@ void Holds::open_session() {
   const auto opened = [this](Result<Session> session) {
     is_opening_ = false;
     ++openings_;
-    open_error_ = session ? silence_of(calls_.options().client) : session.error();
+    const ClientOptions& client = calls_.options().client;
+    open_error_ = session ? silence_of(client) : with_endpoints(session.error(), client);
     if (session) session_ = std::make_shared<Session>(*std::move(session));
     waits_->wake();
   };
