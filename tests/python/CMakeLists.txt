@@ -1,11 +1,5 @@
 # `conclave pipe` and the Python package, with real processes.
-if(CONCLAVE_SANITIZE)
-  conclave_python_test(python_protocol processes protocol_test)
-  return()
-endif()
-add_executable(lock_counter lock_counter.cc)
-target_link_libraries(lock_counter PRIVATE conclave_warnings conclave_lock conclave_client)
-conclave_optimize_not(lock_counter)
+conclave_program(lock_counter SOURCES lock_counter.cc LINKS conclave_lock conclave_client)
 
 conclave_python_test(python_protocol processes protocol_test)
 conclave_python_test(python_package processes package_test.Package)
