@@ -56,3 +56,12 @@ if refused=$( (in_root /conclaved --no-such-flag) 2>&1) || ! grep -q no-such-fla
   echo "a wrong flag was answered with '$refused'" >&2
   exit 1
 fi
+
+# The wheel has the same programs, and pip accepts its tag. With an empty PATH, only its own can be found.
+wheel=$(packaging/wheel.sh | tail -n 1)
+python3 -m venv "$root/venv"
+"$root/venv/bin/pip" install -q --no-index "$wheel"
+PATH='' "$root/venv/bin/python" -c '
+import conclave.testing
+with conclave.testing.Server() as server, server.connect() as c, c.lock("deploy") as lock:
+    assert lock.held'
