@@ -94,6 +94,9 @@ struct InstanceFields {
   const std::string& id() const {
     return mark(marks::kId) != nullptr ? *mark(marks::kId) : instance.id;
   }
+  // Traefik tells the statuses of instances apart by this and id(). Applications on different
+  // machines often choose the same id.
+  std::string node_id() const { return mark(marks::kId) != nullptr ? instance.address : ""; }
   Json with_tagged_addresses(Json fields, const char* name) const {
     if (const auto* text = mark(marks::kTaggedAddresses)) fields[name] = tagged_addresses_in(*text);
     return fields;
@@ -159,7 +162,7 @@ Json checks_json(const InstanceFields& it) {
 }
 
 Json health_json(const InstanceFields& it) {
-  Json node = {{"ID", ""},
+  Json node = {{"ID", it.node_id()},
                {"Node", it.at.host},
                {"Address", it.at.host},
                {"Datacenter", it.datacenter},
@@ -174,7 +177,7 @@ Json health_json(const InstanceFields& it) {
 }
 
 Json catalog_json(const InstanceFields& it) {
-  return {{"ID", ""},
+  return {{"ID", it.node_id()},
           {"Node", it.at.host},
           {"Address", it.at.host},
           {"Datacenter", it.datacenter},

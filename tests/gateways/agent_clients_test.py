@@ -1,10 +1,12 @@
 """Consul's real clients register with `conclave catalog --agent`, and get requests through Traefik and Envoy."""
+import json
 import re
 import shutil
 import signal
 import sys
 import threading
 import time
+import urllib.request
 
 from envoy_rig import EnvoyRig
 from manual_gateways import HERE
@@ -22,7 +24,7 @@ class Clients(EnvoyRig):
                              "--spring.application.name=web", "--server.address=127.0.0.1", f"--server.port={port}",
                              f"--spring.cloud.consul.port={self.bridge_ports['8500']}", *(
                                  f"--spring.cloud.consul.discovery.{each}" for each in (
-                                     "hostname=127.0.0.1", "tags=traefik.enable=true", "health-check-interval=1s")))
+                                     "ip-address=127.0.0.1", "tags=traefik.enable=true", "health-check-interval=1s")))
         deadline = time.monotonic() + 300  # a loaded machine takes minutes
         while get(port, "/")[0] != 200:
             self.assertTrue(process.poll() is None and time.monotonic() < deadline, self.recent())
@@ -32,6 +34,28 @@ class Clients(EnvoyRig):
     def comes_to(self, names: set[str]) -> None:
         for port in self.gateways:
             self.until(f"requests on {port} go to {names}", lambda: {get(port, "/")[1] for _ in range(20)} == names)
+
+    def test_gateways_tell_apart_two_machines_that_use_one_id(self) -> None:
+        self.start_store(BIN / "conclaved")
+        agents = {"a": self.port(), "b": self.port()}
+
+        def put(name: str, path: str, body: object = None) -> None:
+            request = urllib.request.Request(f"http://127.0.0.1:{agents[name]}/v1/agent/service/{path}",
+                                             json.dumps(body).encode(), method="PUT")
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60).close()
+
+        for (name, agent_port), host in zip(agents.items(), ("127.0.0.1", "localhost")):
+            self.conclave("catalog", "--listen", f"127.0.0.1:{agent_port}", "--agent", name)
+            self.listening(agent_port)
+            port = self.port()
+            self.start(sys.executable, HERE / "backend.py", port, name)
+            put(name, "register", {"Name": "web", "Address": host, "Port": port, "Tags": ["traefik.enable=true"]})
+        self.gateways = [self.traefik_by_catalog(), self.generated()]
+        for name in agents:
+            self.comes_to(set(agents))
+            put(name, "maintenance/web?enable=true")
+            self.comes_to(set(agents) - {name})
+            put(name, "maintenance/web?enable=false")
 
     def test_applications_come_and_go(self) -> None:
         if not all(path.exists() for path in (JAR, GO, LIBRARIES)):
