@@ -64,7 +64,8 @@ class Probe {
   static Result<Probe> make(ProbeTarget target);
 
   // Blocks for `timeout` at most, the lookup of a host name included, and not beyond a stop
-  // request. Errors: io, with the reason as one printable line.
+  // request. Errors, with the reason as one printable line: unavailable: nobody takes the
+  // connection; io.
   Result<void> run(Duration timeout, const std::stop_token& stop = {}) const;
 
  private:

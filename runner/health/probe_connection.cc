@@ -107,6 +107,7 @@ Result<void> ProbeConnection::open(const ProbeTarget& target,
                                  : std::make_unique<Socket>(fd);
     done = connect(address, until);
     if (done) return context != nullptr ? shake_hands(target, ssl) : done;
+    done = Error{Errc::unavailable, done.error().message};
   }
   return done;
 }

@@ -116,7 +116,8 @@ Result<void> StateDirectory::write(const std::string& name, std::string_view byt
   Result<void> done = write_synced(fresh, bytes);
   // Whatever the umask is, a command that runs under sudo leaves a file that its runner can read.
   // The directory keeps others out.
-  if (done && ::chmod(fresh.c_str(), 0644) != 0) done = cannot_use(fresh, errno);
+  const mode_t mode = has_private_files_ ? 0600 : 0644;
+  if (done && ::chmod(fresh.c_str(), mode) != 0) done = cannot_use(fresh, errno);
   if (done) done = rename_over(fresh, path_of(name));
   if (done) return sync();
   ::unlink(fresh.c_str());

@@ -32,6 +32,8 @@ class StateDirectory final : public Disk, public PermitLock {
   // Made of the host name, /etc/machine-id and the directory's number. So neither a copy of the
   // disk nor a host that shares the directory has the same id.
   const std::string& machine_id() const { return machine_id_; }
+  // Only the owner may read the files that are written from now on.
+  void make_files_private() { has_private_files_ = true; }
 
   Result<bool> try_lock(const std::string& name) override;
   void unlock() override;
@@ -48,6 +50,7 @@ class StateDirectory final : public Disk, public PermitLock {
   std::filesystem::path path_;
   UniqueFd lock_{};
   std::string machine_id_{};
+  bool has_private_files_ = false;
 };
 
 }  // namespace conclave::runner

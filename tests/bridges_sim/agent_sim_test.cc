@@ -35,6 +35,7 @@ class AgentSimulation final : public Simulation, private catalog::AgentPorts {
 
  private:
   static constexpr Duration kTtl = 4s;
+  static constexpr Duration kCrashTime = 41s;  // for which the agent remembers a crash
 
   // What an application may expect of the agent.
   struct App {
@@ -44,6 +45,9 @@ class AgentSimulation final : public Simulation, private catalog::AgentPorts {
     std::optional<bool> passes = false;  // nullopt: a restarted agent has yet to probe it
     Instant reported_at{};
     bool may_be_unsaved = false;  // the disk has refused one of its changes
+    bool has_listened = false;    // since it has registered
+    std::optional<Instant> crashed_at{};
+    int boot = 0;  // in which its registration was saved
   };
   struct Announced {
     Instance instance;
@@ -87,7 +91,10 @@ class AgentSimulation final : public Simulation, private catalog::AgentPorts {
 
   void register_app(const std::string& id) {
     App app = apps_.contains(id) ? apps_.at(id) : App();
-    app.port = 80 + below(2);
+    const std::uint64_t former_port = std::exchange(app.port, 80 + below(2));
+    app.boot = disk_.is_full ? -1 : boots_;
+    app.has_listened = false;
+    app.crashed_at.reset();
     if (app.definition == 0 || world.chance(1, 2)) {
       app.definition = ++last_definition_;
       app.reported_at = world.now();
@@ -98,8 +105,15 @@ class AgentSimulation final : public Simulation, private catalog::AgentPorts {
                                                    std::to_string(app.port) + R"(,"Check":{)" +
                                                    check + std::to_string(app.definition) + "\"}}");
     count(status == 200 ? "registered" : "refused");
-    if (status == 200) apps_[id] = app;
     if (status != 200 && !disk_.is_full) fail("a registration is refused");
+    if (status != 200) return;
+    apps_[id] = app;
+    if (app.port == former_port) return;
+    const auto is_replaced = [&](const auto& other) {
+      const auto& crashed_at = other.second.crashed_at;
+      return other.second.port == app.port && crashed_at && world.now() < *crashed_at + kCrashTime;
+    };
+    if (std::erase_if(apps_, is_replaced) > 0) count("replaced");
   }
 
   void set_ttl_status(App& app, bool passes) const {
@@ -134,7 +148,12 @@ class AgentSimulation final : public Simulation, private catalog::AgentPorts {
             restored->second.checks.at(0).definition.status == catalog::CheckStatus::passing;
       }
       if (reboots) app.passes = false;
-      if (!has_ttl(id)) app.passes.reset();
+      if (has_ttl(id)) continue;
+      app.passes.reset();
+      app.has_listened = true;
+      // A later change, such as maintenance, may have shown the agent that the application lives.
+      const bool may_be_dead = app.boot != boots_ && restored->second.is_of_former_boot;
+      app.crashed_at = reboots || may_be_dead ? std::optional(world.now()) : std::nullopt;
     }
   }
 
@@ -180,9 +199,14 @@ class AgentSimulation final : public Simulation, private catalog::AgentPorts {
     world.after(world.between(1ms, 2s), [this, id, definition = target.port, process = process_] {
       if (process != process_) return;
       const bool passes = world.chance(3, 4);
-      agent_->on_probed(world.now(), id, passes ? Result<void>() : Error{Errc::io, "refused"});
+      const bool listens = passes || world.chance(1, 2);
+      const Error failure{listens ? Errc::io : Errc::unavailable, "it fails"};
+      agent_->on_probed(world.now(), id, passes ? Result<void>() : failure);
       const auto app = apps_.find(id.check_id.substr(id.check_id.find(':') + 1));
-      if (app != apps_.end() && app->second.definition == definition) app->second.passes = passes;
+      if (app == apps_.end() || app->second.definition != definition) return;
+      app->second.passes = passes;
+      if (listens) app->second.has_listened = true;
+      if (!listens && app->second.has_listened) app->second.crashed_at = world.now();
     });
   }
   void forget_probe(const catalog::ProbeId&) override {}
@@ -202,8 +226,9 @@ SimReport run_agent(std::uint64_t seed) {
 }
 
 TEST(AgentSimulation, HoldsUnderFaults) {
-  expect_no_violation(100, run_agent,
-                      {"registered", "refused", "up", "withdrawn", "killed", "rebooted"});
+  expect_no_violation(
+      100, run_agent,
+      {"registered", "refused", "up", "withdrawn", "killed", "rebooted", "replaced"});
 }
 
 TEST(AgentSimulation, FindsEachPlantedBug) {
@@ -214,6 +239,7 @@ TEST(AgentSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(catalog, trust_former_boot)},
                      {PLANTED_BUG(catalog, take_late_result)},
                      {PLANTED_BUG(catalog, keep_old_address)},
+                     {PLANTED_BUG(catalog, keep_predecessor)},
                      {PLANTED_BUG(catalog, skip_drain)}});
 }
 

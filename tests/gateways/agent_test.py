@@ -5,6 +5,7 @@ import json
 import re
 import shutil
 import signal
+import socket
 import threading
 import time
 from typing import Any
@@ -118,6 +119,33 @@ class Agent(Rig):
         self.start(*self.store.args)
         self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
         self.comes_to(a="up", b="up", c="draining")
+
+    def test_an_unreadable_file_costs_only_its_service(self) -> None:
+        agent = self.start_agent()
+        for name in "ab":
+            self.register(name)
+        agent.kill()
+        agent.wait()
+        first = self.folder / f"agent-{self.agent_port}/1.service.json"
+        self.assertEqual(first.stat().st_mode & 0o777, 0o600)
+        first.unlink()
+        first.mkdir()
+        self.start_agent()
+        self.assertEqual(list(self.read("agent/services")), ["b"])
+        self.assertIn(first.name, self.recent())
+
+    def test_a_crashed_application_gives_way_to_the_next_one_on_its_port(self) -> None:
+        self.start_agent()
+        port = self.port()
+        fields = {"Port": port, "Check": {"TCP": f"127.0.0.1:{port}", "Interval": "1s"}}
+        with socket.create_server(("127.0.0.1", port)):
+            self.register("a", **fields)
+            self.comes_to(a="up")
+        self.comes_to(a="down")
+        with socket.create_server(("127.0.0.1", port)):
+            self.register("admin", Name="admin", **fields)
+            self.comes_to()
+            self.assertEqual(list(self.read("agent/services")), ["admin"])
 
     def test_an_application_starts_while_the_cluster_is_unreachable(self) -> None:
         self.store.send_signal(signal.SIGSTOP)

@@ -17,6 +17,8 @@ constexpr std::string_view kFileSuffix = ".service.json";
 constexpr Duration kSavePause = std::chrono::seconds(5);
 // Between the first probes after a restart, so that they do not all need a thread at once.
 constexpr Duration kProbeSpacing = std::chrono::microseconds(500);
+// An application registers at most this long after it has begun to listen.
+constexpr Duration kRegistrationDelayMax = std::chrono::seconds(30);
 constexpr std::size_t kOutputBytesMax = 4096;
 constexpr std::size_t kReasonBytesMax = 256;
 
@@ -61,7 +63,10 @@ Result<void> Agent::start(Instant now) {
     const auto& [number, file] = *at;
     last_file_ = std::max(last_file_, number);
     const Result<std::optional<std::string>> text = disk_.read(file);
-    if (!text) return text.error();
+    if (!text) {
+      ports_.warn("a service is left out: " + text.error().message);
+      continue;
+    }
     Result<ServiceRecord> record = decode_record(text->value_or(""));
     if (record) {
       restore(now, file, *std::move(record));
@@ -83,10 +88,13 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
   }
   const bool has_rebooted =
       record.boot_id != config_.boot_id && !CONCLAVE_PLANTED(trust_former_boot);
+  service.is_of_former_boot = has_rebooted;
   for (CheckDefinition& definition : record.registration.checks) {
     if (definition.target || has_rebooted) definition.status = CheckStatus::critical;
     Check& check = service.checks.emplace_back(new_check(now, std::move(definition)));
     if (!check.definition.target) continue;
+    check.has_connected = true;
+    if (has_rebooted) check.vanished_at = now;
     check.is_known = CONCLAVE_PLANTED(announce_before_probe);
     check.due += kProbeSpacing * static_cast<Duration::rep>(last_probe_);
   }
@@ -131,11 +139,42 @@ Result<Agent::Change> Agent::register_service(Instant now, ServiceRegistration r
     });
   }
   for (CheckDefinition& check : registration.checks) put_check(now, service, std::move(check));
-  const bool lacks_port = service.definition.port == 0 && old == services_.end();
+  for (Check& check : service.checks) {
+    // A restarted application gets its whole DeregisterCriticalServiceAfter again.
+    check.critical_since = now;
+    check.has_connected = false;
+    check.vanished_at.reset();
+  }
+  const bool has_port = service.definition.port != 0;
+  const bool is_new = old == services_.end() || address_of(old->second) != address_of(service);
   const std::string id = service.definition.id;
   Result<Change> change = accept(now, std::move(service));
-  if (change && lacks_port) ports_.warn(id + " has no Port, so the registry does not list it");
+  if (!change || !is_new) return change;
+  if (!has_port) {
+    ports_.warn(id + " has no Port, so the registry does not list it");
+  } else if (!CONCLAVE_PLANTED(keep_predecessor)) {
+    deregister_predecessors(now, services_.at(id));
+  }
   return change;
+}
+
+void Agent::deregister_predecessors(Instant now, const Service& newcomer) {
+  const std::string address = address_of(newcomer);
+  const auto has_vanished = [now](const Check& check) {
+    const Duration next_probe = check.definition.period + check.definition.timeout;
+    return check.vanished_at && now < *check.vanished_at + next_probe + kRegistrationDelayMax;
+  };
+  std::vector<std::string> gone;
+  for (const auto& [id, service] : services_) {
+    if (std::ranges::any_of(service.checks, has_vanished) && address_of(service) == address) {
+      gone.push_back(id);
+    }
+  }
+  for (const std::string& id : gone) {
+    ports_.warn(id + " is deregistered, because it has stopped and " + newcomer.definition.id +
+                " has its address now");
+    static_cast<void>(deregister_service(now, id));
+  }
 }
 
 Result<Agent::Change> Agent::register_check(Instant now, CheckRegistration registration) {
@@ -183,7 +222,7 @@ Result<void> Agent::validate(const Service& service) const {
   instance.metadata[marks::kMaintenance] = std::string(kReasonBytesMax, ' ');
   instance.metadata[marks::kWarning] = "true";
   const Result<HostPort> at = parse_host_port(instance.address);
-  if (!at) return wrong_field("Address", at.error().message);
+  if (!at) return wrong_field("Address", "must be an IP address or a host name, without a port");
   if (is_wildcard_host(at->host)) return wrong_field("Address", "clients cannot reach " + at->host);
   if (const Result<void> good = session::check_part("with the address, it", instance.id); !good) {
     return wrong_field("ID", good.error().message);
@@ -204,6 +243,7 @@ Result<Agent::Change> Agent::accept(Instant now, Service service) {
   if (old == services_.end()) service.file = std::to_string(++last_file_).append(kFileSuffix);
   // Some clients register again every few seconds.
   const std::string record = record_of(service);
+  const bool names_former_boot = std::exchange(service.is_of_former_boot, false);
   if (old == services_.end() || record != record_of(old->second) ||
       unsaved_.contains(service.file)) {
     const Result<void> written = disk_.write(service.file, record);
@@ -212,6 +252,9 @@ Result<Agent::Change> Agent::accept(Instant now, Service service) {
       static_cast<void>(save(now, service.file, id));
       return written.error();
     }
+  } else if (names_former_boot) {
+    // The file has all else, so a full disk need not keep the application from starting.
+    static_cast<void>(save(now, service.file, id));
   }
   return install(now, std::move(service));
 }
@@ -328,6 +371,11 @@ void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result
     return;
   }
   schedule(*check, now + check->definition.period);
+  if (result || result.error().code != Errc::unavailable) {
+    check->has_connected = true;
+  } else if (check->has_connected) {
+    check->vanished_at = now;
+  }
   check->count.add(result.has_value());
   const auto agreeing = result ? HealthCount::State::healthy : HealthCount::State::ill;
   if (check->count.state() == agreeing || !check->is_known) {
@@ -371,11 +419,16 @@ Instant Agent::timer() const {
   return std::min({due_.empty() ? Instant::max() : due_.begin()->first, withdraws_at_, saves_at_});
 }
 
-Instance Agent::instance_of(const Service& service) const {
+std::string Agent::address_of(const Service& service) {
   const ServiceDefinition& definition = service.definition;
   std::string host = definition.address.empty() ? service.host : definition.address;
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  const std::string address = Url{"", host, definition.port}.address();
+  return Url{"", host, definition.port}.address();
+}
+
+Instance Agent::instance_of(const Service& service) const {
+  const ServiceDefinition& definition = service.definition;
+  const std::string address = address_of(service);
   Instance instance{.service = definition.name,
                     .id = definition.id + "@" + address,
                     .address = address,

@@ -64,6 +64,10 @@ struct AgentConfig {
 // former process stands, so a restart changes nothing for the gateways. A TTL check gets a whole
 // TTL again, because the application could not report meanwhile; after a reboot it is critical.
 //
+// An application that crashes does not deregister, and its checks would pass again when another one
+// listens on its port. So a service that comes to an address deregisters those at that address
+// whose checks have lately found nobody listening, or whose machine has just rebooted.
+//
 // Pure. Not thread-safe. The disk and the ports must outlive it.
 class Agent {
  public:
@@ -74,7 +78,10 @@ class Agent {
     HealthCount count{1, 1};
     bool is_known = true;  // false: its first probe after a restart has not ended
     Instant critical_since{};
-    Instant due = Instant::max();  // the next probe, or the end of the TTL
+    // These two count from the service's last registration, which proves that it was alive.
+    bool has_connected = false;
+    std::optional<Instant> vanished_at{};  // its latest probe that could no longer connect
+    Instant due = Instant::max();          // the next probe, or the end of the TTL
   };
   struct Service {
     ServiceDefinition definition{};
@@ -83,6 +90,7 @@ class Agent {
     std::string file{};
     std::string host{};  // stands for an empty address
     bool was_up = false;
+    bool is_of_former_boot = false;  // it has not registered since the machine has started
     std::optional<Instance> announced{};
   };
   // The instance as it now is, if the call has changed it.
@@ -91,7 +99,7 @@ class Agent {
   Agent(AgentConfig config, runner::Disk& disk, AgentPorts& ports)
       : config_(std::move(config)), disk_(disk), ports_(ports) {}
 
-  // Reads the files. One that is damaged is reported and left alone. Errors: io.
+  // Reads the files. One that is damaged or unreadable is reported and left alone. Errors: io.
   Result<void> start(Instant now);
 
   // Errors of these two, after which nothing has changed: invalid_argument, with the name of the
@@ -130,7 +138,9 @@ class Agent {
   void schedule(Check& check, Instant due);
   Change set_status(Instant now, Service& service, Check& check, const CheckUpdate& update);
   void deregister_if_overdue(Instant now, const Service& service, const Check& check);
+  void deregister_predecessors(Instant now, const Service& newcomer);
 
+  static std::string address_of(const Service& service);
   Instance instance_of(const Service& service) const;
   Change publish(Instant now, Service& service);
   Change retire(Instant now, Instance instance);

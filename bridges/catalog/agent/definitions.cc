@@ -7,6 +7,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "conclave/base/text/base64.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/catalog/query.h"
@@ -177,11 +178,30 @@ void read_request(FieldReader& fields, ProbeTarget& target) {
   }
 }
 
+// Removes "USER:PASSWORD@" from the URL, and returns the header that stands for it.
+std::optional<std::string> take_login(std::string& url) {
+  const std::size_t scheme_end = url.find("://");
+  if (scheme_end == std::string::npos) return std::nullopt;
+  const std::size_t begin = scheme_end + 3;
+  const std::string authority = url.substr(begin, url.find_first_of("/?#", begin) - begin);
+  const std::size_t at = authority.rfind('@');
+  // A login has the same escapes as a path.
+  http::Request decoded;
+  if (at == std::string::npos || !http::read_target("/" + authority.substr(0, at), decoded)) {
+    return std::nullopt;
+  }
+  url.erase(begin, at + 1);
+  std::string login = decoded.path.substr(1);
+  if (login.find(':') == std::string::npos) login += ':';
+  return "Authorization: Basic " + base64(login);
+}
+
 // Sets `type`, and `target` unless the check has a TTL.
 void read_target(FieldReader& fields, CheckDefinition& check) {
   const std::string grpc_scheme = fields.flag("GRPCUseTLS") ? "grpcs://" : "grpc://";
   const bool tcp_has_tls = fields.flag("TCPUseTLS");
   ProbeTarget target;
+  std::optional<std::string> login;
   for (const auto& [field, scheme] : {std::pair<std::string, std::string>("HTTP", ""),
                                       {"TCP", "tcp://"},
                                       {"GRPC", grpc_scheme}}) {
@@ -190,6 +210,7 @@ void read_target(FieldReader& fields, CheckDefinition& check) {
     if (!check.type.empty()) fields.refuse(field, "a check has one of HTTP, TCP, GRPC and TTL");
     check.type = lower_cased(field);
     if (address.starts_with(':')) address.insert(0, "localhost");
+    if (scheme.empty()) login = take_login(address);
     Result<ProbeTarget> parsed = ProbeTarget::parse(scheme + address);
     if (scheme.empty() && !lower_cased(address).starts_with("http")) {
       fields.refuse(field, "must begin with http:// or https://");
@@ -201,6 +222,10 @@ void read_target(FieldReader& fields, CheckDefinition& check) {
   target.trusts_any = fields.flag("TLSSkipVerify");
   target.server_name = fields.text("TLSServerName");
   read_request(fields, target);
+  const auto is_login = [](const auto& header) { return header.first == "authorization"; };
+  if (login && std::ranges::none_of(target.headers, is_login)) {
+    static_cast<void>(target.add_header(*login));
+  }
   if (check.type != "ttl" && !check.type.empty()) check.target = std::move(target);
 }
 

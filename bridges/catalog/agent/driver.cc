@@ -92,18 +92,19 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
  private:
   void run(const std::stop_token& stop) {
     for (Instant review_at{}; !stop.stop_requested();) {
-      const Instant now = BootClock::now();
-      agent_.on_timer(now);
-      if (now >= review_at) {
-        review();
-        review_at = now + kReviewInterval;
-      }
       std::unique_lock lock(mutex_);
       has_task_.wait_for(lock, stop, std::min(agent_.timer(), review_at) - BootClock::now(),
                          [this] { return !tasks_.empty(); });
       const auto tasks = std::exchange(tasks_, {});
+      // A slow disk can hold the tasks up. No TTL may run out while its heartbeat is queued.
+      const Instant taken_at = BootClock::now();
       lock.unlock();
       for (const auto& task : tasks) task(agent_, BootClock::now());
+      agent_.on_timer(taken_at);
+      if (taken_at >= review_at) {
+        review();
+        review_at = taken_at + kReviewInterval;
+      }
     }
   }
 
@@ -115,7 +116,8 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
       const registry::RegistrationStatus standing = registration->standing();
       if (standing.state == RegistrationState::registered) continue;
       ++unpublished;
-      if (standing.problem && !machine::is_transient(standing.problem->code)) {
+      if (standing.problem && !machine::is_transient(standing.problem->code) &&
+          standing.problem->code != Errc::session_lost) {
         problem = "the store refuses " + name.first + "/" + name.second + ": " +
                   standing.problem->message;
       }
@@ -200,6 +202,8 @@ Result<std::unique_ptr<AgentDriver>> AgentDriver::start(Store& store, const Agen
   if (!session) return session.error();
   Result<runner::StateDirectory> directory = runner::StateDirectory::open(options.directory);
   if (!directory) return directory.error();
+  // The headers of a check may have a password.
+  directory->make_files_private();
   const Result<bool> is_locked = directory->try_lock("agent");
   if (!is_locked) return is_locked.error();
   if (!*is_locked) return Error{Errc::io, "another agent uses " + options.directory.string()};

@@ -22,6 +22,8 @@ struct PlantedBugs {
   bool keep_old_address = false;
   // A deregistered service is withdrawn without a drain.
   bool skip_drain = false;
+  // An application that has crashed stays registered when another one gets its address.
+  bool keep_predecessor = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

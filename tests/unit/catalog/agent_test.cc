@@ -120,6 +120,15 @@ TEST_F(AgentTest, ABadRequestNamesItsFieldAndChangesNothing) {
   EXPECT_EQ(std::pair(disk_.files, instances_), before);
 }
 
+TEST_F(AgentTest, SendsTheLoginOfAUrlAsAHeader) {
+  EXPECT_EQ(enroll(R"("Check":{"HTTP":"http://u:p%40s@localhost:81/a@b","Interval":"1s"})"), "200");
+  pass(1s);
+  const ProbeTarget& target = probes_.at(0).second;
+  EXPECT_EQ(target.authority() + target.path, "localhost:81/a@b");
+  EXPECT_THAT(target.headers,
+              ::testing::ElementsAre(::testing::Pair("authorization", "Basic dTpwQHM=")));
+}
+
 TEST_F(AgentTest, HasLimits) {
   const std::string two_checks = R"("Checks":[{"TTL":"1s"},{"TTL":"1s"}])";
   EXPECT_EQ(enroll(two_checks), "200");
@@ -170,6 +179,35 @@ TEST_F(AgentTest, ATtlThatStaysExpiredDeregisters) {
   EXPECT_EQ(web().status, InstanceStatus::down);
   pass(1s);
   EXPECT_EQ(ask("GET", "services"), "200 {}");
+}
+
+TEST_F(AgentTest, AnApplicationThatRegistersAgainGetsItsWholeTimeToRecover) {
+  const std::string check = R"("Check":{"TTL":"10s","DeregisterCriticalServiceAfter":"1m"})";
+  enroll(check);
+  pass(59s);
+  enroll(check);
+  pass(59s);
+  EXPECT_EQ(ask("PUT", "check/pass/service:web"), "200");
+}
+
+TEST_F(AgentTest, ANewcomerReplacesOnlyAnApplicationThatHasStoppedListening) {
+  const Error refused{Errc::unavailable, "refused"};
+  const Error unhealthy{Errc::io, "it answers 503"};
+  const auto stays_after = [this](const std::vector<Result<void>>& results) {
+    enroll(R"("Check":{"TCP":":80","Interval":"10s"})");
+    for (const Result<void>& result : results) {
+      pass(10s);
+      agent_.value().on_probed(now_, probes_.back().first, result);
+    }
+    EXPECT_EQ(ask("PUT", "service/register", R"({"Name":"admin","Port":80})"), "200");
+    ask("PUT", "service/deregister/admin");
+    return agent_.value().services().contains("web");
+  };
+  EXPECT_TRUE(stays_after({refused})) << "it is still starting";
+  EXPECT_TRUE(stays_after({{}, unhealthy}));
+  EXPECT_TRUE(stays_after({{}, refused, {}, {}, {}, {}, {}})) << "it has long been back";
+  EXPECT_FALSE(stays_after({{}, refused}));
+  EXPECT_FALSE(stays_after({{}, refused, {}})) << "the newcomer has answered that probe";
 }
 
 TEST_F(AgentTest, ARestartLeavesADamagedFileAloneAndKeepsTheOthers) {
