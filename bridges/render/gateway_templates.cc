@@ -72,6 +72,7 @@ backend {{label}}
 )";
 
 // Caddy before 2.7, as in Debian 12, knows no weights. So an address is listed several times.
+// A time limit for answers would end long requests that work today, so the user has to choose it.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
 {{#services}}
@@ -81,23 +82,25 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
       to {{address}}
 {{/shares}}
       lb_policy random
-      lb_try_duration 2s
-      fail_duration 2s{{#set.timeout}}
-      lb_retries 20
+      lb_try_duration 5s
+      fail_duration 2s
       transport http {
         dial_timeout 1s
-        response_header_timeout {{set.timeout}}
-        keepalive 1s
-      }{{/set.timeout}}
+        keepalive 1s{{#set.timeout}}
+        response_header_timeout {{set.timeout}}{{/set.timeout}}
+      }
     }
   }
 {{/services}}
 }
 )";
 
+// nginx before 1.15.3 refuses keepalive_timeout in an upstream. A time-out for connecting would
+// clash with one that the user has set, so these three templates can only advise it.
 constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Use in a location:
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;
+#   proxy_connect_timeout 1s;
 {{#services}}
 upstream {{caseless_label}} {
 {{#available}}
@@ -113,6 +116,9 @@ upstream {{caseless_label}} {
 
 constexpr std::string_view kHaproxyBackends = R"(# Written by conclave render. Use in a frontend:
 #   default_backend NAME
+# To get past a dead machine, have in the defaults:
+#   timeout connect 1s
+#   option redispatch 1
 {{#services}}
 
 backend {{label}}
@@ -126,6 +132,12 @@ backend {{label}}
 constexpr std::string_view kCaddyUpstreams =
     R"(# Written by conclave render. Use in a reverse_proxy:
 #   import upstreams-NAME
+#   lb_retries 20
+#   transport http {
+#     dial_timeout 1s
+#     response_header_timeout 60s
+#     keepalive 1s
+#   }
 {{#services}}
 (upstreams-{{label}}) {
 {{#shares}}

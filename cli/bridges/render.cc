@@ -205,7 +205,7 @@ std::span<const Verb> render_verbs() {
        .summary = "keep a configuration file up to date with services or keys",
        .details = details,
        .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
-                  "    --service web --exec ./reload\n"
+                  "    --service web --set idle=1s --exec ./reload\n"
                   "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
                   "  conclave render nginx --show",
        .flags = kRenderFlags,

@@ -110,6 +110,13 @@ class ManualGateways(Rig):
         self.bridge("render caddy-upstreams", "render.md")
         return port
 
+    def caddy_by_whole_file(self) -> int:
+        port = self.port()
+        self.do("render", "caddy", "whole", "--set", f"port={port}", "--once")
+        (self.folder / "Caddyfile").write_text("{\nadmin off\ndefault_bind 127.0.0.1\n}\nimport whole\n")
+        self.start(CONDA / "caddy", "run", "--config", "Caddyfile")
+        return self.listening(port)
+
     def traefik_by_catalog(self) -> int:
         self.bridge("catalog")
         self.configure("retry.yml")

@@ -33,7 +33,7 @@ class Silent(EnvoyRig):
     def listener(self, backlog: int) -> socket.socket:
         return self.enterContext(socket.create_server(("127.0.0.1", self.port()), backlog=backlog))
 
-    def check_unanswered_connections(self, rows: tuple[str, ...]) -> None:
+    def check_unanswered_connections(self, rows: tuple[str, ...], path: str = "/") -> None:
         """The kernel drops connection requests to a full backlog, as a router does for a dead machine."""
         self.start_store(BIN / "conclaved")
         dead = self.listener(backlog=0)
@@ -42,9 +42,9 @@ class Silent(EnvoyRig):
         self.announce("dead", dead.getsockname()[1])
         for row in rows:
             port = getattr(self, row)()
-            self.until(row, lambda: get(port, "/")[1] == "a")
+            self.until(row, lambda: get(port, path)[1] == "a")
             with self.subTest(row=row), concurrent.futures.ThreadPoolExecutor(4) as threads:
-                self.assertEqual(list(threads.map(lambda _: get(port, "/", "POST")[1], range(8))), ["a"] * 8)
+                self.assertEqual(list(threads.map(lambda _: get(port, path, "POST")[1], range(8))), ["a"] * 8)
 
     def check_idle_connections(self, rows: tuple[str, ...]) -> None:
         """The backend closes a connection just when a request arrives after a pause of 4 s."""
@@ -120,6 +120,9 @@ class Short(Silent):
 class Long(Silent):
     def test_unanswered_connections(self) -> None:
         self.check_unanswered_connections(DEBIAN_ROWS + LONG_ROWS)
+
+    def test_unanswered_connections_with_a_whole_caddyfile(self) -> None:
+        self.check_unanswered_connections(("caddy_by_whole_file",), "/web/")
 
     def test_idle_connections(self) -> None:
         self.check_idle_connections(DEBIAN_ROWS + LONG_ROWS)

@@ -5,6 +5,16 @@ import unittest
 from rig import BIN
 from transcripts import is_same_line, replay
 
+# Wrong results of earlier releases: for a command, each line that has changed, with the lines that stand in its place.
+CORRECTED = {
+    # Caddy gave up its retries before its first connection to a dead machine had timed out.
+    "conclave render caddy Caddyfile --once && cat Caddyfile | tail -n +2": {
+        "      lb_try_duration 2s": ["      lb_try_duration 5s"],
+        "      fail_duration 2s": ["      fail_duration 2s", "      transport http {", "        dial_timeout 1s",
+                                   "        keepalive 1s", "      }"],
+    },
+}
+
 
 class Transcripts(unittest.TestCase):
     def expect_recorded_answers(self, name: str) -> None:
@@ -13,8 +23,10 @@ class Transcripts(unittest.TestCase):
         for file in files:
             for step, output, errors in replay(BIN, file):
                 with self.subTest(release=file.parent.name, command=step.command):
-                    if len(output) != len(step.output) or not all(map(is_same_line, step.output, output)):
-                        self.assertEqual(output, step.output, errors)
+                    corrected = CORRECTED.get(step.command, {})
+                    expected = [line for recorded in step.output for line in corrected.get(recorded, [recorded])]
+                    if len(output) != len(expected) or not all(map(is_same_line, expected, output)):
+                        self.assertEqual(output, expected, errors)
 
     def test_command_lines(self) -> None:
         self.expect_recorded_answers("commands.txt")
