@@ -22,6 +22,8 @@ constexpr Duration kPausePerCost = std::chrono::microseconds(1);
 // learn of a drain within the drain time.
 constexpr Duration kGatewayProbeInterval = std::chrono::seconds(1);
 constexpr Duration kOtherServicesInterval = std::chrono::seconds(2);
+// After an outage all gateways read the whole registry, so a large one is read less often.
+constexpr Duration kPausePerOtherKey = std::chrono::microseconds(100);
 
 machine::FollowOptions range_of(const DirectoryConfig& config,
                                 const std::optional<DirectoryCopy>& copy) {
@@ -103,7 +105,11 @@ void DirectoryMachine::on_txn(Instant now, std::uint64_t, const Result<TxnResult
   // The user may have the right to read its own service only.
   const bool is_refused = !answer && !machine::is_transient(answer.error().code);
   reads_others_at_ = now + (is_refused ? config_.keep.keep_for : kOtherServicesInterval);
-  if (answer) state_.yield_to(answer->revision, std::get<GetResult>(answer->results.at(0)).kvs);
+  if (answer) {
+    const std::vector<KeyValue>& kvs = std::get<GetResult>(answer->results.at(0)).kvs;
+    reads_others_at_ += kPausePerOtherKey * std::ssize(kvs);
+    state_.yield_to(answer->revision, kvs);
+  }
   take_updates(now);
 }
 
