@@ -104,6 +104,8 @@ def upgrade_conclave(site, act):
             host.restart("elect")
     for host in site.web.bridges:
         host.restart("bridge")
+    for host in site.web.servers if site.web.has_agents else ():
+        host.restart("agent")
 
 
 @event(Kind.ROUTINE, "web webs", Effect.DRAINS, lane="web")
@@ -130,6 +132,14 @@ def take_out(site, act):
         act.hold()
         mark.unlink()
     site.operator.insist(f"override --host {act.host.address} --clear")
+
+
+@event(Kind.ROUTINE, "webs web", lane="web", weight=2, registration="agent")
+def kill_agent(site, act):
+    """It counts as routine, because gateways must notice nothing of an agent that is soon back."""
+    for host in act.hosts:
+        send(host.main_process("agent"), signal.SIGKILL)
+    time.sleep(site.ttl_s)
 
 
 def finish_rollout(site) -> None:
@@ -197,7 +207,7 @@ def reboot(site, act):
 def reschedule(site, act):
     """Containers die. Their addresses go to another service at once, and they come back under new ones."""
     for host in act.hosts:
-        send(site.conclave_of(host), signal.SIGKILL)
+        send(host.main_process("web"), signal.SIGKILL)
         host.stop("web")
         site.web.give_address_away(host)
     act.hold()

@@ -12,6 +12,7 @@ SETTINGS = {
         "database": ("postgresql", "redis"),
         "gateway": ("nginx", "haproxy", "envoy"),
         "keep-alive": ("long", "short", "off"),
+        "registration": ("wrapper", "agent"),
         "ids": ("lasting", "new-at-each-start"),
         "upgrade": ("restart", "reboot"),
         "upgrade-script": ("plain", "steps-down"),
@@ -36,7 +37,8 @@ SETTINGS = {
     },
 }
 # A value is picked only for a release whose manual has these words.
-OFFERED_BY = {("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
+OFFERED_BY = {("registration", "agent"): "catalog --agent",
+              ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.

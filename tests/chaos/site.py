@@ -97,7 +97,8 @@ class Site:
             if host in self.database.hosts:
                 rights += grants(host.name, "--register", NAME=name, SERVICE=name)
             elif host in self.web.servers:
-                rights += "".join(grants(host.name, "`register SERVICE`", SERVICE=service) for service in ("web", "admin"))
+                command = "`catalog --agent`" if self.web.has_agents else "`register SERVICE`"
+                rights += "".join(grants(host.name, command, SERVICE=service) for service in ("web", "admin"))
             elif host in self.web.bridges:
                 rights += grants(host.name, "to report [missing")
             self.cluster.add_user(host, rights, "host")
@@ -176,7 +177,7 @@ class Site:
         return host.processes(self.database.program, "serve", "conclaved", "etcd")
 
     def conclave_of(self, host: Host) -> list[int]:
-        return host.main_process("elect") + host.main_process("web")
+        return host.main_process("elect") + host.main_process("agent" if self.web.has_agents else "web")
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:

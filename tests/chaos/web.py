@@ -1,4 +1,4 @@
-"""Web servers under `conclave register`, and a gateway with its bridges, from the manual's files and commands."""
+"""Web servers under `conclave register` or an agent, and a gateway with its bridges, from the manual's files and commands."""
 import pathlib
 import re
 
@@ -20,6 +20,7 @@ class Web:
         self.idle_s = IDLE_S[settings["keep-alive"]]
         if self.idle_s and manual.says("closes it sooner than 2 s"):
             self.idle_s = max(2, self.idle_s)
+        self.has_agents = settings["registration"] == "agent"
         self.ports = {server: PORT for server in servers}
         # Only Envoy's page advises several bridges. The others belong on the gateway's machine.
         self.bridges = [gateway, spare] if settings["gateway"] == "envoy" else [gateway]
@@ -29,11 +30,18 @@ class Web:
     def unit(self, host: Host, service: str, port: int) -> Unit:
         address = f"{host.address}:{port}"
         # A container gets a new name whenever it starts.
-        name = "" if self.settings["ids"] == "lasting" else f"--id {host.name}-$SRANDOM"
+        new_id = "" if self.settings["ids"] == "lasting" else f"{host.name}-$SRANDOM"
+        if self.has_agents:
+            # As Consul allows, all machines use the same lasting id.
+            return Unit(f"exec serve {service} {port} {self.idle_s} {new_id or (service if service == 'web' else f'{service}-{port}')}")
+        name = new_id and f"--id {new_id}"
         return Unit(f"exec conclave register {service} {address} {name} --check http://{address}/health --ttl {self.ttl_s} "
                     f"--drain {self.drain_s} -- serve {service} {port} {self.idle_s}")
 
     def set_up_server(self, host: Host) -> None:
+        if self.has_agents:
+            line = self.manual.command("agent.md", "conclave catalog").replace("--drain 3s", f"--drain {self.drain_s}s")
+            host.enable("agent", Unit(f"exec {line} --ttl {self.ttl_s}"))
         host.enable("web", self.unit(host, "web", PORT))
 
     def give_address_away(self, host: Host) -> None:
