@@ -48,6 +48,17 @@ InstanceOverride added_to(const KeyValue& kv, InstanceOverride decided) {
   return decided;
 }
 
+// What the owner of a layer has noted on it, which has to survive a change of that layer.
+std::string owners_notes(const KeyValue& kv) {
+  constexpr std::string_view kOwnFields[] = {"status", "weight", "reason",
+                                             "host",   "before", "owner"};
+  Fields notes;
+  for (auto& [name, value] : fields_of(kv.value).value_or(Fields()).below("")) {
+    if (std::ranges::count(kOwnFields, name) == 0) notes.set(name, std::move(value));
+  }
+  return notes.encode();
+}
+
 std::string encode_marked(const InstanceOverride& decided, const HostMark& mark) {
   Fields fields;
   fields.set("host", mark.host);
@@ -187,7 +198,7 @@ std::string with_decision(const KeyValue& kv, const InstanceOverride& decided) {
   if (mark.host.empty() || decided.status) return encode(added_to(kv, decided));
   // A new weight is to outlast the machine's drain, and must not make that permanent.
   mark.before = with_decision({.value = mark.before}, decided);
-  return encode_marked(added_to(kv, decided), mark);
+  return encode_marked(added_to(kv, decided), mark) + owners_notes(kv);
 }
 
 std::string with_host_decision(const KeyValue& kv, const std::string& host,
@@ -207,7 +218,7 @@ std::string without_host_decision(const KeyValue& kv, const std::string& host,
   std::string below = without_host_decision({.value = mark.before}, host, owner);
   if (below == mark.before) return kv.value;
   mark.before = std::move(below);
-  return encode_marked(*top, mark);
+  return encode_marked(*top, mark) + owners_notes(kv);
 }
 
 Txn replace_override(const KeyValue& kv, const std::string& value) {

@@ -158,6 +158,22 @@ TEST_F(NewInstanceIds, AfterARebootTheOldEntryMayOutlastTheNextDrain) {
   EXPECT_EQ(overrides(), Names{});
 }
 
+TEST_F(NewInstanceIds, AnInstanceStaysNewWhenOthersChangeItsOverride) {
+  const rollout::Drain other{.host = "here", .rollout = "other", .id = "a"};
+  const std::string key = "+svc/web/2/override";
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  announce("web/2");
+  put(key, rollout::with_drain({}, other));
+  ASSERT_TRUE(begin(Goal::drain, true));
+  put(key, rollout::without_drain(*store_.find(key), other));
+  put(key, registry::with_decision(*store_.find(key), {.weight = 5}));
+  EXPECT_TRUE(begin(Goal::put_back));
+  EXPECT_EQ(overrides(), Names{"web/2"});
+  EXPECT_EQ(store_.find(key)->value, "weight=5\n");
+}
+
 TEST_F(NewInstanceIds, ARetryWaitsForWhatTheMachineHasNow) {
   announce("web/1");
   ASSERT_TRUE(begin(Goal::drain));
