@@ -335,7 +335,7 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a member that is unreachable, cut off, stalled or nearly full\n"
     "  - endpoints that are in different clusters\n"
     "  - an alarm, or a member's certificate that expires soon\n"
-    "  - an election without a leader\n"
+    "  - an election without a leader, or with fewer current copies than --copies\n"
     "  - a candidate that is unhealthy, out of sync, or has data and is not running\n"
     "  - a frozen semaphore\n"
     "  - a rollout that failures have stopped, or that --keep-up blocks\n"

@@ -147,6 +147,15 @@ void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& sta
   }
 }
 
+// The leader, and the candidates that replicate it. Right after a promotion it has none of those,
+// although they could take over from it.
+std::int64_t count_current_copies(const ElectionStatus& status) {
+  return std::ssize(running_with(status, [&status](const CandidateStatus& one) {
+    return is_acting(status, one) || (one.in_sync && !one.follow_runs && !one.follow_fails &&
+                                      reason_of(one) != election::Reason::unhealthy);
+  }));
+}
+
 void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
   const std::string flag = "--copies " + std::to_string(status.copies);
@@ -159,6 +168,12 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     out.problem("ignores_copies",
                 "may lose acknowledged writes: " + subject_and(others, "campaigns", "campaign") +
                     " without " + flag + ", or with an earlier release or another client");
+  }
+  if (const std::int64_t current = count_current_copies(status);
+      status.leader_acts && current < status.copies) {
+    out.problem("too_few_copies", "may accept no write: it has " + flag + ", but only " +
+                                      std::to_string(current) +
+                                      (current == 1 ? " copy is" : " copies are") + " current");
   }
   if (!status.lacks_successor) return;
   std::string text = "would have no leader if " + status.candidates.front().contender.value +

@@ -82,6 +82,20 @@ class OnConclaved(Candidates):
         self.serves("db-replica", B)
         self.do("elect", "db", "--forget", A)
 
+    def test_under_copies_a_new_leader_without_a_replica_is_a_problem(self) -> None:
+        flags = ("--copies", 2, "--on-detach", "sh hook detach")
+        self.replica(A, 1000, *flags)
+        self.choose_first_leader()
+        self.replica(B, 1000, *flags)
+        self.replica(C, 1000, *flags)
+        self.serves("db-replica", B, C)
+        for value in (A, C):
+            self.touch(f"{value}.follow.hangs")
+        self.do("elect", "db", "--hand-over", B)
+        self.finding("too_few_copies", "it has --copies 2, but only 1 copy is current")
+        self.remove(f"{C}.follow.hangs")
+        self.until("a second copy", lambda: all(one["kind"] != "too_few_copies" for one in self.shown("status")["attention"]))
+
     def test_a_pause_does_not_end_in_the_loss_of_data(self) -> None:
         def stand(value: str, position: int) -> Process:
             self.at(value, position)
