@@ -44,6 +44,7 @@ using HostCells = std::vector<std::string>;
 struct HostsLayout {
   std::string_view separators = kListSeparators;
   HostCells header{};
+  std::string_view header_text{};
   std::size_t header_line = 0;
   std::size_t host_column = 0;
   std::optional<std::size_t> zone_column = 1;
@@ -128,7 +129,7 @@ Result<std::optional<HostsLayout>> as_hosts_header(std::string_view line, std::s
                                                    bool at_top) {
   for (const std::string_view separators :
        {std::string_view(","), std::string_view(";"), std::string_view("\t"), kListSeparators}) {
-    HostsLayout layout{.separators = separators, .header_line = number};
+    HostsLayout layout{.separators = separators, .header_text = line, .header_line = number};
     std::string_view rest = line;
     layout.header = take_hosts_row(rest, layout).value_or(HostCells());
     std::vector<std::size_t> hosts = columns_headed(layout.header, kHostHeadings);
@@ -191,7 +192,8 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
 }
 
 // "web1 ansible_host=10.0.0.1 zone=a" becomes "web1 a". If none of the variables of such a row is
-// the zone, it returns them.
+// the zone, it returns them. But a variable of the user's own that stands alone, as in
+// "web1 switch=3", stays the zone as it is.
 HostCells drop_inventory_variables(HostCells& cells) {
   const auto is_variable = [](const std::string& cell) {
     const std::size_t equals = cell.find('=');
@@ -210,7 +212,9 @@ HostCells drop_inventory_variables(HostCells& cells) {
     std::erase_if(cells.emplace_back(values.front()), [](char c) { return c == '"' || c == '\''; });
     return {};
   }
-  return variables;
+  if (variables.size() > 1 || variables.front().starts_with("ansible_")) return variables;
+  cells.push_back(variables.front());
+  return {};
 }
 
 // A variable of the user's own might be meant as the zone.
@@ -223,11 +227,13 @@ void warn_of_variables(const HostCells& ignored, std::size_t line, HostsFile& fi
 }
 
 // Rows that other tools and spreadsheets add around the hosts. Empty: it may be a host.
-std::string why_no_host(const HostCells& cells, const std::string& id) {
+std::string why_no_host(const HostCells& cells, const HostsFile::Host& host,
+                        const std::vector<HostsFile::Host>& above) {
   constexpr std::string_view kSumLabels[] = {"total", "totals", "grandtotal", "sum", "count"};
   const auto is_number = [](const std::string& cell) {
     return !cell.empty() && cell.find_first_not_of("0123456789") == std::string::npos;
   };
+  const std::string& id = host.id;
   if (id.starts_with('[') && id.ends_with(']')) {
     return "is a group of an Ansible inventory; list only the hosts, one on each line";
   }
@@ -237,14 +243,21 @@ std::string why_no_host(const HostCells& cells, const std::string& id) {
   }
   const bool is_count = id.starts_with('(') || (cells.size() > 1 && cells[1].starts_with('(') &&
                                                 is_one_of(id, kHostHeadings));
-  if (is_count || (is_one_of(id, kSumLabels) && std::ranges::any_of(cells, is_number))) {
+  // A host may be named "count", and zones may be numbers.
+  const auto has_real_zone = [&] {
+    if (!is_number(host.zone)) return !host.zone.empty();
+    return host.zone != std::to_string(above.size()) &&
+           std::ranges::all_of(above, is_number, &HostsFile::Host::zone);
+  };
+  if (is_count ||
+      (is_one_of(id, kSumLabels) && std::ranges::any_of(cells, is_number) && !has_real_zone())) {
     return "begins a count, and is no host; remove this line";
   }
   return "";
 }
 
-Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
-                                                 const HostsLayout& layout) {
+Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells, const HostsLayout& layout,
+                                                 const std::vector<HostsFile::Host>& above) {
   if (layout.header.empty() && cells.size() > 2) {
     return std::string(
         "this line has more than a host and a zone; write one host on each line, or add a header "
@@ -258,7 +271,7 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
     return column < cells.size() ? cells[column] : std::string();
   };
   HostsFile::Host host{cell(layout.host_column), cell(layout.zone_column.value_or(cells.size()))};
-  if (const std::string why = why_no_host(cells, host.id); !why.empty()) {
+  if (const std::string why = why_no_host(cells, host, above); !why.empty()) {
     return shown_cell(host.id) + " " + why;
   }
   Result<void> good = session::check_part("the host's name", host.id);
@@ -339,17 +352,15 @@ Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>
   return {};
 }
 
-void warn_of_hosts_header(const HostsLayout& layout, HostsFile& file) {
-  std::vector<std::string>& warnings = file.warnings;
-  const std::vector<std::size_t> vague = columns_headed(layout.header, kVagueZoneHeadings);
-  if (!layout.zone_column && !vague.empty()) {
-    file.doubt_about_zones = at_hosts_line(layout.header_line,
-                                           "no column is named zone, so the hosts have no zones; "
-                                           "rename or remove " +
-                                               shown_cell(layout.header[vague[0]]));
-  } else if (layout.header.size() > 1 && !layout.zone_column) {
-    warnings.push_back(
-        at_hosts_line(layout.header_line, "no column is named zone, so the hosts have no zones"));
+// A column such as "site" may be no zone at all, and the hosts may name their own with --zone.
+void warn_of_hosts_header(const HostsLayout& layout, std::vector<std::string>& warnings) {
+  if (layout.header.size() > 1 && !layout.zone_column) {
+    std::string text = "no column is named zone, so the hosts have no zones";
+    if (const auto vague = columns_headed(layout.header, kVagueZoneHeadings); !vague.empty()) {
+      text += "; for --zone-limit to count " + shown_cell(layout.header[vague[0]]) +
+              ", rename that column to zone";
+    }
+    warnings.push_back(at_hosts_line(layout.header_line, text));
   } else if (layout.header.size() == 1 && columns_headed(layout.header, kHostHeadings).empty()) {
     warnings.push_back(at_hosts_line(
         layout.header_line, shown_cell(layout.header[0]) + " is read as a header, not as a host"));
@@ -357,9 +368,11 @@ void warn_of_hosts_header(const HostsLayout& layout, HostsFile& file) {
 }
 
 // If blanks separate the columns, an empty cell leaves no trace, and the cells after it move left.
-bool may_have_shifted(const HostCells& cells, const HostsLayout& layout) {
+// The last cell has not moved if it stands right below its heading.
+bool may_have_shifted(std::string_view row, const HostCells& cells, const HostsLayout& layout) {
   return layout.separators == kListSeparators && layout.zone_column && cells.size() > 1 &&
-         cells.size() < layout.header.size() && cells.size() <= *layout.zone_column;
+         cells.size() <= *layout.zone_column &&
+         row.rfind(cells.back()) != layout.header_text.find(layout.header[cells.size() - 1]);
 }
 
 }  // namespace
@@ -373,8 +386,9 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   HostsFile file;
   const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);
   if (!layout) return layout.error();
-  warn_of_hosts_header(*layout, file);
+  warn_of_hosts_header(*layout, file.warnings);
 
+  ZoneColumn zone_column{.has_heading = !layout->header.empty()};
   std::vector<std::size_t> lines;             // of each host
   std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
   for (std::size_t next_line = layout->header_line + 1; !text.empty();) {
@@ -382,19 +396,22 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     const std::string_view before = text;
     std::optional<HostCells> cells = take_hosts_row(text, *layout);
     if (!cells) return wrong_hosts_line(line, "a quote is not closed");
-    next_line += static_cast<std::size_t>(
-        std::ranges::count(before.substr(0, before.size() - text.size()), '\n'));
+    const std::string_view row = before.substr(0, before.size() - text.size());
+    next_line += static_cast<std::size_t>(std::ranges::count(row, '\n'));
     // Files that were joined repeat the header.
     if (cells->empty() || *cells == layout->header) continue;
     if (layout->header.empty()) warn_of_variables(drop_inventory_variables(*cells), line, file);
-    if (may_have_shifted(*cells, *layout) && file.doubt_about_zones.empty()) {
+    if (may_have_shifted(row, *cells, *layout) && file.doubt_about_zones.empty()) {
       file.doubt_about_zones = at_hosts_line(
           line,
           "this line has fewer columns than the header, so its zone is unclear; separate "
           "the columns with commas");
     }
-    Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout);
+    Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout, file.hosts);
     if (!host) return wrong_hosts_line(line, host.error());
+    if (host->zone.empty() && row.find_first_of(",;\t") == std::string_view::npos) {
+      zone_column.lacks_cells = true;
+    }
     const auto [place, is_new] = places.emplace(lower_cased(host->id), file.hosts.size());
     if (is_new) {
       file.hosts.push_back(*std::move(host));
@@ -412,7 +429,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   if (layout->header.empty()) {
     if (Result<void> clear = check_unnamed_zones(file, lines); !clear) return clear.error();
   }
-  check_zones(file, lines, !layout->header.empty());
+  check_zones(file, lines, zone_column);
   return file;
 }
 

@@ -75,8 +75,9 @@ void join_spellings(HostsFile& file, const std::vector<std::size_t>& lines) {
 }
 
 // A spreadsheet saves a merged cell in its first row, and leaves the other rows empty. So every
-// zone is named only once. A single host without a zone is more likely to have none.
-void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines) {
+// zone is named only once. A single host without a zone is more likely to have none, and so are
+// hosts that come last, after several zones without a gap.
+void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines, bool lacks_cells) {
   const ListedHosts& hosts = file.hosts;
   const auto has_zone = [](const HostsFile::Host& host) { return !host.zone.empty(); };
   const auto empty = std::ranges::find_if_not(hosts, has_zone);
@@ -92,7 +93,9 @@ void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines) 
   std::string line = about_zone(lines[static_cast<std::size_t>(empty - hosts.begin())], empty->id,
                                 "has no zone, or shares a merged cell with the line above; give "
                                 "each host its zone, or list the hosts without one first");
-  if (is_each_once && without_zone > 1 && file.doubt_about_zones.empty()) {
+  const bool come_last = with_zone > 1 && std::none_of(empty, hosts.end(), has_zone);
+  const bool looks_merged = is_each_once && without_zone > 1 && !come_last && !lacks_cells;
+  if (looks_merged && file.doubt_about_zones.empty()) {
     file.doubt_about_zones = std::move(line);
   } else {
     file.warnings.push_back(std::move(line));
@@ -102,8 +105,9 @@ void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines) 
 // What the second column of a list seems to hold instead of a zone. Empty: it may be a zone.
 std::string_view other_meaning(const HostsFile::Host& host) {
   const std::string& zone = host.zone;
+  if (zone.find('=') != std::string::npos) return "a variable";
   const std::string_view digits = std::string_view(zone).substr(0, zone.find_first_of(":/"));
-  const bool is_ipv4 = std::ranges::count(digits, '.') == 3 &&
+  const bool is_ipv4 = std::ranges::count(digits, '.') == 3 && !digits.ends_with(".0") &&
                        digits.find_first_not_of("0123456789.") == std::string::npos;
   const bool is_ipv6_or_mac =
       std::ranges::count(zone, ':') >= 2 &&
@@ -119,20 +123,33 @@ std::string_view other_meaning(const HostsFile::Host& host) {
   return is_any_of(zone, kHostStates) ? "a state" : "";
 }
 
+// An address or another name belongs to one host, so a column whose values repeat may well group
+// the hosts. States do repeat, but a column of states has nothing else.
 void check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines) {
   constexpr std::size_t kHostsForPattern = 4;
   const std::string advice = "; remove that column, or add the header host,zone";
-  std::set<std::string_view> zones;
+  std::multiset<std::string_view> zones;
+  for (const HostsFile::Host& host : file.hosts) {
+    if (!host.zone.empty()) zones.insert(host.zone);
+  }
+  const bool repeats = std::ranges::adjacent_find(zones) != zones.end();
+  const bool has_only_states = std::ranges::all_of(
+      zones, [](std::string_view zone) { return is_any_of(std::string(zone), kHostStates); });
   for (std::size_t i = 0; i < file.hosts.size(); ++i) {
     const HostsFile::Host& host = file.hosts[i];
-    if (host.zone.empty()) continue;
-    zones.insert(host.zone);
-    const std::string meaning(other_meaning(host));
-    if (meaning.empty() || !file.doubt_about_zones.empty()) continue;
-    const std::string doubt = "looks like " + meaning + ", not a zone";
-    file.doubt_about_zones = about_zone(lines[i], host.zone, doubt + advice);
+    const std::string meaning(host.zone.empty() ? "" : other_meaning(host));
+    if (meaning.empty()) continue;
+    const bool is_zone = is_any_of(host.zone, kHostStates) ? !has_only_states : repeats;
+    if (is_zone) {
+      file.warnings.push_back(
+          about_zone(lines[i], host.zone, "looks like " + meaning + ", but is read as a zone"));
+    } else if (file.doubt_about_zones.empty()) {
+      const std::string doubt = "looks like " + meaning + ", not a zone";
+      file.doubt_about_zones = about_zone(lines[i], host.zone, doubt + advice);
+    }
+    return;
   }
-  if (zones.size() != file.hosts.size() || !file.doubt_about_zones.empty()) return;
+  if (repeats || zones.size() != file.hosts.size() || !file.doubt_about_zones.empty()) return;
   const auto is_numbered = [](const HostsFile::Host& host) {
     return host.id.find_first_not_of("0123456789.)") == std::string::npos;
   };
@@ -147,7 +164,7 @@ void check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines
 
 }  // namespace
 
-void check_zones(HostsFile& file, const std::vector<std::size_t>& lines, bool has_header) {
+void check_zones(HostsFile& file, const std::vector<std::size_t>& lines, const ZoneColumn& column) {
   bool has_placeholder = false;
   for (std::size_t i = 0; i < file.hosts.size(); ++i) {
     const std::string& zone = file.hosts[i].zone;
@@ -160,8 +177,8 @@ void check_zones(HostsFile& file, const std::vector<std::size_t>& lines, bool ha
     }
   }
   join_spellings(file, lines);
-  if (!has_header) check_unnamed_column(file, lines);
-  check_merged_cells(file, lines);
+  if (!column.has_heading) check_unnamed_column(file, lines);
+  check_merged_cells(file, lines, column.lacks_cells);
 }
 
 }  // namespace conclave::cli

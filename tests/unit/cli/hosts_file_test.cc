@@ -56,6 +56,11 @@ TEST(HostsFile, SaysWhatItAssumed) {
            {"host,zone\nweb1,a\nweb2,n/a\n", "line 3: 'n/a' is read as the name of a zone"},
            {"web1 rack-1\nweb2 Rack-1\n",
             "line 2: 'Rack-1' is read as the zone 'rack-1' of line 1"},
+           {"host,rack\nweb1,a\nweb2,a\n",
+            "line 1: no column is named zone, so the hosts have no zones; for --zone-limit to "
+            "count 'rack'"},
+           {"web1 switch=3\nweb2 switch=3\n",
+            "line 1: 'switch=3' looks like a variable, but is read as a zone"},
            {"computer,site\nweb2,b\n", "line 1: 'computer' is read as a host"},
            {"web1,web2\nweb3,web4\n", "line 1: 'web2' looks like a host"}}) {
     const HostsFile file = parse_hosts_file(bytes).value();
@@ -75,9 +80,9 @@ TEST(HostsFile, DoubtsZonesThatMayMeanSomethingElse) {
   for (const auto& [bytes, doubt] : std::vector<std::pair<std::string, std::string>>{
            {"host,zone\na,r1\nb,\nc,r2\nd,\n", "line 3: 'b' has no zone, or shares a merged cell"},
            {"host,zone\na,r1\nb,ditto\n", "line 3: 'ditto' may stand for the zone above"},
-           {"host,rack\na,r1\nb,r1\n", "line 1: no column is named zone"},
            {"HOST NOTE ZONE\na    old  r1\nb         r1\n", "line 3: this line has fewer columns"},
-           {"a group=x\nb group=x\n", "line 1: 'group=x' is ignored"},
+           {"a ansible_port=22 group=x\nb group=x\n", "line 1: 'group=x' is ignored"},
+           {"a ip=192.0.2.1\nb ip=192.0.2.2\n", "line 1: 'ip=192.0.2.1' looks like a variable"},
            {"a 10.0.0.1:22\nb 10.0.0.2:22\n", "line 1: '10.0.0.1:22' looks like an address"},
            {"a 2001:db8::1\nb 2001:db8::2\n", "line 1: '2001:db8::1' looks like an address"},
            {"a a.example\nb b.example\n", "line 1: 'a.example' looks like another name"},
@@ -87,6 +92,26 @@ TEST(HostsFile, DoubtsZonesThatMayMeanSomethingElse) {
   }
   for (const char* bytes : {"host,zone\nb,\nc,\na,r1\n", "host,zone\na,up\nb,10.0.0.0/24\n",
                             "a dc1:row2:rack3\nb eu.de.fra.1\n", "a ansible_host=192.0.2.1\n"}) {
+    EXPECT_EQ(parse_hosts_file(bytes).value().doubt_about_zones, "") << bytes;
+  }
+}
+
+// Release 0.3.0 read each of these as it is meant.
+TEST(HostsFile, AcceptsZonesThatOnlyResembleAMistake) {
+  for (const auto& [bytes, hosts] : std::vector<std::pair<std::string, std::string>>{
+           {"host,site\na,berlin\nb,berlin\n", "a/ b/"},
+           {"host,zone\na,r1\nb,r2\nc,\nd,\n", "a/r1 b/r2 c/ d/"},
+           {"a r1\nb\nc r2\nd\n", "a/r1 b/ c/r2 d/"},
+           {"HOST NOTE ZONE\na    old  r1\nb    new\n", "a/r1 b/"},
+           {"a switch=3\nb switch=3\nc switch=4\n", "a/switch=3 b/switch=3 c/switch=4"},
+           {"a 10.0.1.0/24\nb 10.0.2.0/24\n", "a/10.0.1.0/24 b/10.0.2.0/24"},
+           {"a 1:2:3\nb 1:2:3\n", "a/1:2:3 b/1:2:3"},
+           {"eu.a eu\neu.b eu\n", "eu.a/eu eu.b/eu"},
+           {"a no\nb se\n", "a/no b/se"},
+           {"a active\nb standby\n", "a/active b/standby"},
+           {"host,zone\na,1\ncount,2\n", "a/1 count/2"},
+           {"host,zone,cores\nsum,r1,8\n", "sum/r1"}}) {
+    ASSERT_EQ(hosts_read_from(bytes), hosts);
     EXPECT_EQ(parse_hosts_file(bytes).value().doubt_about_zones, "") << bytes;
   }
 }
