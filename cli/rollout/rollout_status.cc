@@ -156,10 +156,15 @@ int run_rollout_status(const Arguments& arguments) {
 void tell_findings(const RolloutState& state, std::set<std::string>& told) {
   const std::set<std::string> before = std::exchange(told, {});
   const summary::Summary item = summarize(RolloutRecord{state}, session::wall_clock_ms());
+  std::vector<std::string> texts = unknown_obstacle_texts(state);
   for (const summary::Finding& finding : item.findings) {
-    if (!finding.is_problem && finding.kind != "paused" && finding.kind != "blocked") continue;
-    told.insert(finding.text);
-    if (!before.contains(finding.text)) say(printable(state.name + ": " + finding.text));
+    if (finding.is_problem || finding.kind == "paused" || finding.kind == "blocked") {
+      texts.push_back(finding.text);
+    }
+  }
+  for (const std::string& text : texts) {
+    told.insert(text);
+    if (!before.contains(text)) say(printable(state.name + ": " + text));
   }
 }
 

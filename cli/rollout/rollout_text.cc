@@ -99,12 +99,24 @@ std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) 
   return exceptions.empty() ? line : "apart from " + joined(exceptions, " and ") + ", " + line;
 }
 
+std::string why_unreadable(const std::string& service) {
+  return "this user may not read that service ('" + registry::service_prefix(service) + "')";
+}
+
+// The services of --keep-up that may hold the rollout back unseen.
+std::vector<std::string> unreadable_services(const RolloutState& state) {
+  std::vector<std::string> services;
+  for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {
+    if (!state.instances_up_by_service.contains(kept.service)) services.push_back(kept.service);
+  }
+  return services;
+}
+
 std::string keep_up_line(const RolloutState& state, const RolloutPlan::KeepUp& kept) {
   const std::string rule = "keep-up " + kept.service + "=" + std::to_string(kept.instances) + "; ";
   const auto up = state.instances_up_by_service.find(kept.service);
   if (up != state.instances_up_by_service.end()) return rule + std::to_string(up->second) + " up";
-  return rule + "unknown, because this user may not read that service ('" +
-         registry::service_prefix(kept.service) + "')";
+  return rule + "unknown, because " + why_unreadable(kept.service);
 }
 
 Json keep_up_json(const RolloutPlan::KeepUp& kept) {
@@ -221,6 +233,15 @@ std::string due_hosts_text(const RolloutState& state) {
   return printable(text);
 }
 
+std::vector<std::string> unknown_obstacle_texts(const RolloutState& state) {
+  std::vector<std::string> texts = unreadable_services(state);
+  for (std::string& text : texts) {
+    text =
+        "may wait for instances of " + text + "; that is unknown, because " + why_unreadable(text);
+  }
+  return texts;
+}
+
 Json rollout_json(const RolloutState& state) {
   return Json::object()
       .add("name", state.name)
@@ -238,6 +259,7 @@ Json rollout_json(const RolloutState& state) {
       .add("estimated_end_ms", state.estimated_end_ms)
       .add("revision", state.revision)
       .add("instances_up", Json::array(state.instances_up))
+      .add("unreadable_services", Json::array(unreadable_services(state)))
       .add("plan", rollout_plan_json(state.plan))
       .add("obstacles", Json::array(state.obstacles, rollout_obstacle_json))
       .add("admissible", Json::array(state.admissible))

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "conclave/cli/format/json_value.h"
 #include "conclave/rollout/rollout_state.h"
@@ -17,6 +18,8 @@ std::string rollout_text(const RolloutState& state);
 Json rollout_json(const RolloutState& state);
 // "; never asked: db-1, db-2; due, but not asking: web-3", or nothing.
 std::string due_hosts_text(const RolloutState& state);
+// A sentence for each service of --keep-up that the user may not read.
+std::vector<std::string> unknown_obstacle_texts(const RolloutState& state);
 
 // "upgrades 2026-12: failure web-3: exit status 1"
 std::string rollout_event_line(const std::string& name, const RolloutEvent& event);

@@ -250,6 +250,9 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
     result.warning.empty()
         ? erase(key)
         : put(key, session::encode_record(Warning{round_, result.warning, now_ms_}));
+    if (!result.warning.empty()) {
+      announce({"success", holder.id, holder.version, "it warns that " + result.warning});
+    }
   }
   free_permit(holder, result.kind == ResultKind::success ? HostState::done : HostState::due,
               result.reason);

@@ -348,7 +348,7 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
   RolloutState state = evaluate();
   // A host that serves none of the kept services may well serve another.
   if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {
-    Result<std::set<std::string>> machines = rollout::read_machines(store);
+    auto machines = rollout::read_machines(store);
     if (!machines) return machines.error();
     services->machines = *std::move(machines);
     state = evaluate();

@@ -133,6 +133,9 @@ void take_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
     host.zone = holder.zone;
     host.version = holder.version;
     host.note = holder.failure;
+    const bool escapes_deadline =
+        holder.deadline_ms == 0 && snapshot.plan.value().terms.deadline.count() != 0;
+    if (escapes_deadline && host.note.empty()) host.note = "it was admitted without a deadline";
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
     host.address = holder.address;
@@ -265,8 +268,8 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
     if (!host.holds_permit) table.spared.insert(id);
     // A wrong --drain-host would otherwise switch keep-up off without a sign.
     const Result<std::string> name = registry::checked_host(machine);
-    host.uncovered =
-        sees_all && !services.readable.empty() && name && !services.machines.contains(*name);
+    host.uncovered = sees_all && !services.readable.empty() && name &&
+                     !(services.machines && services.machines->contains(*name));
   }
   std::optional<RolloutRefusal> first_lack;
   for (const KeptServices::Service& service : services.readable) {
@@ -291,8 +294,14 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   if (first_lack) state.obstacles.push_back(*std::move(first_lack));
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
-    if (!host.uncovered || !host.note.empty()) continue;
-    host.note = "keep-up does not cover it, because no instance has an address at " + machine;
+    if (!host.uncovered) continue;
+    // The machine may have other services, and then nothing is wrong with it.
+    host.uncovered = services.machines.has_value();
+    if (!host.note.empty()) continue;
+    host.note = host.uncovered
+                    ? "keep-up does not cover it, because no instance has an address at " + machine
+                    : "keep-up does not cover it; whether another service has an instance at " +
+                          machine + " is unknown, because this user may not read all of '+svc/'";
   }
 }
 

@@ -15,6 +15,7 @@ ROLES = {
     "operator": ["readwrite +rollout/os/ --prefix"],
     "host": ["read +rollout/os/ --prefix", "write +rollout/os/e +rollout/os/s/p", "write +rollout/os/s/q +rollout/os/x",
              "write +rollout/os/z/ --prefix", "read +svc/ --prefix"],
+    "web-operator": ["readwrite +rollout/os/ --prefix", "read +svc/web/ --prefix"],
     "backups": ["readwrite +sem/backups/ --prefix", "readwrite +once/report/ --prefix"],
     "instance": ["readwrite +svc/web/a/ --prefix", "read +elect/ --prefix"],
 }
@@ -101,6 +102,23 @@ class Roles(StatusRig):
         self.assertIn("read '+rollout/'", listed.stderr)
         self.assertIn("--prefixes leaves out '+svc/web/'", self.findings(*self.root, "--prefixes", "+rollout/")["os unknown"])
 
+    def test_the_commands_of_a_rollout_say_what_they_cannot_see(self) -> None:
+        # This host has no instance of web. Only a reader of all services can know that it has none at all.
+        self.do(*self.root, "rollout", "pause", "os")
+        self.conclave(*self.root, "rollout", "run", "os", "--id", "y", "--state-dir", "y", "--drain-host", "y", "--", "true")
+        self.until("a second host", lambda: self.status(*self.root)["rollouts"][0]["waiting"] == 2)
+        for name, unreadable, waits, shows in [
+                ("operator", ["web"], "may not read that service ('+svc/web/')", "keep-up web=2; unknown"),
+                ("web-operator", [], "paused", "at y is unknown, because this user may not read all of '+svc/'"),
+                ("host", [], "y is exempt from --keep-up", "no instance has an address at y")]:
+            for login in [self.certificate(name), [*self.certificate("nobody"), "--user", f"{name}:secret"]]:
+                with self.subTest(login=login):
+                    self.assertIn(shows, self.output(*login, "rollout", "status", "os"))
+                    shown = json.loads(self.output(*login, "rollout", "status", "os", "-w", "json"))
+                    self.assertEqual(shown["unreadable_services"], unreadable)
+                    self.assertIn(waits, self.run_conclave(*login, "rollout", "wait", "os", "--timeout", 0).stderr)
+                    self.assertEqual("!os uncovered" in self.findings(*login), name == "host")
+
 
 class Rollouts(StatusRig):
     def setUp(self) -> None:
@@ -128,6 +146,33 @@ class Rollouts(StatusRig):
         self.console_shows("overview", blocked)
         self.register("c")
         self.assertEqual(self.findings(), {})
+
+    def test_an_instance_that_has_returned_under_a_new_id_is_not_called_gone(self) -> None:
+        def announce(name: str) -> None:
+            self.do("put", f"+svc/web/{name}/instance", fields(address=f"{name[0]}:80"))
+        for name in ["a1", "b1", "c1"]:
+            announce(name)
+        for name in ["c1", "a1"]:
+            self.do("del", f"+svc/web/{name}/instance")
+        announce("a2")
+        self.do("rollout", "start", "os", "--version", 1, "--fleet", 3, "--keep-up", "web=2")
+        self.assertEqual(self.findings(), {"!os blocked": "is blocked by keep-up web=2: only 1 instance would stay up; web/c1 is gone"})
+
+    def test_a_host_that_a_later_deadline_does_not_bind_is_named(self) -> None:
+        self.do("rollout", "start", "os")
+        self.do("rollout", "run", "os", "--id", "a", "--state-dir", "a", "--reboot", "--", "true")
+        self.assertNotIn("deadline", self.output("rollout", "status", "os"))
+        self.do("rollout", "set", "os", "--deadline", "1h")
+        self.assertRegex(self.output("rollout", "status", "os"), "running  a, .*: it was admitted without a deadline")
+
+    def test_a_watch_reports_the_warning_of_a_success(self) -> None:
+        self.do("rollout", "start", "os", "--version", 1)
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "rollout", "watch", "os", output="events")
+        self.until("the watch", lambda: "watching os" in self.recent())
+        self.do("rollout", "run", "os", "--id", "a", "--state-dir", "a", "--", "sh", "-c", "sleep 600 &")
+        events = self.folder / "events"
+        self.until("its success", lambda: "success" in events.read_text())
+        self.assertRegex(events.read_text(), "^os 1: start a\nos 1: success a: it warns that .*--leave-running\n$")
 
     def test_the_reason_for_a_failing_check_is_shown(self) -> None:
         (self.folder / "code").write_text("0")

@@ -1,6 +1,7 @@
 #include "conclave/rollout/reporting/kept_services.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -29,6 +30,18 @@ std::string why_no_requests(const Instance& instance,
   return "is " + std::string(name_of(shown.status)) + (why.empty() ? "" : " (" + why + ")");
 }
 
+// The machine of each instance, by the instance's id.
+std::map<std::string, std::string> machines_by_id(const GetResult& keys) {
+  std::map<std::string, std::string> machines;
+  for (const KeyValue& kv : keys.kvs) {
+    const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
+    if (!name || name->kind != registry::EntryName::Kind::instance) continue;
+    const Result<Instance> instance = registry::decode_instance(*name, kv);
+    if (instance) machines[name->id] = machine_of(*instance);
+  }
+  return machines;
+}
+
 }  // namespace
 
 Result<KeptServices> read_kept_services(Store& store,
@@ -44,10 +57,11 @@ Result<KeptServices> read_kept_services(Store& store,
   return services;
 }
 
-Result<std::set<std::string>> read_machines(Store& store) {
+Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
   std::set<std::string> machines;
   const Result<GetResult> keys = session::read(store, all_keys_below(registry::registry_prefix()));
-  if (!keys && keys.error().code == Errc::permission_denied) return machines;
+  if (!keys && keys.error().code == Errc::permission_denied)
+    return std::optional<std::set<std::string>>();
   if (!keys) return keys.error();
   for (const KeyValue& kv : keys->kvs) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
@@ -58,7 +72,7 @@ Result<std::set<std::string>> read_machines(Store& store) {
       machines.insert(machine_of(*instance));
     }
   }
-  return machines;
+  return std::optional(std::move(machines));
 }
 
 // The keys are sorted, so an override follows its instance.
@@ -88,34 +102,36 @@ RolloutShortage shortage_of(const KeptServices::Service& service) {
 }
 
 // It looks at the last few revisions and then at ever fewer. Counting is much cheaper than reading
-// the names, so those are read only where the count has changed.
+// the instances, so those are read only where the count has changed.
 std::vector<std::string> find_lost_instances(Store& store, const std::string& service,
                                              std::int64_t wanted) {
   std::vector<std::string> lost;
   if (wanted <= 0) return lost;
-  Get names = all_keys_below(registry::service_prefix(service));
-  names.keys_only = true;
-  const Result<GetResult> now = session::read(store, names);
+  Get keys = all_keys_below(registry::service_prefix(service));
+  const Result<GetResult> now = session::read(store, keys);
   if (!now) return lost;
-  std::set<std::string> seen;
-  for (const KeyValue& kv : now->kvs) seen.insert(kv.key);
+  std::map<std::string, std::string> known = machines_by_id(*now);  // and those that are lost
   std::int64_t count = now->count;
   for (std::int64_t back = 1;
        back < std::min(now->revision, kHistoryRevisionsMax) && std::ssize(lost) < wanted;
        back += 1 + back / 4) {
-    names.revision = now->revision - back;
-    Get counting = names;
+    keys.revision = now->revision - back;
+    Get counting = keys;
     counting.count_only = true;
     const Result<GetResult> counted = session::read(store, counting);
     if (!counted) break;
     if (std::exchange(count, counted->count) == counted->count) continue;
-    const Result<GetResult> then = session::read(store, names);
+    const Result<GetResult> then = session::read(store, keys);
     if (!then) break;
-    for (const KeyValue& kv : then->kvs) {
-      const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
-      if (name && name->kind == registry::EntryName::Kind::instance && seen.insert(kv.key).second) {
-        lost.push_back(name->id);
-      }
+    const std::map<std::string, std::string> earlier = machines_by_id(*then);
+    // By machine: how many more instances it had then than it has now, or is known to have lost.
+    std::map<std::string, std::int64_t> surplus;
+    for (const auto& [id, machine] : earlier) ++surplus[machine];
+    for (const auto& [id, machine] : known) --surplus[machine];
+    for (const auto& [id, machine] : earlier) {
+      if (known.contains(id) || surplus[machine]-- <= 0) continue;
+      known[id] = machine;
+      lost.push_back(id);
     }
   }
   return lost;
