@@ -170,7 +170,7 @@ void Holds::queue(const WaitPointer& wait) {
       return fail(*wait, {Errc::cancelled, "the wait was cancelled"});
     }
     if (got) {
-      Hold hold{*std::move(got), wait->what, session, wait->heartbeat};
+      Hold hold{*std::move(got), wait->what, wait->heartbeat};
       if (session == session_ && session->valid()) return keep(*wait, std::move(hold));
       got = Error{Errc::session_lost, "no answer from the cluster in time"};
     }
@@ -214,7 +214,7 @@ void Holds::keep(const Wait& wait, Hold hold) {
                                         return Json{{"fence", turn.fence().revision}};
                                       }},
                            hold.handle);
-  answer["valid_until_ns"] = hold.session->valid_until().time_since_epoch().count();
+  answer["valid_until_ns"] = session_->valid_until().time_since_epoch().count();
   Hold& kept = held_.emplace(id, std::move(hold)).first->second;
   calls_.answer(wait.call, std::move(answer));
   expect_heartbeat(id, kept);
@@ -247,9 +247,8 @@ Result<void> Holds::heartbeat(Call& call, Request& request) {
 
 void Holds::lose(RequestId id, const std::string& cause) {
   const Hold& hold = held_.at(id);
-  const std::string why = !cause.empty()          ? cause
-                          : hold.session->valid() ? "somebody has removed its key"
-                                                  : "the session has ended";
+  const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, hold.handle);
+  const std::string why = loss ? loss->message : cause;
   // The holder hears of it before the next one can get in.
   calls_.output().send(
       {{"event", "lost"}, {"of", id}, {"message", "lost " + hold.what + ": " + why}});

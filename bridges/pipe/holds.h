@@ -49,7 +49,6 @@ class Holds {
   struct Hold {
     Handle handle;
     std::string what;  // "the lock deploy"
-    std::shared_ptr<Session> session;
     std::optional<Duration> heartbeat{};
     Executor::TimerId heartbeat_timer = 0;
   };
@@ -62,7 +61,7 @@ class Holds {
   void fail(const Wait& wait, Error error);
   void keep(const Wait& wait, Hold hold);
   void expect_heartbeat(RequestId id, Hold& hold);
-  void lose(RequestId id, const std::string& cause = {});
+  void lose(RequestId id, const std::string& cause = "the session has ended");
   void give_back(RequestId id, Handler<void> done);
 
   Calls& calls_;

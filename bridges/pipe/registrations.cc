@@ -51,7 +51,7 @@ Result<void> Registrations::announce(Call& call, Request& request) {
   }
   Result<Registration> registration = registry_->announce(std::move(instance));
   if (!registration) return registration.error();
-  announced_[call.id] = {std::make_shared<Registration>(*std::move(registration))};
+  announced_.emplace(call.id, Announced{*std::move(registration)});
   answer_when_stored(call, call.id);
   return {};
 }
@@ -62,7 +62,7 @@ Result<void> Registrations::set_status(Call& call, Request& request) {
   if (Result<void> good = request.check(); !good) return good;
   if (!status) return status.error();
   if (!has(id)) return Error{Errc::not_held, "that request has no registered instance"};
-  Registration& registration = *announced_.at(id).registration;
+  Registration& registration = announced_.at(id).registration;
   call.name = registration.instance().service;
   if (Result<void> set = registration.set_status(*status); !set) return set;
   answer_when_stored(call, id);
@@ -83,30 +83,24 @@ void Registrations::answer_when_stored(const Call& call, RequestId id) {
     if (!stored && stored.error().code == Errc::timed_out) {
       calls_.output().warn(stored.error().message);
     }
-    const RegistrationState state = found->second.registration->state();
+    const RegistrationState state = found->second.registration.state();
     found->second.reported = state;
     calls_.answer(call, Json{{"state", word_for(state)}});
   };
-  calls_.run_blocking([registration = announced_.at(id).registration, answer, stop = call.stop,
-                       deadline = calls_.request_deadline()]() -> Executor::Task {
-    return [answer, stored = registration->wait(stop, deadline)] { answer(stored); };
-  });
+  announced_.at(id).registration.async_wait(
+      {.stop = call.stop, .deadline = calls_.request_deadline()}, answer);
 }
 
 void Registrations::withdraw(const Call& call, RequestId id) {
-  const auto registration = announced_.extract(id).mapped().registration;
-  calls_.run_blocking(
-      [this, call, registration, deadline = calls_.request_deadline()]() -> Executor::Task {
-        const Result<void> gone = registration->withdraw(deadline - calls_.executor().now());
-        return [this, call, gone] {
-          calls_.answer(call, gone ? Result<Json>(Json::object()) : gone.error());
-        };
-      });
+  announced_.at(id).registration.async_withdraw([this, call](const Result<void>& gone) {
+    calls_.answer(call, gone ? Result<Json>(Json::object()) : gone.error());
+  });
+  announced_.erase(id);
 }
 
 void Registrations::report_states() {
   for (auto& [id, announced] : announced_) {
-    const RegistrationState state = announced.registration->state();
+    const RegistrationState state = announced.registration.state();
     if (!announced.reported || std::exchange(announced.reported, state) == state) continue;
     calls_.output().send({{"event", "state"}, {"of", id}, {"state", word_for(state)}});
   }

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <optional>
 
 #include "conclave/pipe/calls.h"
@@ -27,7 +26,7 @@ class Registrations {
 
  private:
   struct Announced {
-    std::shared_ptr<Registration> registration;
+    Registration registration;
     std::optional<RegistrationState> reported{};  // nullopt: `register` has no answer yet
   };
 
