@@ -39,7 +39,10 @@ class Terms:
     def __iter__(self) -> Iterator[Term]:
         with suppress(Closed):
             while True:
-                term = self._campaign.acquire()
+                try:
+                    term = self._campaign.acquire()
+                except Lost:
+                    continue  # Somebody has deleted the waiting candidate's key.
                 try:
                     yield term
                 finally:
@@ -49,7 +52,10 @@ class Terms:
     async def __aiter__(self) -> AsyncIterator[Term]:
         with suppress(Closed):
             while True:
-                term = await self._campaign.acquire_async()
+                try:
+                    term = await self._campaign.acquire_async()
+                except Lost:
+                    continue
                 try:
                     yield term
                 finally:

@@ -41,7 +41,7 @@ class Hold:
         self._is_scoped = True
 
     def __repr__(self) -> str:
-        return f"<conclave: {self._ticket.subject}, {'held' if self.held else 'not held'}>"
+        return f"<conclave: {self._ticket.subject}>"
 
     def __del__(self) -> None:
         # Ctrl-C can strike after the grant, at places from which nobody would call release().

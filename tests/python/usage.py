@@ -194,6 +194,17 @@ class Blocking(unittest.TestCase):
         self.assertLess(*fences)
         self.assertIsNone(next(changes))
 
+    def test_a_waiting_candidate_whose_key_is_deleted_campaigns_again(self):
+        election = self.c.election("again")
+        with ThreadPoolExecutor(1) as pool, election.campaign("first") as first:
+            [leader_key] = queue("again")
+            second = pool.submit(lambda: next(iter(election.terms("second"))).fence)
+            until(lambda: len(queue("again")) == 2)
+            [waiter_key] = set(queue("again")) - {leader_key}
+            self.c.delete(waiter_key)
+            until(lambda: len(queue("again")) == 2)
+        self.assertGreater(second.result(), first.fence)
+
     def test_registry(self):
         web = self.c.service("web")
         changes = iter(web.follow())
