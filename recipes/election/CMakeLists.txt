@@ -3,12 +3,13 @@ conclave_room(election
           campaign.cc candidate.cc election_status.cc leftovers.cc summary.cc
           failsafe/candidate_failsafe.cc failsafe/link.cc failsafe/message.cc
           failsafe/promise_keeper.cc failsafe/promise_seeker.cc failsafe/roster.cc
-          rules/drain.cc rules/holders.cc rules/reason.cc rules/verdict.cc
-          standing/candidate_core.cc standing/candidate_machine.cc standing/candidate_place.cc
-          standing/candidate_memory.cc standing/candidate_position.cc standing/candidate_pause.cc
-          standing/candidate_role.cc standing/candidate_session.cc
-          standing/entries.cc standing/entry_writer.cc standing/following.cc standing/hand_over.cc
-          standing/memory.cc standing/pause.cc standing/snapshot_reader.cc standing/succession.cc
+          rules/drain.cc rules/holders.cc rules/reason.cc rules/succession.cc rules/verdict.cc
+          candidate/candidate_core.cc candidate/candidate_machine.cc candidate/candidate_place.cc
+          candidate/candidate_memory.cc candidate/candidate_position.cc candidate/candidate_pause.cc
+          candidate/candidate_role.cc candidate/candidate_session.cc
+          candidate/entry_writer.cc candidate/following.cc
+          commands/hand_over.cc commands/pause.cc
+          stored/entries.cc stored/memory.cc stored/snapshot_reader.cc
   DEPENDS base store machine session
   LIBRARIES OpenSSL::Crypto
   PUBLIC_HEADERS candidate.h election.h)

@@ -1,14 +1,14 @@
-// Election::stand(), the hand-over and the pause: blocking calls on the machines in standing/.
+// Election::stand(), the hand-over and the pause: blocking calls on their machines.
 
 #include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/commands/hand_over.h"
+#include "conclave/election/commands/pause.h"
 #include "conclave/election/election.h"
-#include "conclave/election/standing/candidate_core.h"
-#include "conclave/election/standing/hand_over.h"
-#include "conclave/election/standing/pause.h"
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"

@@ -18,7 +18,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/timeout.h"
-#include "conclave/election/standing/candidate_core.h"
+#include "conclave/election/candidate/candidate_core.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/requeue_delay.h"
@@ -62,13 +62,13 @@ void answer_without_thread(CandidateCore& core, const Order& order) {
     report = Report::demotion_failed;
   }
   if (order.kind == Order::Kind::wait) report = Report::waiting;
-  if (order.kind == Order::Kind::let_go) report = Report::let_go;
+  if (order.kind == Order::Kind::pause) report = Report::paused;
   if (report) core.post([report = *report](CandidateCore& self) { self.on_report(report); });
 }
 
 }  // namespace
 
-// Makes the callbacks of a Candidate the service of its core (standing/role.h).
+// Makes the callbacks of a Candidate the service of its core (candidate/role.h).
 class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
  public:
   CandidateThread(std::shared_ptr<CandidateCore> core, CandidateOptions options)
@@ -213,7 +213,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       if (order.kind == Kind::wait) ++unanswered_waits_;
       if (ends_detaching) detach_order_.reset();
       if (order.kind == Kind::detach) detach_order_ = {order.fence, detaching_.get_token()};
-      lets_go_ = lets_go_ || order.kind == Kind::let_go;
+      pauses_ = pauses_ || order.kind == Kind::pause;
       cleans_up_ = cleans_up_ || order.kind == Kind::clean_up;
       if (order.kind != Kind::lead) return;
       turn_ = turn;
@@ -319,7 +319,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       lock.lock();
       promoted_ = promoted;
       wait_for_end_of_term(lock);
-      if (std::exchange(lets_go_, false)) end = Report::let_go;
+      if (std::exchange(pauses_, false)) end = Report::paused;
     }
     promoted_ = false;
     if (end == Report::demoted && (!terms_.empty() || options_.service_outlives_process))
@@ -332,7 +332,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   void wait_for_end_of_term(std::unique_lock<std::mutex>& lock) {
     const Executor& executor = core_->executor();
     const Duration stop_margin = Timeout(options_.session.ttl).length() / 5;
-    const auto is_over = [this] { return stops_ || lets_go_ || continues_; };
+    const auto is_over = [this] { return stops_ || pauses_ || continues_; };
     while (!is_over()) {
       const Instant due = std::max(turn_->valid_until(), promised_until_) - stop_margin;
       const Duration left = due - executor.now();
@@ -389,7 +389,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::array<std::stop_source, 3> stop_sources_;  // copies of those of the executor
   bool promoted_ = false;
   bool stops_ = false;
-  bool lets_go_ = false;
+  bool pauses_ = false;
   bool continues_ = false;  // `turn_` is a new term of a service that is promoted already
   Instant promised_until_{};
   bool cleans_up_ = false;

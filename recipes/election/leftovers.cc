@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/stored/entries.h"
 
 namespace conclave::election {
 namespace {

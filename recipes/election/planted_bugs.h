@@ -23,7 +23,7 @@ struct PlantedBugs {
   // The turn is handed over although the demotion has failed.
   bool hands_over_undemoted = false;
   // A candidate campaigns while its demotion is being repeated.
-  bool stands_undemoted = false;
+  bool campaigns_undemoted = false;
   // A leader that fails its check goes on.
   bool unhealthy_leader_stays = false;
   // A candidate leads although it has promised not to.

@@ -70,7 +70,7 @@ void Candidacy::on_order(const election::Order& order) {
     clean_up_ = order;
     clean_up_.kind = Kind::clean_up;
   }
-  if (order.kind == Kind::let_go) ending_.owes_demotion = false;
+  if (order.kind == Kind::pause) ending_.owes_demotion = false;
   const bool is_sent = port_.order_hooks(order);
   if (order.kind == Kind::stop && !ending_.command_ended_itself &&
       !std::exchange(told_stop_, true)) {

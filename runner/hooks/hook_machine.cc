@@ -78,8 +78,8 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
       if (term_ == Term::guarded) valid_until_ = order.valid_until;
       report(election::Report::guarded);
       break;
-    case Kind::let_go:
-      let_go();
+    case Kind::pause:
+      pause();
       break;
   }
   advance(now);
@@ -97,11 +97,11 @@ void HookMachine::enter(Term term, Urgency urgency) {
 }
 
 // The term ends without a demotion, unless the demotion has begun.
-void HookMachine::let_go() {
+void HookMachine::pause() {
   // A command must never run without a deadline.
-  const bool may_let_go = (term_ == Term::leading && !command_) || term_ == Term::guarded;
-  if (may_let_go || demotes_silently_) report(election::Report::let_go);
-  if (!may_let_go || CONCLAVE_PLANTED(keeps_deadline_in_pause)) return;
+  const bool may_pause = (term_ == Term::leading && !command_) || term_ == Term::guarded;
+  if (may_pause || demotes_silently_) report(election::Report::paused);
+  if (!may_pause || CONCLAVE_PLANTED(keeps_deadline_in_pause)) return;
   term_ = Term::none;
   demotion_due_ = false;
 }

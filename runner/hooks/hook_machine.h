@@ -7,7 +7,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
-#include "conclave/election/standing/role.h"
+#include "conclave/election/candidate/role.h"
 #include "conclave/runner/guardian/deadline.h"
 
 namespace conclave::runner {
@@ -45,7 +45,7 @@ struct HookAction {
   friend bool operator==(const HookAction&, const HookAction&) = default;
 };
 
-// Decides when hooks and command start and are ended, as the service of standing/role.h. Pure: time
+// Decides when hooks and command start and are ended, as the service of candidate/role.h. Pure: time
 // is an argument.
 //
 // A demotion is due from the start of a promotion until a demotion has succeeded, or until a pause.
@@ -89,7 +89,7 @@ class HookMachine {
   };
 
   void enter(Term term, Urgency urgency);
-  void let_go();
+  void pause();
   void advance(Instant now);
   void wind_down(Instant now);
   void begin_stop(Urgency urgency, election::StopReason reason);

@@ -1,4 +1,4 @@
-// Carries messages between the candidate's machine (recipes/election/standing), which decides who
+// Carries messages between the candidate's machine (recipes/election/candidate), which decides who
 // leads, and whatever serves a term: the hook guardian (runner/hooks), or else the supervisor.
 
 #include "conclave/runner/policies/election.h"
@@ -18,8 +18,8 @@
 
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
-#include "conclave/election/standing/candidate_core.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/stored/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
@@ -333,7 +333,7 @@ class ElectionPolicy final : CandidacyPort {
       if (message == nullptr) continue;
       candidacy_.on_report(message->report, message->command);
       if (message->report == election::Report::demoted ||
-          message->report == election::Report::let_go)
+          message->report == election::Report::paused)
         turn_.reset();
       if (message->report != election::Report::promoted || !options_.command.empty()) continue;
       // This thread has renewals to pass on, so it waits neither for the store nor for a reader. A

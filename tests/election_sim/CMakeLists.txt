@@ -1,13 +1,12 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
-file(GLOB standing CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/standing/*.cc
-  ${CMAKE_SOURCE_DIR}/recipes/election/rules/*.cc ${CMAKE_SOURCE_DIR}/recipes/election/leftovers.cc
-  ${CMAKE_SOURCE_DIR}/recipes/election/failsafe/*.cc)
+file(GLOB machines CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/*/*.cc
+  ${CMAKE_SOURCE_DIR}/recipes/election/leftovers.cc)
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
           failover_checker.cc failover_data_test.cc failover_sim_test.cc replica.cc
           failover_copies_test.cc failover_drain_test.cc failover_waiting_test.cc synchronous_replication.cc
           failsafe_sim_test.cc failsafe_site.cc
-          model_guardian.cc ${standing}
+          model_guardian.cc ${machines}
           ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
           ${CMAKE_SOURCE_DIR}/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy.cc
           ${CMAKE_SOURCE_DIR}/runner/hooks/service_health.cc

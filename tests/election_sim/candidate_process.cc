@@ -159,7 +159,7 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
       break;
     case Order::Kind::wait:
     case Order::Kind::clean_up:
-    case Order::Kind::let_go:
+    case Order::Kind::pause:
     case Order::Kind::guard:
     case Order::Kind::detach:
       break;

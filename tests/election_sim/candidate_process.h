@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "conclave/election/standing/candidate_core.h"
+#include "conclave/election/candidate/candidate_core.h"
 #include "conclave/runner/hooks/candidacy.h"
 
 #include "tests/election_sim/election_checker.h"

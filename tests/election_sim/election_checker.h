@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/election/candidate/candidate_machine.h"
 #include "conclave/election/election.h"
-#include "conclave/election/standing/candidate_machine.h"
 
 #include "tests/recipes_sim/simulation.h"
 

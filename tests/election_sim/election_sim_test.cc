@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/election/commands/hand_over.h"
 #include "conclave/election/planted_bugs.h"
-#include "conclave/election/standing/hand_over.h"
 #include "conclave/machine/operation.h"
 #include "conclave/runner/planted_bugs.h"
 
@@ -297,7 +297,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(election, preempts_without_end), "round and round"},
        {PLANTED_BUG(election, hands_over_undemoted), "loses the turn before its demotion"},
        {PLANTED_BUG(election, hands_over_unprepared), "hands over unprepared"},
-       {PLANTED_BUG(election, stands_undemoted), "stands before its demotion"},
+       {PLANTED_BUG(election, campaigns_undemoted), "stands before its demotion"},
        {PLANTED_BUG(election, unhealthy_leader_stays), "goes on leading"},
        {PLANTED_BUG(election, follows_unpromoted), "whose promotion has not succeeded"},
        {PLANTED_BUG(election, announces_unpromoted), "announced before its promotion"},

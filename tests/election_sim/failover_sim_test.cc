@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/election/planted_bugs.h"
-#include "conclave/election/standing/succession.h"
+#include "conclave/election/rules/succession.h"
 #include "conclave/runner/planted_bugs.h"
 
 #include "tests/election_sim/failover_simulation.h"
@@ -239,7 +239,7 @@ TEST(FailoverRules, AGuardedServiceIsDemotedAtItsDeadlineOrWhenItsCandidateDies)
     for (const bool stays_paused : {false, true}) {
       runner::HookMachine hooks({.ttl = 10s, .timeout = 1min, .demotion_timeout = 1min});
       hooks.on_order(start, {.kind = election::Order::Kind::guard, .valid_until = start + 10s});
-      if (stays_paused) hooks.on_order(start, {.kind = election::Order::Kind::let_go});
+      if (stays_paused) hooks.on_order(start, {.kind = election::Order::Kind::pause});
       EXPECT_EQ(hooks.take_actions().at(0).report, election::Report::guarded);
       dies ? hooks.abandon(start + 1s) : hooks.on_timer(start + 8500ms);
       EXPECT_EQ(hooks.take_actions(), stays_paused ? std::vector<HookAction>() : demotes);

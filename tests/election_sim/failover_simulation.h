@@ -10,8 +10,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/standing/hand_over.h"
-#include "conclave/election/standing/pause.h"
+#include "conclave/election/commands/hand_over.h"
+#include "conclave/election/commands/pause.h"
 #include "conclave/machine/operation.h"
 
 #include "tests/election_sim/failover_checker.h"

@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/election/commands/hand_over.h"
+#include "conclave/election/commands/pause.h"
 #include "conclave/election/planted_bugs.h"
-#include "conclave/election/standing/hand_over.h"
-#include "conclave/election/standing/pause.h"
 
 #include "tests/election_sim/failsafe_site.h"
 #include "tests/recipes_sim/recipe_process.h"

@@ -230,7 +230,7 @@ void FailsafeProcess::run_guardian() {
   for (const HookAction& action : hooks_.take_actions()) {
     if (action.kind == HookAction::Kind::report) {
       executor_.post([this, what = action.report] {
-        if (what == election::Report::demoted || what == election::Report::let_go) turn_.reset();
+        if (what == election::Report::demoted || what == election::Report::paused) turn_.reset();
         candidacy_.on_report(what, {});
       });
     } else if (action.kind != HookAction::Kind::start) {

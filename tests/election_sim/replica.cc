@@ -96,7 +96,7 @@ void ReplicaProcess::drive(std::function<void(Instant now)> tell) {
       } else if (action.kind != HookAction::Kind::report) {
         if (!hooks_.runs_nothing()) end_hook_after(1ms, action.job, [] { return false; });
       } else if (orders == orders_ || !runner::is_about_following(action.report)) {
-        if (action.report == Report::let_go) turn_.reset();
+        if (action.report == Report::paused) turn_.reset();
         candidacy_.on_report(action.report, {});
       }
     }

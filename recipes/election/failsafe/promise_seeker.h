@@ -10,7 +10,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/election/failsafe/message.h"
 #include "conclave/election/failsafe/roster.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/stored/entries.h"
 
 namespace conclave::election {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/stored/entries.h"
 
 namespace conclave::election {
 

@@ -11,7 +11,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/election/planted_bugs.h"
 #include "conclave/election/rules/holders.h"
-#include "conclave/election/standing/succession.h"
+#include "conclave/election/rules/succession.h"
 
 namespace conclave::election {
 namespace {

@@ -9,7 +9,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/election/failsafe/promise_keeper.h"
 #include "conclave/election/rules/reason.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/stored/entries.h"
 
 namespace conclave::election {
 

@@ -13,8 +13,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/os/stop.h"
-#include "conclave/election/standing/candidate_machine.h"
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/candidate/candidate_machine.h"
+#include "conclave/election/stored/entries.h"
 #include "conclave/election/summary.h"
 #include "conclave/session/store_calls.h"
 

@@ -12,7 +12,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/standing/entries.h"
+#include "conclave/election/stored/entries.h"
 
 namespace conclave::election {
 namespace {

@@ -23,7 +23,7 @@ class HookMachineTest : public testing::Test {
     constexpr const char* kReports[] = {
         "promoted",        "promotion_failed", "out_of_time",       "work_ended",
         "demotion_failed", "demoted",          "followed",          "following_failed",
-        "let_go",          "guarded",          "demotion_given_up", "waiting",
+        "paused",          "guarded",          "demotion_given_up", "waiting",
         "detached",        "detach_failed",    "prepared",          "preparation_failed"};
     std::string text;
     for (const HookAction& action : machine_.take_actions()) {
@@ -177,20 +177,20 @@ TEST_F(HookMachineTest, DemotionAfterALossHasNoDeadline) {
 
 TEST_F(HookMachineTest, PausedLeaderHasNoDeadlineAndIsNotDemotedWhenAbandoned) {
   promote();
-  machine_.on_order(at(1s), {.kind = Kind::let_go});
+  machine_.on_order(at(1s), {.kind = Kind::pause});
   EXPECT_EQ(machine_.timer(), Instant::max());
   machine_.abandon(at(1h));
-  EXPECT_EQ(did(), "let_go");
+  EXPECT_EQ(did(), "paused");
   EXPECT_FALSE(machine_.is_demotion_due());
 }
 
 TEST_F(HookMachineTest, ResumedLeaderIsPromotedAgainAndHasADeadline) {
   promote();
-  machine_.on_order(at(1s), {.kind = Kind::let_go});
+  machine_.on_order(at(1s), {.kind = Kind::pause});
   machine_.on_order(at(100s), {.kind = Kind::lead, .valid_until = at(109s)});
-  EXPECT_EQ(end(100s, HookJob::promote), "let_go, start promote, promoted");
+  EXPECT_EQ(end(100s, HookJob::promote), "paused, start promote, promoted");
   EXPECT_EQ(wake(107s), "out_of_time, start demote");
-  machine_.on_order(at(107s), {.kind = Kind::let_go});
+  machine_.on_order(at(107s), {.kind = Kind::pause});
   EXPECT_EQ(end(107s, HookJob::demote), "demoted");
 }
 

@@ -1,0 +1,490 @@
+#include "conclave/election/candidate/candidate_machine.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "conclave/base/check.h"
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+
+namespace {
+
+// How long a candidate that ends waits until the store has noted its demotion and its final
+// position. Under a maximum lag the next choice depends on that position, so it waits longer.
+constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
+constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
+
+// A shorter wait with the turn is ordinary, and not worth a write or a line in the log.
+constexpr Duration kRemarkableWait = std::chrono::seconds(1);
+
+// See TermRecord::reason.
+const char* recorded_reason(StopReason reason, bool is_preempted) {
+  switch (reason) {
+    case StopReason::hand_over:
+      return is_preempted ? "preempted" : "hand-over";
+    case StopReason::quit:
+      return "quit";
+    case StopReason::unhealthy:
+      return "unhealthy";
+    case StopReason::promotion_failed:
+      return "promotion-failed";
+    case StopReason::out_of_time:
+      return "cut-off";
+    case StopReason::lost:
+      break;
+  }
+  return "lost";
+}
+
+}  // namespace
+
+using PlaceState = CandidatePlace::State;
+using RoleState = CandidateRole::State;
+
+CandidateMachine::CandidateMachine(CandidateConfig config) : context_(std::move(config)) {
+  if (context_.config.name.empty()) {
+    context_.end(Error{Errc::invalid_argument, "a name must not be empty"});
+  }
+}
+
+// The order of the steps matters, and each comment says why its step comes where it does.
+void CandidateMachine::advance(Moment moment) {
+  if (finished_) return;
+  const Instant now = moment.now;
+  context_.timer = Instant::max();
+  role_.lift_penalty_if_due(now);
+  end_at_deadline(now);
+  if (!context_.ending) session_.open_if_due(now);
+  take_stock(moment);
+
+  // The pause comes before the demotion: once a pause keeps the leader's key, the service stays
+  // promoted, whatever else has happened to it meanwhile.
+  pause_.advance(moment, goes_on());
+  if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
+  prepare_hand_over();
+  note_stop();
+  place_.set_carrying(carries_term());
+  // The key of a lost session keeps the others back until the service has been demoted, unless
+  // their promises do.
+  if (role_.has_stopped() || failsafe_.needs_no_lease() || CONCLAVE_PLANTED(revokes_undemoted)) {
+    session_.end_former_sessions(now);
+  }
+  shorten_outage(now);
+
+  // Wanting more of the election discards the snapshot, so no verdict rests on one that lacks it.
+  context_.reader.want(now, interest());
+  const Verdict present = verdict(now);
+  note_wait(now, present);
+  if (place_.advance(moment, present, may_campaign())) {
+    CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
+    failsafe_.drop_promises();
+    role_.promote(place_.key(), place_.fence());
+  }
+
+  // A term may just have begun. A candidate follows only if it has not been promoted instead.
+  take_stock(moment);
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot != nullptr && goes_on()) follow_or_detach(now, *snapshot);
+
+  // The writes come last, so that they describe the outcome of all steps above.
+  write_to_store(now);
+  finish_if_due(moment);
+}
+
+// After an outage or a cold start, nobody need wait for what is known to be over.
+void CandidateMachine::shorten_outage(Instant now) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!context_.config.remembers || snapshot == nullptr || !memory_.is_current()) return;
+  const bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
+                          role_.reason() != Reason::demotion_fails;
+  if (is_demoted || CONCLAVE_PLANTED(revokes_predecessor_undemoted)) {
+    session_.end_sessions_of_predecessors(now, *snapshot);
+  }
+  if (now < place_.may_enter_at() && !CONCLAVE_PLANTED(waits_although_all_report) &&
+      has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
+    place_.end_requeue_delay();
+  }
+}
+
+void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
+  const CandidateConfig& config = context_.config;
+  const Memory& view = memory_.view();
+  const Place* leader = role_.leader_to_follow(snapshot, view, place_.key());
+  role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
+                                                                                 : nullptr);
+
+  // Under --copies, the former leader must get no further write acknowledged, even if it is frozen.
+  if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
+  if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
+  const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
+  const bool awaits_demotion = memory_.owes_demotion() && config.cleans_up;
+  if (is_handed_over || awaits_demotion || position_.entry().is_detached) return;
+  // A leader that is in office on promises needs its replicas, and may get the next term.
+  if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
+  role_.detach(view.terms.back().fence);
+}
+
+void CandidateMachine::write_to_store(Instant now) {
+  session_.publish(now, entry(), context_.config.remembers && memory_.has_read(), published_role(),
+                   place_.key_in_queue());
+  memory_.write_if_due(now);
+  role_.finish_withdrawal(now, session_.is_withdrawn());
+  place_.answer_request(now);
+  place_.yield_to_drain(now);
+  place_.preempt(now, role_.preemption());
+  context_.reader.move_actions(context_.actions);
+}
+
+void CandidateMachine::finish_if_due(Moment moment) {
+  const bool is_out = place_.state() == PlaceState::out;
+  if (!context_.ending || !is_out || !role_.has_stopped() || !may_finish(moment)) return;
+  finished_ = true;
+  context_.actions.emplace_back(
+      Finished{.error = context_.error,
+               .last_term = place_.last_term(),
+               .demotion_due = role_.state() == RoleState::demotion_failed,
+               .entry_key = session_.entry_key()});
+}
+
+void CandidateMachine::take_stock(Moment moment) {
+  memory_.update(moment);
+  failsafe_.advance(moment);
+  if (const Snapshot* snapshot = context_.reader.snapshot()) {
+    is_vacant_ = snapshot->acting_leader() == nullptr;
+    is_drained_ = role_.entry().is_drained;
+    vacant_since_ = is_vacant_ ? std::optional(vacant_since_.value_or(moment.now)) : std::nullopt;
+  }
+  position_.advance(moment.now, {.queue_key = place_.key_in_queue(),
+                                 .catches_up = place_.state() == PlaceState::catching_up,
+                                 .may_enter_at = place_.may_enter_at(),
+                                 .deadline = place_.deadline()});
+  note_objection(moment.now);
+}
+
+Verdict CandidateMachine::verdict(Instant now) const {
+  Entry own = position_.entry();
+  own.key = session_.entry_key();
+  return decide(
+      {.snapshot = memory_.is_current() ? context_.reader.snapshot() : nullptr,
+       .memory = memory_.view(),
+       .records = memory_.records(),
+       .own = own,
+       .stage = place_.stage(),
+       .queue_key = place_.key_in_queue(),
+       .own_term = memory_.own_term(),
+       .is_kept_by_pause = !pause_.kept_key().empty(),
+       .is_asked_to_pass = place_.is_asked_to_pass(),
+       .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
+       .position_moves = position_.has_moved(),
+       .clearance = failsafe_.clearance(now),
+       .last_objection = objection_,
+       .now = now,
+       .vacant_since = vacant_since_.value_or(now),
+       .has_turn_since = place_.has_turn_since(),
+       .ttl = context_.config.ttl});
+}
+
+void CandidateMachine::note_objection(Instant now) {
+  if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
+  std::optional<Verdict> objection = verdict(now);
+  if (objection->kind != Verdict::Kind::stay_out) objection.reset();
+  // Every failover under --copies begins with the detaching.
+  if (objection && objection != objection_ && objection->reason != Reason::detaching &&
+      role_.state() == RoleState::idle && is_vacant_) {
+    context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
+  }
+  objection_ = std::move(objection);
+}
+
+void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
+  const bool waits = verdict.kind == Verdict::Kind::wait && verdict.reason != Reason::not_first &&
+                     context_.is_due_else_wake(now, place_.has_turn_since() + kRemarkableWait);
+  const std::string before = std::exchange(wait_text_, waits ? verdict.sentence() : "");
+  if (waits && wait_text_ != before) {
+    context_.actions.emplace_back(Remark{"not leading yet: " + wait_text_});
+  }
+}
+
+// A candidate that the cluster remembers reads that memory before it campaigns in a session.
+bool CandidateMachine::may_campaign() const {
+  return goes_on() && (place_.resumes() || !context_.config.remembers || memory_.is_current());
+}
+
+Entry CandidateMachine::entry() const {
+  Entry entry = position_.entry();
+  const PlaceState state = place_.state();
+  failsafe_.add_to(entry);
+  entry.awaits_successor = state == PlaceState::catching_up;
+  entry.holds = pause_.kept_key();
+  entry.wait_text = wait_text_;
+  entry.is_paused = !entry.holds.empty() && role_.has_stopped() && !role_.is_pausing() &&
+                    !role_.has_guard_order();
+  if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
+    entry.holds = place_.key();
+  }
+  const bool has_term = state == PlaceState::holding || place_.resumes() || !entry.holds.empty();
+  if (entry.reason == Reason::none && !has_term && objection_) {
+    entry.set_reason(objection_->reason, objection_->other);
+  }
+  return entry;
+}
+
+// The service goes on leading while it prepares, so a refusal interrupts nothing.
+void CandidateMachine::prepare_hand_over() {
+  if (role_.state() != RoleState::leading || !place_.is_asked() || !awaits_preparation()) return;
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  if (role_.preparation().has_failed(snapshot.request_revision)) {
+    return place_.refuse_request(role_.notes().refusal);
+  }
+  role_.prepare(snapshot.request_revision, snapshot.find(snapshot.pending_request()->to)->kv.value);
+}
+
+// Only while a hand-over is requested.
+bool CandidateMachine::awaits_preparation() const {
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  return context_.config.has_prepare_hook && !snapshot.pending_request()->force &&
+         !role_.preparation().has_succeeded(snapshot.request_revision) &&
+         !CONCLAVE_PLANTED(hands_over_unprepared);
+}
+
+void CandidateMachine::note_stop() {
+  if (role_.state() < RoleState::withdrawing || role_.is_cleaning_up()) return;
+  const Snapshot* snapshot = context_.reader.snapshot();
+  const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  memory_.on_stopping(
+      recorded_reason(role_.stop_reason(), request != nullptr && !request->by_operator));
+}
+
+// A demotion that the store does not know of would be repeated by the candidate's next process.
+bool CandidateMachine::may_finish(Moment moment) {
+  const CandidateConfig& config = context_.config;
+  if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
+  const bool owes_position = config.changing &&
+                             memory_.view().vacant_after() == memory_.own_term() &&
+                             (position_.is_outdated() || !session_.is_written() ||
+                              !has_fresh_position(memory_.view(), position_.entry()));
+  if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
+  const Instant since = finishing_since_.value_or(moment.now);
+  finishing_since_ = since;
+  const Duration patience =
+      owes_position && config.max_lag ? kFinalReadingTimeout : kRecordingTimeout;
+  return context_.is_due_else_wake(moment.now, since + patience);
+}
+
+void CandidateMachine::end_at_deadline(Instant now) {
+  // A turn that waits has the deadline itself, and knows whether the store has answered.
+  if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, place_.deadline()))
+    return;
+  const std::string& warning = context_.last_warning;
+  context_.end(
+      session_.is_connected()
+          ? Error{Errc::timed_out, "the wait for " + context_.config.name + " timed out"}
+          : Error{Errc::unavailable, warning.empty() ? "no answer from the cluster" : warning});
+}
+
+// The most urgent one.
+std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
+  if (role_.state() == RoleState::idle) return std::nullopt;
+  const bool holds = place_.state() == PlaceState::holding || carries_term();
+  // A candidate that has given its key up has not lost it.
+  if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
+  if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
+  // It was promoted in a wiped store, before the pause had been written back.
+  const Term* paused = memory_.view().awaited_term();
+  if (context_.config.remembers && paused != nullptr && paused->id != memory_.own_term()) {
+    return StopReason::lost;
+  }
+  const Term* own = memory_.view().find(memory_.own_term());
+  if (own != nullptr && own->is_disputed) return StopReason::lost;
+  if (context_.is_out_of_time(failsafe_.with_promises(moment))) return StopReason::out_of_time;
+  if (!role_.is_healthy() && !CONCLAVE_PLANTED(unhealthy_leader_stays))
+    return StopReason::unhealthy;
+  if (context_.ending) return StopReason::quit;
+  if (role_.state() == RoleState::leading && !carries_term() && place_.is_asked() &&
+      !awaits_preparation()) {
+    return StopReason::hand_over;
+  }
+  return std::nullopt;
+}
+
+SnapshotReader::Interest CandidateMachine::interest() const {
+  using Interest = SnapshotReader::Interest;
+  const CandidateConfig& config = context_.config;
+  // Following needs no session, and a store that is slow or full grants none.
+  if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
+  if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
+  // A leader that has to hand over must see when a successor is ready.
+  if (is_drained_ && config.stays && place_.has_turn()) return Interest::entries;
+  if (config.remembers && config.changing && is_vacant_) return Interest::entries;
+  if (config.follows || config.remembers || memory_.view().pause) return Interest::queue;
+  return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
+}
+
+PublishedRole CandidateMachine::published_role() const {
+  const bool leads =
+      role_.state() == RoleState::leading ||
+      (role_.state() == RoleState::promoting && CONCLAVE_PLANTED(announces_unpromoted));
+  if (leads && place_.state() == PlaceState::holding) {
+    return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
+  }
+  // The registry names a paused leader without a gap until it has been promoted again.
+  if (place_.takes_back() && role_.state() <= RoleState::promoting) {
+    return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
+  }
+  // No hook runs in a pause, so a follower that was restarted serves on the word of its record.
+  const Memory& view = memory_.view();
+  const bool has_followed_before = context_.config.remembers && view.paused_term() != nullptr &&
+                                   pause_.kept_key().empty() &&
+                                   has_followed(view, position_.entry());
+  const bool serves =
+      (role_.is_following() || has_followed_before) && role_.may_lead() && goes_on();
+  if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};
+  return {};
+}
+
+void CandidateMachine::set_healthy(Moment moment, bool healthy) {
+  role_.set_healthy(healthy);
+  advance(moment);
+}
+
+void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial) {
+  role_.set_rank(rank);
+  position_.on_position(rank, serial);
+  advance(moment);
+}
+
+void CandidateMachine::set_notes(Moment moment, ServiceNotes notes) {
+  role_.set_notes(std::move(notes));
+  advance(moment);
+}
+
+void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
+  if (report == Report::work_ended) return quit(moment);
+  if (report == Report::followed || report == Report::following_failed) {
+    const std::optional<Order>& order = role_.following().order();
+    if (order && followed != Fence{} && followed != order->fence) return;
+    if (order)
+      position_.on_following(term_id(order->key, order->fence), report == Report::followed);
+  }
+  const RoleState before = role_.state();
+  const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
+  const bool ran_hook = role_.runs_hook();
+  role_.on_report(moment.now, report);
+  if (report == Report::detached) role_.on_detached(followed);
+  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) position_.on_hook_ended();
+  if (report == Report::promoted && is_of_term) {
+    memory_.on_promoted();
+    position_.on_promoted();
+  }
+  if (report == Report::promoted) place_.on_promoted();
+  if (report == Report::demoted) memory_.on_demoted();
+  if (report == Report::demotion_given_up) memory_.waive_demotion();
+  if (report == Report::demotion_failed && is_of_term) place_.on_demotion_failed();
+  if (report == Report::demoted && is_of_term) {
+    place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);
+  }
+  advance(moment);
+}
+
+void CandidateMachine::quit(Moment moment) {
+  std::optional<Error> error;
+  if (role_.state() == RoleState::idle && !place_.last_term()) {
+    error = Error{Errc::cancelled, "the wait for " + context_.config.name + " was cancelled"};
+  }
+  context_.end(std::move(error));
+  place_.on_quit(moment.now);
+  advance(moment);
+}
+
+void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
+  session_.on_opened(moment.now, link);
+  if (link) {
+    place_.on_session_opened(moment.now);
+    memory_.on_session_changed();
+    position_.on_session_opened();
+    vacant_since_.reset();
+  }
+  advance(moment);
+}
+
+void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
+  session_.on_lost(moment.now, reason);
+  place_.on_session_lost();
+  memory_.on_session_changed();
+  advance(moment);
+}
+
+void CandidateMachine::on_turn(Moment moment, const Result<Fence>& turn) {
+  place_.on_turn(moment.now, turn);
+  advance(moment);
+}
+
+void CandidateMachine::on_turn_lost(Moment moment) {
+  place_.on_turn_lost();
+  advance(moment);
+}
+
+void CandidateMachine::on_left(Moment moment, const Result<void>& left) {
+  place_.on_left(left);
+  advance(moment);
+}
+
+void CandidateMachine::on_get(Moment moment, std::uint64_t request,
+                              const Result<GetResult>& answer) {
+  if (const Result<void> read = context_.reader.on_get(moment.now, request, answer); !read) {
+    context_.on_refused(read.error());
+    place_.on_read_refused(moment.now);
+  }
+  if (const Snapshot* snapshot = context_.reader.snapshot()) session_.on_snapshot(*snapshot);
+  advance(moment);
+}
+
+void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
+                              const Result<TxnResult>& answer) {
+  session_.on_txn(moment.now, request, answer);
+  place_.on_txn(moment.now, request, answer);
+  memory_.on_txn(moment.now, request, answer);
+  pause_.on_txn(moment.now, request, answer);
+  advance(moment);
+}
+
+void CandidateMachine::on_grant(Moment moment, const Result<Grant>& answer) {
+  pause_.on_grant(moment.now, answer);
+  advance(moment);
+}
+
+void CandidateMachine::on_datagram(Moment moment, std::string_view bytes) {
+  if (finished_) return;
+  failsafe_.on_datagram(moment, bytes);
+  advance(moment);
+}
+
+void CandidateMachine::on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice) {
+  if (watch == CandidateSession::kAnnouncementWatch) {
+    session_.on_announcement_watch(notice);
+  } else {
+    const Result<void> taken = context_.reader.on_watch(moment.now, watch, notice);
+    if (!taken) context_.on_refused(taken.error());
+    if (notice.kind == WatchNotice::Kind::compacted) session_.on_history_lost(notice.error);
+  }
+  advance(moment);
+}
+
+void CandidateMachine::on_timer(Moment moment) {
+  context_.reader.on_timer(moment.now);
+  advance(moment);
+}
+
+std::vector<CandidateAction> CandidateMachine::take_actions() {
+  return std::exchange(context_.actions, {});
+}
+
+Instant CandidateMachine::timer() const {
+  if (finished_) return Instant::max();
+  return std::min(context_.timer, context_.reader.timer());
+}
+
+}  // namespace conclave::election

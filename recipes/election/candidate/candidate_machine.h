@@ -1,0 +1,101 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "conclave/election/candidate/candidate_context.h"
+#include "conclave/election/candidate/candidate_memory.h"
+#include "conclave/election/candidate/candidate_pause.h"
+#include "conclave/election/candidate/candidate_place.h"
+#include "conclave/election/candidate/candidate_position.h"
+#include "conclave/election/candidate/candidate_role.h"
+#include "conclave/election/candidate/candidate_session.h"
+#include "conclave/election/failsafe/candidate_failsafe.h"
+#include "conclave/election/rules/verdict.h"
+
+namespace conclave::election {
+
+// The machine of a candidate. It joins seven parts: the session, the role of the service, the
+// memory of past terms, the position of the service's data, the place in the queue, the pause, and
+// the failsafe mode.
+// Each input goes to the part that it concerns. advance() then asks for the verdict
+// (rules/verdict.h), and lets all parts do whatever has become due.
+class CandidateMachine {
+ public:
+  using Moment = session::Moment;
+  using Link = CandidateSession::Link;
+
+  explicit CandidateMachine(CandidateConfig config);
+  CandidateMachine(const CandidateMachine&) = delete;  // the parts refer to each other
+  CandidateMachine& operator=(const CandidateMachine&) = delete;
+
+  void set_healthy(Moment moment, bool healthy);
+  void set_rank(Moment moment, Rank rank, std::uint64_t serial = 0);
+  void set_notes(Moment moment, ServiceNotes notes);
+  void on_report(Moment moment, Report report, Fence followed = {});
+  void quit(Moment moment);
+
+  void on_opened(Moment moment, const Result<Link>& link);
+  void on_session_lost(Moment moment, const Error& reason);
+  void on_waiting() { place_.on_waiting(); }
+  void on_turn(Moment moment, const Result<Fence>& turn);
+  void on_turn_lost(Moment moment);
+  void on_left(Moment moment, const Result<void>& left);
+
+  void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& answer);
+  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
+  void on_grant(Moment moment, const Result<Grant>& answer);
+  void on_datagram(Moment moment, std::string_view bytes);
+  // A lease that was not revoked expires.
+  void on_revoke(Moment, const Result<void>&) {}
+  // Also starts it.
+  void on_timer(Moment moment);
+
+  std::vector<CandidateAction> take_actions();
+  Instant timer() const;
+
+ private:
+  void advance(Moment moment);
+  void take_stock(Moment moment);
+  bool carries_term() const { return failsafe_.carries_term() && pause_.kept_key().empty(); }
+  Verdict verdict(Instant now) const;
+  void note_objection(Instant now);
+  void note_wait(Instant now, const Verdict& verdict);
+  void shorten_outage(Instant now);
+  void follow_or_detach(Instant now, const Snapshot& snapshot);
+  bool may_campaign() const;
+  void write_to_store(Instant now);
+  void finish_if_due(Moment moment);
+  Entry entry() const;
+  void prepare_hand_over();
+  bool awaits_preparation() const;
+  void note_stop();
+  bool may_finish(Moment moment);
+  void end_at_deadline(Instant now);
+  std::optional<StopReason> reason_to_stop(Moment moment);
+  SnapshotReader::Interest interest() const;
+  // Whether it neither ends nor has to close its session.
+  bool goes_on() const { return !context_.ending && !session_.is_rolled_back(); }
+  PublishedRole published_role() const;
+
+  CandidateContext context_;
+  CandidateSession session_{context_};
+  CandidateRole role_{context_};
+  CandidateMemory memory_{context_};
+  CandidatePosition position_{context_, memory_, role_};
+  CandidatePlace place_{context_, session_, memory_, position_, role_};
+  CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
+  CandidateFailsafe failsafe_{context_, memory_, role_, place_};
+  // Why the latest snapshot keeps a service out of the queue that could lead.
+  std::optional<Verdict> objection_;
+  bool is_vacant_ = true;    // nobody acted as leader in the latest snapshot
+  bool is_drained_ = false;  // this candidate's machine, in the same
+  std::string wait_text_;    // see Entry::wait_text
+  std::optional<Instant> vacant_since_;
+  std::optional<Instant> finishing_since_;
+  bool finished_ = false;  // Finished was the last action
+};
+
+}  // namespace conclave::election

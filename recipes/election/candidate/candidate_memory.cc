@@ -1,0 +1,221 @@
+#include "conclave/election/candidate/candidate_memory.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+// A follower leaves a write to the leaders for this long, so that it does not get in their way.
+constexpr Duration kFollowersWriteAfter = std::chrono::milliseconds(500);
+// Both keep a transaction below the 128 operations that a store takes.
+constexpr std::size_t kRecordsMax = 50;
+constexpr std::size_t kOperationsMax = 100;
+
+}  // namespace
+
+void CandidateMemory::update(session::Moment moment) {
+  if (demotion_ != Demotion::done || demoted_ms_ == 0) {
+    demoted_ms_ = demotion_ == Demotion::done ? moment.wall_clock_ms : 0;
+  }
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return;
+  version_ = snapshot->version();
+  has_changed_ = false;
+  Memory view = snapshot->memory;
+  went_back_ = context_.config.remembers && view.merge(view_);
+  if (const Rank& max_lag = context_.config.max_lag) {
+    view.find_disputes(snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
+  }
+  // A short term may reach the store only after the next has begun, and must not count as later.
+  // Under a maximum lag, a head that has yet to be promoted chooses again instead.
+  const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
+  if (head != nullptr && !head->has_ended() && snapshot->memory.find(head->id) == nullptr &&
+      (head->promoted || !context_.config.max_lag) && !CONCLAVE_PLANTED(late_term_comes_last)) {
+    view.make_latest(*head);
+  }
+  std::map<std::string, Entry> records = snapshot->records;
+  if (went_back_) {
+    for (auto& [candidate, record] : records_) records[candidate] = std::move(record);
+    if (const Term* term = view.paused_term();
+        view.pause && term != nullptr && !term->has_ended()) {
+      const Place* kept = snapshot->find(view.pause->key);
+      if (kept == nullptr || kept->kv.lease != view.pause->lease) view.pause->lease = 0;
+    }
+  }
+  records_ = std::move(records);
+  view_ = snapshot->observe(std::move(view), moment.wall_clock_ms);
+  inherit_term(moment.wall_clock_ms);
+  if (Term* own = view_.find(own_term_)) {
+    // Memory::merge() prefers any other reason to "lost". If this process insisted on "lost", the
+    // candidates would overwrite each other for ever.
+    const bool is_vague = reason_.empty() || reason_ == kTermLost;
+    if (!is_inherited_ && (!is_vague || !own->has_ended())) own->reason = reason_;
+    if (own->has_ended() && demotion_ == Demotion::done) {
+      own->demoted = true;
+      // After an outage, the store hears of the end long after the service has stopped.
+      own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
+    }
+    // The process that led may have been alive after all.
+    if (own->demoted && is_inherited_) waive_demotion();
+  }
+  view_.trim();
+  is_stored_ = view_.is_stored_as(snapshot->memory);
+  if (is_stored_) differs_since_.reset();
+}
+
+void CandidateMemory::on_session_changed() {
+  version_.reset();
+  request_ = 0;
+}
+
+void CandidateMemory::inherit_term(std::int64_t now_ms) {
+  const bool is_first_read = !first_read_ms_;
+  if (is_first_read) first_read_ms_ = now_ms;
+  if (!context_.config.remembers || (own_term_ != 0 && !is_inherited_)) return;
+  const Term* last = view_.last_of(context_.candidate);
+  if (last == nullptr || last->demoted || last->id == own_term_) return;
+  if (!is_first_read) {
+    // A predecessor's term can come late, when it is written back to a wiped or restored store.
+    if (last->began_ms >= first_read_ms_) return;
+    demotion_ = Demotion::not_owed;
+  }
+  own_term_ = last->id;
+  is_inherited_ = true;
+  if (demotion_ != Demotion::done && !CONCLAVE_PLANTED(forgets_predecessors_term)) {
+    demotion_ = Demotion::owed;
+  }
+}
+
+void CandidateMemory::begin_term(session::Moment moment, const std::string& key, Fence fence,
+                                 Rank position, bool is_forced) {
+  const CandidateConfig& config = context_.config;
+  if (!config.remembers) return;
+  const TermId id = term_id(key, fence);
+  if (id == own_term_ && !is_inherited_ && demotion_ == Demotion::not_owed) return;
+  own_term_ = id;
+  reason_.clear();
+  is_inherited_ = false;
+  demotion_ = Demotion::not_owed;
+  has_changed_ = true;
+  if (view_.find(id) != nullptr) return;
+  Term& term = view_.terms.emplace_back();
+  term.id = id;
+  term.candidate = context_.candidate;
+  term.leader = config.value.substr(0, kLabelBytesMax);
+  term.host = config.process.host;
+  term.fence = fence;
+  term.began_ms = moment.wall_clock_ms;
+  term.position = position;
+  if (!is_forced) term.chosen_at = position;
+}
+
+void CandidateMemory::on_promoted() {
+  if (Term* own = view_.find(own_term_)) own->promoted = has_changed_ = true;
+}
+
+void CandidateMemory::on_re_elected() {
+  if (Term* own = view_.find(own_term_)) own->reason = kTermReElected;
+}
+
+void CandidateMemory::on_stopping(std::string reason) {
+  if (own_term_ == 0 || !reason_.empty()) return;
+  reason_ = std::move(reason);
+  has_changed_ = true;
+}
+
+void CandidateMemory::on_demoted() {
+  demotion_ = Demotion::done;
+  has_changed_ = true;
+}
+
+void CandidateMemory::waive_demotion() {
+  if (owes_demotion()) demotion_ = Demotion::not_owed;
+}
+
+bool CandidateMemory::is_demoted() const {
+  const Term* own = view_.find(own_term_);
+  return own == nullptr || own->demoted || demotion_ == Demotion::done;
+}
+
+bool CandidateMemory::has_unrecorded_demotion() const {
+  const Term* own = view_.find(own_term_);
+  return own != nullptr && demotion_ == Demotion::done && (!own->demoted || !is_stored());
+}
+
+void CandidateMemory::write_if_due(Instant now) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!context_.config.remembers || snapshot == nullptr || version_ != snapshot->version()) return;
+  if (is_stored_ || request_ != 0) return;
+  const Instant since = differs_since_.value_or(now);
+  differs_since_ = since;
+  const auto recent = view_.terms.end() - std::min<std::ptrdiff_t>(2, std::ssize(view_.terms));
+  const bool is_own = std::find_if(recent, view_.terms.end(), [this](const Term& term) {
+                        return term.id == own_term_;
+                      }) != view_.terms.end();
+  if (!is_own && !went_back_ && !context_.is_due_else_wake(now, since + kFollowersWriteAfter))
+    return;
+  // Whoever has won the last write, a watch brings a snapshot with it.
+  if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
+    return;
+  written_over_ = snapshot->memory_revision;
+  Txn txn;
+  txn.compares = {modified_at(context_.keys.memory, written_over_)};
+  txn.success.emplace_back(view_.put(context_.keys.memory));
+  went_back_ ? add_repairs(now, *snapshot, txn) : add_pruning(*snapshot, txn);
+  request_ = context_.send(now, std::move(txn));
+}
+
+void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
+  // A backup may bring back a pause that is long over, whose lease would last for years.
+  const std::optional<Pause>& restored = snapshot.memory.pause;
+  if (restored && restored->lease != 0 && (!view_.pause || view_.pause->lease != restored->lease)) {
+    txn.success.emplace_back(Delete{.key = restored->key});
+    context_.revoke(now, restored->lease);
+  }
+  for (const auto& [candidate, record] : records_) {
+    if (txn.success.size() == kOperationsMax) break;
+    // A running candidate writes its own record, but a backup has entries of ended processes, too.
+    const auto stored = snapshot.records.find(candidate);
+    if (stored != snapshot.records.end() && stored->second.seen == record.seen) continue;
+    txn.success.emplace_back(
+        Put{.key = context_.keys.records + candidate, .value = record.encode()});
+  }
+}
+
+// Forgets candidates that have been absent during all remembered terms, or are too many.
+void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
+  const Term* last = view_.last_promoted();
+  std::vector<const Entry*> absent;
+  for (const auto& [candidate, record] : records_) {
+    const bool is_last_leader =
+        last != nullptr && last->candidate == candidate && !CONCLAVE_PLANTED(prunes_last_leader);
+    if (!is_last_leader && snapshot.entry_of(candidate) == nullptr) absent.push_back(&record);
+  }
+  std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
+  for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
+    // The service of an absent holder may still acknowledge writes, so only an operator forgets it.
+    const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
+                        view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
+    const bool is_surplus = i >= kRecordsMax && !CONCLAVE_PLANTED(keeps_all_records);
+    if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
+  }
+}
+
+void CandidateMemory::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (request != request_) return;
+  request_ = 0;
+  if (answer) backoff_.reset();
+  retry_at_ = now + (answer ? kPauseAfterRefusal : backoff_.next());
+  if (answer || machine::is_transient(answer.error().code)) return;
+  // Only under a maximum lag does a promotion wait for this write.
+  if (context_.config.max_lag || !machine::is_store_full(answer.error())) {
+    context_.warn(answer.error());
+  }
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,292 @@
+#include "conclave/election/candidate/candidate_position.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/rules/holders.h"
+#include "conclave/election/rules/succession.h"
+#include "conclave/election/rules/verdict.h"
+
+namespace conclave::election {
+namespace {
+
+// While a hand-over waits for a position, it is read this often.
+constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
+// A candidate with a deadline stops waiting this long before it, to have time for its campaign.
+constexpr Duration kCampaignTime = std::chrono::seconds(1);
+
+}  // namespace
+
+CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
+                                     const CandidateRole& role)
+    : context_(context), memory_(memory), role_(role) {
+  const CandidateConfig& config = context.config;
+  facts_.candidate = context.candidate;
+  facts_.must_follow = config.has_follow_hook;
+  facts_.may_pause = config.may_pause;
+  facts_.never_leads = config.never_leads;
+  facts_.max_lag = config.max_lag;
+  facts_.copies = config.copies;
+  if (config.copies != 0) facts_.upstreams = {std::string(kAnyUpstream)};
+  facts_.runs_on = config.runs_on;
+  facts_.is_unread = config.changing || !config.rank;
+  if (!facts_.is_unread) facts_.position = config.rank;
+}
+
+void CandidatePosition::on_position(Rank position, std::uint64_t serial) {
+  if (position && !facts_.is_unread && position != facts_.position) has_moved_ = true;
+  if (position && position != facts_.position && facts_.led_position && !is_outdated() &&
+      role_.state() == CandidateRole::State::leading) {
+    const Trend after_fall = trend_ >= Trend::has_fallen ? Trend::erratic : Trend::has_fallen;
+    trend_ = std::max(trend_, position < facts_.position ? after_fall : Trend::grows);
+  }
+  facts_.is_unread = !position;
+  if (position) facts_.position = position;
+  is_judged_ = false;
+  answered_serial_ = std::max(answered_serial_, serial);
+  if (serial >= needed_serial_) facts_.read_after = to_read_after_;
+}
+
+void CandidatePosition::on_following(TermId term, bool succeeded) {
+  facts_.follow_fails = !succeeded;
+  if (succeeded || CONCLAVE_PLANTED(failed_follower_is_in_sync)) {
+    facts_.synced = term;
+    highest_.reset();
+    if (!facts_.upstreams.empty()) facts_.upstreams = {facts_.upstreams.back()};
+  } else if (facts_.synced != term) {
+    facts_.failed = term;
+  }
+}
+
+void CandidatePosition::on_promoted() {
+  is_just_promoted_ = true;
+  highest_.reset();
+  if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
+}
+
+// The former upstreams stay until the follow hook has succeeded, because the service replicates
+// them until that hook has done its work. The snapshot that has the new upstream also shows the
+// leader, so whoever sees the end of that term sees this holder, too.
+bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
+  if (facts_.copies == 0) return true;
+  const Term* term = memory_.view().find(leader.term());
+  const bool is_known = term != nullptr && !term->candidate.empty();
+  const std::string upstream = is_known ? term->candidate : std::string(kAnyUpstream);
+  if (CONCLAVE_PLANTED(forgets_former_upstream)) facts_.upstreams.clear();
+  std::erase(facts_.upstreams, upstream);
+  facts_.upstreams.push_back(upstream);
+  const auto record = snapshot.records.find(context_.candidate);
+  // An attempt that has begun goes on, also if somebody deletes the record.
+  const std::optional<Order>& order = role_.following().order();
+  return (order && order->key == leader.kv.key) || CONCLAVE_PLANTED(follows_unrecorded) ||
+         (record != snapshot.records.end() && !record->second.is_detached &&
+          std::ranges::count(record->second.upstreams, upstream) != 0);
+}
+
+Entry CandidatePosition::entry() const {
+  if (!context_.config.remembers) return role_.entry();
+  Entry entry = role_.entry(facts_);
+  entry.is_outdated = is_outdated();
+  entry.follow_runs = entry.must_follow && role_.following().is_busy();
+  if (!entry.follow_runs) entry.follow_fails = false;
+  if (entry.is_outdated) entry.read_after = 0;
+  if (entry.is_outdated || entry.position < highest_) entry.highest_position = highest_;
+  // A leader that has been demoted replicates nobody.
+  const bool is_demoted = has_no_upstream() && role_.state() == CandidateRole::State::idle &&
+                          role_.reason() != Reason::demotion_fails && !memory_.owes_demotion();
+  entry.is_detached = memory_.view().vacant_after() != 0 &&
+                      (is_demoted || role_.following().link() == Following::Link::detached);
+  return entry;
+}
+
+void CandidatePosition::advance(Instant now, const Placement& placement) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (context_.config.remembers && memory_.is_current() && snapshot != nullptr) {
+    note_terms();
+    note_highest();
+    note_lag(now, *snapshot, placement);
+    // The wait for a better candidate must not run out while nobody can be chosen anyway.
+    if (!facts_.never_leads && !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
+      note_first_ttl(now, placement);
+    }
+  }
+  if (is_outdated() && asked_serial_ < after_hook_serial_) ask_for_position(now);
+}
+
+void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
+                                 const Placement& placement) {
+  const Memory& view = memory_.view();
+  const Signal* request = snapshot.pending_request();
+  const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
+                            request->to == placement.queue_key && view.vacant_after() == 0;
+  const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
+  note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
+  if (!context_.config.max_lag) return;
+  // A successor stays in the queue whatever it reads, because the leader waits for it.
+  const bool is_final = view.vacant_after() != 0 && has_fresh_position(view, entry());
+  if (is_final || was_read_behind_ || (!is_judged_ && !is_successor))
+    was_read_behind_ = is_behind();
+  is_judged_ = true;
+}
+
+void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) {
+  const CandidateConfig& config = context_.config;
+  // A service that does not tell its position may be frozen, and miss what happens meanwhile.
+  // Without a maximum lag it could lead all the same, so once in each vacancy it counts as just
+  // come back.
+  const TermId ended = memory_.view().vacant_after();
+  if (!config.max_lag && facts_.is_unread && ended != 0 &&
+      !CONCLAVE_PLANTED(unread_leads_at_once) && std::exchange(renewed_after_, ended) != ended) {
+    first_ttl_ends_.reset();
+  }
+  if (!first_ttl_ends_ && role_.may_lead()) {
+    const Duration left = std::max(placement.deadline, now) - now;
+    first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
+                               placement.deadline - std::min(kCampaignTime, left / 2));
+  }
+  facts_.is_new = config.changing && !config.only_if_free &&
+                  !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
+}
+
+// Takes over what an earlier process of this candidate has recorded.
+void CandidatePosition::load(const Entry& record) {
+  facts_.synced = record.synced;
+  facts_.failed = record.failed;
+  facts_.led_position = record.led_position;
+  facts_.led_term = record.led_term;
+  facts_.has_renumbered = record.has_renumbered;
+  if (!facts_.position) facts_.position = record.position;
+  highest_ =
+      record.highest_position || record.is_outdated ? record.highest_position : record.position;
+  if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
+}
+
+// Without a maximum lag, the number need not be one that only grows. But in a pause, where nothing
+// else would notice that a service has lost its data, it is taken for one unless it has proved
+// otherwise.
+bool CandidatePosition::is_monotonic() const {
+  if (!context_.config.changing) return false;
+  const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
+  return context_.config.max_lag || (may_have_lost && trend_ != Trend::erratic);
+}
+
+void CandidatePosition::note_highest() {
+  if (!is_monotonic()) highest_.reset();
+  if (context_.config.changing) highest_ = std::max(highest_, position());
+}
+
+void CandidatePosition::note_terms() {
+  const Memory& view = memory_.view();
+  const auto record = memory_.records().find(context_.candidate);
+  if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
+  const Term* last = view.last_promoted();
+  // The record may have been written back to the store after this process had looked for it.
+  if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
+    facts_.synced = last->id;
+  }
+  if (last == nullptr) facts_.synced = kBeforeAnyTerm;
+  if (last != nullptr) facts_.seen = last->id;
+
+  // A leader's highest position is kept apart from its latest, which falls if it loses its data.
+  const bool has_max_lag = context_.config.max_lag.has_value();
+  const Term* own = view.find(memory_.own_term());
+  if (own == nullptr || own->has_ended()) {
+    own = has_max_lag && last != nullptr && last->candidate == context_.candidate ? last : nullptr;
+  }
+  if (own == nullptr || own->id != facts_.led_term) trend_ = Trend::constant;
+  if (own == nullptr) return;
+  if (std::exchange(facts_.led_term, own->id) != own->id) {
+    facts_.led_position.reset();
+    facts_.has_renumbered = false;
+  }
+  if (facts_.is_unread || !role_.entry().changing) return;
+  // A promotion may discard data. A reading during the demotion does show what the leader has had.
+  if (!own->promoted || (is_outdated() && role_.state() == CandidateRole::State::leading)) return;
+  // A service may count anew from a promotion on, also from the one at the end of a pause.
+  if (std::exchange(is_just_promoted_, false) && facts_.position < facts_.led_position &&
+      !CONCLAVE_PLANTED(keeps_position_over_promotion)) {
+    facts_.led_position = facts_.position;
+    facts_.has_renumbered = true;
+  }
+  facts_.led_position =
+      has_max_lag ? std::max(facts_.led_position, facts_.position) : facts_.position;
+}
+
+void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snapshot,
+                                               const Placement& placement, bool is_awaited) {
+  const Memory& view = memory_.view();
+  const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
+                       view.paused_term()->id == memory_.own_term();
+  TermId ended = placement.catches_up || resumes ? memory_.own_term() : view.vacant_after();
+  // A leader's position is final only after its demotion.
+  if (!role_.has_stopped()) ended = 0;
+  if (std::exchange(to_read_after_, ended) != ended) {
+    facts_.read_after = 0;
+    best_follower_ = resumes ? best_follower_in(snapshot) : std::nullopt;
+    if (ended != 0) needed_serial_ = asked_serial_ + 1;
+  }
+  if (!context_.config.changing) {
+    facts_.read_after = ended;
+    return;
+  }
+  // A successor reads at the same time as the demoted leader, and then until it has caught up.
+  const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
+  const bool repeats = is_awaited || (placement.catches_up && facts_.is_unread);
+  if (asked_serial_ < needed_serial_ || has_begun ||
+      (repeats && answered_serial_ >= asked_serial_ &&
+       context_.is_due_else_wake(now, ask_again_at_))) {
+    ask_for_position(now);
+  }
+}
+
+Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
+  Rank best;
+  for (const auto& [candidate, record] : snapshot.records) {
+    const Entry* entry = snapshot.entry_of(candidate);
+    if (candidate != context_.candidate && entry != nullptr && entry->is_fit() &&
+        !entry->never_leads && is_in_sync(memory_.view(), *entry)) {
+      best = std::max(best, entry->current_rank());
+    }
+  }
+  return best;
+}
+
+void CandidatePosition::ask_for_position(Instant now) {
+  ask_again_at_ = now + kCatchUpInterval;
+  context_.actions.emplace_back(ReadPosition{++asked_serial_});
+}
+
+bool CandidatePosition::is_outdated() const {
+  const CandidateConfig& config = context_.config;
+  return config.remembers && config.changing &&
+         (role_.runs_hook() || answered_serial_ < after_hook_serial_) &&
+         !CONCLAVE_PLANTED(trusts_position_before_hook);
+}
+
+Rank CandidatePosition::final_position() const {
+  const bool is_read = facts_.read_after == memory_.own_term() && position();
+  return is_read ? facts_.led_position : std::nullopt;
+}
+
+bool CandidatePosition::is_behind() const {
+  const Rank leaders = memory_.view().leader_position();
+  if (!context_.config.max_lag || !leaders || !facts_.position || CONCLAVE_PLANTED(ignores_max_lag))
+    return false;
+  return lag_of(*facts_.position, *leaders) > context_.config.max_lag;
+}
+
+bool CandidatePosition::lacks_data() const {
+  if (is_behind()) return true;
+  if (!final_position() || !is_monotonic()) return false;
+  if (!context_.config.max_lag && CONCLAVE_PLANTED(resumes_emptied_leader)) return false;
+  const Entry own = entry();
+  if (own.has_lost_data() && own.copies != 0) return true;
+  if (keeper_of_lost_data(memory_.view(), memory_.records(), own) != nullptr) return true;
+  // A number that has never changed may be a fixed priority, and then says nothing about data.
+  const bool is_position = context_.config.max_lag || trend_ != Trend::constant;
+  return is_position && position() < best_follower_ && !CONCLAVE_PLANTED(resumes_behind_follower);
+}
+
+}  // namespace conclave::election

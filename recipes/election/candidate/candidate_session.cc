@@ -1,0 +1,155 @@
+#include "conclave/election/candidate/candidate_session.h"
+
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+
+void CandidateSession::open_if_due(Instant now) {
+  if (phase_ != Phase::closed || !context_.is_due_else_wake(now, open_at_)) return;
+  phase_ = Phase::opening;
+  context_.actions.emplace_back(OpenSession{});
+}
+
+void CandidateSession::on_opened(Instant now, const Result<Link>& link) {
+  phase_ = link ? Phase::open : Phase::closed;
+  if (link) {
+    link_ = *link;
+    context_.reader.want(now, SnapshotReader::Interest::none);
+    if (is_foreign_) return;
+    writer_.emplace(context_, context_.keys.entry(link->lease, link->id), link->lease);
+  } else if (machine::is_transient(link.error().code)) {
+    context_.warn({Errc::unavailable, link.error().message, link.error().reason});
+    open_at_ = now + kPauseAfterLoss;
+  } else {
+    context_.on_refused(link.error());
+    open_at_ = now + kPauseAfterRefusal;
+  }
+}
+
+void CandidateSession::on_lost(Instant now, const Error& reason) {
+  const bool opens_sessions = context_.config.opens_sessions;
+  if (opens_sessions && is_open()) {
+    lost_leases_.push_back(link_.lease);
+    has_tried_revoking_ = false;
+  }
+  phase_ = Phase::closed;
+  open_at_ = now + kPauseAfterLoss;
+  writer_.reset();
+  read_revision_ = 0;
+  // The store may be another one by now, so the snapshot and the watches begin anew.
+  context_.reader.want(now, SnapshotReader::Interest::none);
+  const Error error{Errc::session_lost, reason.message, reason.reason};
+  opens_sessions ? context_.warn(error) : context_.end(error);
+}
+
+void CandidateSession::end_former_sessions(Instant now) {
+  // A cluster that comes back gives each lease a whole TTL again, and all would wait for that.
+  if (!std::exchange(has_tried_revoking_, true) || is_connected()) {
+    for (const LeaseId lease : lost_leases_) context_.revoke(now, lease);
+    if (is_connected() || CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
+  }
+  if (is_rolled_back()) {
+    context_.actions.emplace_back(
+        CloseSession{{Errc::session_lost, "the store has gone back, as after a restore"}});
+  }
+}
+
+void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot) {
+  const CandidateConfig& config = context_.config;
+  if (!config.is_gone || !is_connected() || CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
+  std::vector<const Entry*> earlier = snapshot.running();
+  // A predecessor that cannot pause has run a command, and only its lease says when that has ended.
+  std::erase_if(earlier, [&](const Entry* entry) {
+    return entry->candidate != context_.candidate || entry->lease == link_.lease ||
+           !entry->may_pause;
+  });
+  if (earlier.empty() || !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
+  revoke_predecessor_at_ = now + kPauseAfterRefusal;
+  for (const Entry* entry : earlier) {
+    if (config.is_gone(entry->runs_on, entry->process.pid)) context_.revoke(now, entry->lease);
+  }
+}
+
+void CandidateSession::on_snapshot(const Snapshot& snapshot) {
+  if (is_open() && snapshot.revision < std::exchange(read_revision_, snapshot.revision)) {
+    on_revision_went_back();
+  }
+}
+
+void CandidateSession::on_history_lost(const Error& cause) {
+  invalidate();
+  // A watch may have reached a later revision than the last snapshot, so that the next snapshot
+  // alone would not show that the store has gone back.
+  if (is_open() && cause.reason == ErrorReason::store_replaced) on_revision_went_back();
+}
+
+void CandidateSession::on_revision_went_back() {
+  // A session that belongs to the user is not the candidate's to close.
+  if (context_.config.opens_sessions) phase_ = Phase::rolled_back;
+}
+
+void CandidateSession::invalidate() {
+  if (writer_) writer_->invalidate();
+}
+
+void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded,
+                               const PublishedRole& role, const std::string& queue_key) {
+  using Kind = PublishedRole::Kind;
+  std::string announced;
+  if (writer_ && role.kind == Kind::leader) announced = context_.config.as_leader.key;
+  if (writer_ && role.kind == Kind::follower) announced = context_.config.as_follower.key;
+  if (announced != watched_key_ && !watched_key_.empty()) stop_watch();
+  if (!writer_) return;
+  auto& writer = *writer_;
+  // Somebody may delete what a candidate has written. The writer's revision rises with each repair.
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot != nullptr && writer.is_published() && snapshot->revision >= writer.revision()) {
+    const Place* own = snapshot->find(queue_key);
+    const bool lacks_ready = !role.ready.empty() && !snapshot->ready;
+    if (own != nullptr && (!own->entry || lacks_ready)) invalidate();
+  }
+  const std::string record_key = is_recorded ? context_.keys.records + entry.candidate : "";
+  writer.keep(now, entry.encode(), record_key, role);
+  if (announced != watched_key_ && writer.is_published()) {
+    watched_key_ = announced;
+    context_.actions.emplace_back(machine::StartWatch{
+        kAnnouncementWatch,
+        {.key = announced, .start_revision = writer.revision() + 1, .no_put = true}});
+  }
+}
+
+void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (!writer_ || request != writer_->request()) return;
+  const std::int64_t written_at = writer_->revision();
+  const Result<void> written = writer_->on_txn(now, answer);
+  if (written) {
+    if (writer_->has_entry() && writer_->revision() < written_at) on_revision_went_back();
+    return;
+  }
+  const bool may_go_without = !context_.config.needs_entry && !writer_->is_answered();
+  if (written.error().code != Errc::permission_denied || !may_go_without) {
+    return context_.on_refused(written.error());
+  }
+  is_foreign_ = true;
+  writer_.reset();
+  context_.reader.do_without_entries();
+  context_.warn(written.error());
+}
+
+void CandidateSession::on_announcement_watch(const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
+  if (!writer_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
+  // A user who may only write the key goes without the watch.
+  if (notice.kind == Kind::failed && !machine::is_transient(notice.error.code)) return;
+  invalidate();
+  stop_watch();
+}
+
+void CandidateSession::stop_watch() {
+  watched_key_.clear();
+  context_.actions.emplace_back(machine::StopWatch{kAnnouncementWatch});
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,98 @@
+#include "conclave/election/candidate/entry_writer.h"
+
+#include <utility>
+
+namespace conclave::election {
+
+void EntryWriter::keep(Instant now, const std::string& entry, const std::string& record_key,
+                       const PublishedRole& role) {
+  if (role != wanted_) {
+    wanted_ = role;
+    ++wanted_serial_;
+    retry_at_ = {};
+  }
+  if (!context_.is_due_else_wake(now, retry_at_) || request_ != 0) return;
+  if (is_published() && entry + record_key == stored_entry_) return;
+  Txn txn;
+  only_removes_ = is_full_ && !is_withdrawn();
+  // The first write has all removals, too, so a missing right shows before the campaign.
+  if (!is_published()) add_removals(txn);
+  if (!only_removes_) {
+    txn.compares.push_back(modified_at(entry_key_, entry_revision_));
+    txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
+    if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
+    txn.failure.emplace_back(Get{.key = entry_key_});
+    // etcd 3.4 does not look into nested transactions for missing rights. These keys never exist.
+    for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
+      if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
+    }
+    if (!is_published()) add_announcements(txn);
+  }
+  sent_entry_ = entry + record_key;
+  sent_serial_ = wanted_serial_;
+  request_ = context_.send(now, std::move(txn));
+}
+
+// Another process may have written the key since, so each removal compares the lease.
+void EntryWriter::add_removals(Txn& txn) const {
+  const auto remove = [&](const std::string& key) {
+    if (key.empty()) return;
+    Txn own;
+    own.compares.push_back({.key = key, .target = Compare::Target::lease, .number = lease_});
+    own.success.emplace_back(Delete{.key = key});
+    txn.success.emplace_back(std::move(own));
+  };
+  if (wanted_.kind != PublishedRole::Kind::leader) {
+    remove(context_.keys.ready);
+    remove(context_.config.as_leader.key);
+  }
+  if (wanted_.kind != PublishedRole::Kind::follower) remove(context_.config.as_follower.key);
+}
+
+void EntryWriter::add_announcements(Txn& txn) const {
+  const auto announce = [this](Txn& to, const Announcement& what) {
+    if (what.key.empty()) return;
+    to.success.emplace_back(Put{.key = what.key, .value = what.value, .lease = lease_});
+  };
+  if (wanted_.kind == PublishedRole::Kind::follower) announce(txn, context_.config.as_follower);
+  if (wanted_.kind != PublishedRole::Kind::leader) return;
+  Txn guarded;
+  guarded.compares.push_back(created_at(wanted_.key, wanted_.fence.revision));
+  if (!wanted_.ready.empty()) announce(guarded, {context_.keys.ready, wanted_.ready});
+  announce(guarded, context_.config.as_leader);
+  guarded.success.emplace_back(Delete{.key = context_.keys.given});
+  txn.success.emplace_back(std::move(guarded));
+}
+
+Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
+  request_ = 0;
+  if (!answer) {
+    const Error& error = answer.error();
+    // It may have been carried out all the same.
+    stored_entry_.clear();
+    is_full_ = machine::is_store_full(error) && !only_removes_;
+    if (!is_full_ || is_withdrawn()) retry_at_ = now + backoff_.next();
+    // The session finds out by itself that its lease is gone.
+    if (machine::is_transient(error.code) || error.code == Errc::not_found) return {};
+    return error;
+  }
+  is_answered_ = true;
+  if (!answer->succeeded) {
+    // An attempt whose answer was lost has written the entry, or somebody has deleted it.
+    const auto* read =
+        answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
+    entry_revision_ = read == nullptr || read->kvs.empty() ? 0 : read->kvs.front().mod_revision;
+    stored_entry_.clear();
+    return {};
+  }
+  withdrawn_serial_ = sent_serial_;
+  if (only_removes_) return {};
+  is_full_ = false;
+  backoff_.reset();
+  published_serial_ = sent_serial_;
+  stored_entry_ = std::move(sent_entry_);
+  entry_revision_ = answer->revision;
+  return {};
+}
+
+}  // namespace conclave::election

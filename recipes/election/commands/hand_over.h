@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "conclave/election/commands/operator_machine.h"
+#include "conclave/election/election.h"
+
+namespace conclave::election {
+
+struct HandOverConfig {
+  std::string name{};
+  std::string successor{};  // its value
+  bool steps_down = false;  // the best other candidate is the successor
+  bool force = false;
+  Instant deadline = Instant::max();
+  // For a leader that asks itself: its key. The machine then ends once the request is stored.
+  std::string own_key{};
+  std::string drained_host{};  // see HandOverOptions
+};
+
+struct HandOverWarning {
+  std::string text;
+};
+
+// An operator's side of a hand-over: checks that it is possible, stores the request, and follows
+// the election until the successor's promotion has succeeded or cannot any more.
+class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> {
+ public:
+  explicit HandOverMachine(HandOverConfig config);
+
+  // Only for a stop request, since the machine keeps HandOverConfig::deadline itself.
+  void give_up(Clocks clocks, bool cancelled);
+
+ private:
+  void step(Clocks clocks, const Snapshot& snapshot) override;
+  void on_written(const Result<TxnResult>& answer) override;
+  void time_out() override;
+  void ask(Instant now, const Snapshot& snapshot);
+  const Place* choose(const Snapshot& snapshot);
+  std::int64_t overrule_drain(const Snapshot& snapshot, const Entry& successor);
+  void invite(Instant now, const Snapshot& snapshot);
+  bool check_lag(const Snapshot& snapshot, const std::optional<Entry>& successor);
+  void send_request(Instant now, const Snapshot& snapshot, Txn txn);
+  void judge(Instant now, const Snapshot& snapshot);
+  std::string why_cancelled(const Snapshot& snapshot, bool has_request) const;
+  void fail(Errc code, const std::string& why);
+
+  HandOverConfig config_;
+  bool may_be_stored_ = false;
+  bool is_stored_ = false;
+  std::int64_t earlier_request_ = 0;  // the revision of the request's key before ours
+  std::optional<Leader> former_;
+  Memory memory_;  // of the latest snapshot
+  std::string successor_key_;
+  std::string invited_;  // the entry of a successor that was not in the queue
+  bool has_warned_ = false;
+  bool has_warned_of_drain_ = false;
+  bool successor_had_turn_ = false;
+};
+
+}  // namespace conclave::election

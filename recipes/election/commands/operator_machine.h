@@ -1,0 +1,133 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/election/stored/snapshot_reader.h"
+#include "conclave/machine/operation.h"
+
+namespace conclave::election {
+
+// The base of an operator's operations (machine/operation.h). It follows the election, sends one
+// request at a time, and lets the derived class choose each step from the newest snapshot.
+template <class Outcome, class... OwnFacts>
+class OperatorMachine {
+ public:
+  using Clocks = machine::Clocks;
+  using Value = Outcome;
+  using Ended = machine::Ended<Value>;
+  using Fact = std::variant<OwnFacts..., Ended>;
+  using Action = std::variant<machine::SendGet, machine::SendTxn, machine::SendRevoke,
+                              machine::StartWatch, machine::StopWatch, OwnFacts..., Ended>;
+
+  virtual ~OperatorMachine() = default;
+
+  void start(Clocks clocks) {
+    if (!has_name_) return end(Error{Errc::invalid_argument, "a name must not be empty"});
+    started_at_ = clocks.now;
+    answer_by_ = clocks.now + kFirstAnswerTimeout;
+    reader_.want(clocks.now, SnapshotReader::Interest::entries);
+    advance(clocks);
+  }
+  void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
+    if (const auto read = reader_.on_get(clocks.now, request, answer); !read) end(read.error());
+    advance(clocks);
+  }
+  void on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
+    if (const auto heard = reader_.on_watch(clocks.now, watch, notice); !heard) end(heard.error());
+    advance(clocks);
+  }
+  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
+    is_sending_ = false;
+    if (!answer && !machine::is_transient(answer.error().code)) return end(answer.error());
+    if (!answer) send_at_ = clocks.now + kPauseBeforeAskingAgain;
+    on_written(answer);
+    reader_.refresh(clocks.now);
+    advance(clocks);
+  }
+  // The operator may lack the right to the registry's key on a pause's lease. The next leader
+  // overwrites that key in any case.
+  void on_revoke(Clocks clocks, const Result<void>&) {
+    is_sending_ = false;
+    advance(clocks);
+  }
+  void on_timer(Clocks clocks) {
+    reader_.on_timer(clocks.now);
+    advance(clocks);
+  }
+
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  Instant timer() const {
+    return std::min({answer_by_, deadline_, send_at_, wake_at_, reader_.timer()});
+  }
+
+ protected:
+  OperatorMachine(const std::string& name, Instant deadline)
+      : keys_(name), has_name_(!name.empty()), deadline_(deadline), reader_(name) {}
+
+  // It is not called while a request is unanswered.
+  virtual void step(Clocks clocks, const Snapshot& snapshot) = 0;
+  // The answer to send(), unless the store has refused for good.
+  virtual void on_written(const Result<TxnResult>& answer) = 0;
+  // The deadline has passed, or the first read has not been answered.
+  virtual void time_out() = 0;
+
+  // The transaction also compares the memory, which has the pause.
+  void send(Instant now, const Snapshot& snapshot, Txn txn) {
+    txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
+    send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
+  }
+  void send(Action request) {
+    is_sending_ = true;
+    actions_.push_back(std::move(request));
+  }
+  bool is_sending() const { return is_sending_; }
+  // False for a moment after a write that was not answered.
+  bool may_send() const { return send_at_ == Instant::max(); }
+  // Whether the operation has run for `length`; if not, the machine wakes then.
+  bool has_run_for(Instant now, Duration length) {
+    if (now < started_at_ + length) wake_at_ = started_at_ + length;
+    return now >= started_at_ + length;
+  }
+  void end(Result<Value> result) {
+    if (!std::exchange(has_ended_, true)) actions_.emplace_back(Ended{std::move(result)});
+  }
+
+  const Keys keys_;
+  std::vector<Action> actions_;
+
+ private:
+  static constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
+  static constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
+
+  void advance(Clocks clocks) {
+    if (has_ended_) return;
+    wake_at_ = Instant::max();
+    if (clocks.now >= send_at_) send_at_ = Instant::max();
+    if (const Snapshot* snapshot = reader_.snapshot(); snapshot != nullptr && !is_sending_) {
+      answer_by_ = Instant::max();
+      step(clocks, *snapshot);
+    }
+    if (clocks.now >= std::min(answer_by_, deadline_)) time_out();
+    if (!has_ended_) reader_.move_actions(actions_);
+  }
+
+  bool has_name_;
+  Instant deadline_;
+  SnapshotReader reader_;
+  Instant started_at_{};
+  Instant answer_by_ = Instant::max();  // of the first read
+  Instant send_at_ = Instant::max();
+  Instant wake_at_ = Instant::max();
+  bool is_sending_ = false;
+  bool has_ended_ = false;
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,154 @@
+#include "conclave/election/commands/pause.h"
+
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+#include "conclave/election/rules/succession.h"
+#include "conclave/election/rules/verdict.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::election {
+namespace {
+
+// Empty: the election can be paused.
+std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
+  for (const Place& place : snapshot.queue) {
+    const bool is_head = &place == snapshot.head();
+    const bool is_ours = session::has_our_tag(keys.queue, place.kv.key);
+    if ((is_head || is_ours) && !(place.entry && place.entry->knows_pauses)) {
+      return place.label() + " would ignore a pause: it is an older release or another client";
+    }
+    if (is_head && !(place.entry && place.entry->may_pause)) {
+      return "the leader " + place.label() +
+             " cannot be paused: it runs a command, or has no hooks for a service that outlives it";
+    }
+  }
+  return {};
+}
+
+// The others copy whoever leads after the pause. So the pause must not end while the best candidate
+// that could lead has lost data which another one still has. Empty: it can end.
+std::string why_data_would_be_lost(const Snapshot& snapshot) {
+  const Entry* best = nullptr;
+  for (const Entry* entry : snapshot.running()) {
+    const bool can_lead =
+        (entry->is_fit() || entry->reason == Reason::paused) && !entry->never_leads;
+    if (!can_lead || entry->is_unread || !is_in_sync(snapshot.memory, *entry)) continue;
+    if (best == nullptr || entry->position > best->position) best = entry;
+  }
+  const Entry* keeper =
+      best != nullptr ? keeper_of_lost_data(snapshot.memory, snapshot.records, *best) : nullptr;
+  if (keeper == nullptr || CONCLAVE_PLANTED(resumes_without_data)) return {};
+  const Entry* running = snapshot.entry_of(keeper->candidate);
+  const Reason reason = running == nullptr  ? Reason::not_running
+                        : running->is_fit() ? Reason::no_position
+                                            : running->reason;
+  return best->process.label + " has lost data in the pause, and " + keeper->process.label +
+         ", which has them, cannot lead: " + sentence_of(reason) +
+         "; bring it back, or accept the loss and resume with --force";
+}
+
+}  // namespace
+
+PauseMachine::PauseMachine(PauseConfig config)
+    : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
+
+void PauseMachine::step(Clocks clocks, const Snapshot& snapshot) {
+  if (may_send()) config_.resumes ? resume(clocks, snapshot) : pause(clocks, snapshot);
+}
+
+void PauseMachine::time_out() {
+  end(has_begun_
+          ? Error{Errc::timed_out,
+                  "timed out: the leader has not confirmed yet; the request remains in effect"}
+          : Error{Errc::unavailable, "no answer from the cluster; nothing was done"});
+}
+
+void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
+  if (const std::optional<Pause>& pause = snapshot.memory.pause) {
+    if (pause->resuming) {
+      has_begun_ = true;
+      return write(clocks, snapshot, pause->with_resuming(false));
+    }
+    const Place* head = snapshot.head();
+    const bool may_confirm = head != nullptr && head->entry && head->entry->may_pause;
+    if (!may_confirm || head->entry.value().is_paused) return succeed(snapshot);
+    has_begun_ = true;
+    return;
+  }
+  if (snapshot.queue.empty() && snapshot.ineligible.empty() && snapshot.memory_revision == 0) {
+    return end(Error{Errc::not_found, "there is no election " + config_.name});
+  }
+  if (const std::string why = why_not_pausable(keys_, snapshot); !why.empty()) {
+    return end(Error{Errc::mismatch, why + "; nothing was done"});
+  }
+  if (snapshot.pending_request() != nullptr) {
+    return end(Error{Errc::would_block, "a hand-over is under way; nothing was done"});
+  }
+  has_begun_ = true;
+  Txn txn;
+  txn.compares = {modified_at(keys_.request, snapshot.request_revision)};
+  write(clocks, snapshot, Pause{.since_ms = clocks.wall_ms}, std::move(txn));
+}
+
+void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
+  const std::optional<Pause>& pause = snapshot.memory.pause;
+  if (!pause) {
+    if (to_revoke_ != 0) {
+      send(
+          machine::SendRevoke{std::exchange(to_revoke_, 0), clocks.now + machine::kRequestTimeout});
+    } else if (!snapshot.is_head(kept_key_) || snapshot.ready) {
+      succeed(snapshot);
+    }
+    return;
+  }
+  has_begun_ = true;
+  kept_key_ = pause->key;
+  // This is judged again while the leader waits, because its last reading may be a moment old.
+  if (const std::string why = config_.force ? "" : why_data_would_be_lost(snapshot); !why.empty()) {
+    if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
+    return end(Error{Errc::refused, why + "; the election stays paused"});
+  }
+  const Term* term = snapshot.memory.paused_term();
+  const bool is_promoted = term != nullptr && !term->demoted;
+  if (is_promoted && snapshot.holder_of(pause->key) != nullptr) {
+    if (!pause->resuming) write(clocks, snapshot, pause->with_resuming(true));
+    return;
+  }
+  if (is_promoted && !config_.force && !CONCLAVE_PLANTED(resumes_without_leader)) {
+    if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
+    return end(Error{Errc::refused,
+                     "the leader " + term->leader + " has no process on " + term->host +
+                         ", and its service was never demoted; start that candidate again, or "
+                         "stop its service and resume with --force; the election stays paused"});
+  }
+  Txn txn;
+  if (!pause->key.empty()) txn.success.emplace_back(Delete{.key = pause->key});
+  to_revoke_ = pause->lease;
+  write(clocks, snapshot, std::nullopt, std::move(txn));
+}
+
+void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<Pause> pause,
+                         Txn txn) {
+  Memory memory = snapshot.memory;
+  memory.pause = std::move(pause);
+  txn.success.emplace_back(memory.put(keys_.memory));
+  send(clocks.now, snapshot, std::move(txn));
+}
+
+void PauseMachine::succeed(const Snapshot& snapshot) {
+  PauseChange change{.changed = has_begun_};
+  if (const Place* leader = snapshot.acting_leader()) change.leader = leader->leader();
+  end(std::move(change));
+}
+
+void PauseMachine::on_written(const Result<TxnResult>& answer) {
+  if (answer && !answer->succeeded) to_revoke_ = 0;
+}
+
+void PauseMachine::give_up(Clocks, bool) {
+  end(Error{Errc::cancelled, has_begun_ ? "the wait was cancelled; the request may be in effect"
+                                        : "cancelled; nothing was done"});
+}
+
+}  // namespace conclave::election

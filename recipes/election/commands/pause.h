@@ -1,0 +1,42 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "conclave/election/commands/operator_machine.h"
+#include "conclave/election/election.h"
+
+namespace conclave::election {
+
+struct PauseConfig {
+  std::string name{};
+  bool resumes = false;
+  bool force = false;
+  Instant deadline = Instant::max();
+};
+
+// An operator's side of a pause or of its end: checks that the change is possible, stores it, and
+// follows the election until the leader has done its part (candidate_pause.h).
+class PauseMachine final : public OperatorMachine<PauseChange> {
+ public:
+  explicit PauseMachine(PauseConfig config);
+
+  // Only for a stop request, since the machine keeps PauseConfig::deadline itself.
+  void give_up(Clocks clocks, bool cancelled);
+
+ private:
+  void step(Clocks clocks, const Snapshot& snapshot) override;
+  void on_written(const Result<TxnResult>& answer) override;
+  void time_out() override;
+  void pause(Clocks clocks, const Snapshot& snapshot);
+  void resume(Clocks clocks, const Snapshot& snapshot);
+  void write(Clocks clocks, const Snapshot& snapshot, std::optional<Pause> pause, Txn txn = {});
+  void succeed(const Snapshot& snapshot);
+
+  PauseConfig config_;
+  bool has_begun_ = false;  // the election was not in the wanted state at first
+  std::string kept_key_;    // of the leader that is to be promoted again
+  LeaseId to_revoke_ = 0;
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,175 @@
+#include "conclave/election/rules/succession.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "conclave/election/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+// A store takes 128 operations in a transaction, unless it was told otherwise.
+constexpr std::ptrdiff_t kDisplacedAtOnceMax = 100;
+
+bool is_native(const Place& place) {
+  return place.entry.has_value() || CONCLAVE_PLANTED(displaces_foreigners);
+}
+
+Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& successor) {
+  const KeyValue& head = snapshot.queue.front().kv;
+  Txn txn;
+  txn.compares = {created_at(head.key, head.create_revision),
+                  created_at(successor.kv.key, successor.kv.create_revision),
+                  modified_at(keys.request, snapshot.request_revision)};
+  return txn;
+}
+
+}  // namespace
+
+const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
+  for (const Place& place : snapshot.queue) {
+    const bool is_last = place.kv.key == key;
+    // A foreign candidate can be given the turn: nothing is asked of it, and it loses nothing.
+    if (is_last && &place != snapshot.head()) break;
+    if (!is_native(place)) return &place;
+    if (is_last) break;
+  }
+  return nullptr;
+}
+
+bool has_followed(const Memory& memory, const Entry& entry) {
+  const Term* last = memory.last_promoted();
+  if (!entry.must_follow || last == nullptr || entry.synced == last->id) return true;
+  // A leader that was elected again without a demotion has kept its followers.
+  for (const Term* term = last; term != memory.terms.data(); --term) {
+    if (term[-1].reason != kTermReElected || term[-1].candidate != last->candidate) break;
+    if (entry.synced == term[-1].id) return true;
+  }
+  // It may have led that term with an earlier release, which has no candidate ids.
+  return last->candidate.empty()
+             ? last->leader == entry.process.label && last->host == entry.process.host
+             : last->candidate == entry.candidate;
+}
+
+bool is_in_sync(const Memory& memory, const Entry& entry) {
+  if (has_followed(memory, entry) || CONCLAVE_PLANTED(everybody_is_in_sync)) return true;
+  const Term* last = memory.last_promoted();
+  if (last->has_ended() || entry.failed == last->id) return false;
+  const Term* before = memory.last_promoted(1);
+  return entry.synced == (before != nullptr ? before->id : kBeforeAnyTerm) &&
+         (before == nullptr || before->candidate != entry.candidate);
+}
+
+Ranking Ranking::of(const Memory& memory, const Entry& entry) {
+  const bool is_drained = entry.is_drained && !CONCLAVE_PLANTED(ranks_ignore_drain);
+  Rank rank = entry.current_rank();
+  // A fixed priority says nothing about the data, so a drain counts for more.
+  if (is_drained && rank && !entry.changing) rank = std::numeric_limits<std::int64_t>::min();
+  return {is_in_sync(memory, entry), rank, !is_drained,
+          !entry.follow_runs || CONCLAVE_PLANTED(ignores_running_follow_hook)};
+}
+
+const Place* better_than(const Snapshot& snapshot, const Memory& memory,
+                         std::optional<Ranking> ranking) {
+  if (CONCLAVE_PLANTED(ignores_priority)) return nullptr;
+  const Place* best = nullptr;
+  for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
+    const std::optional<Entry>& entry = snapshot.queue[i].entry;
+    if (!entry || entry->reason != Reason::none || Ranking::of(memory, *entry) <= ranking) continue;
+    best = &snapshot.queue[i];
+    ranking = Ranking::of(memory, *entry);
+  }
+  return best;
+}
+
+const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory) {
+  Snapshot in_service = snapshot;
+  std::erase_if(in_service.queue, [&snapshot](const Place& place) {
+    return place.entry && place.entry->is_drained && !snapshot.is_head(place.kv.key) &&
+           !CONCLAVE_PLANTED(ranks_ignore_drain);
+  });
+  const Place* best = better_than(in_service, memory, kAnyRanking);
+  if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
+  if (best == nullptr && in_service.queue.size() > 1) best = &in_service.queue[1];
+  return best != nullptr ? snapshot.find(best->kv.key) : nullptr;
+}
+
+Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
+                Signal request) {
+  request.key = snapshot.queue.front().kv.key;
+  request.to = successor.kv.key;
+  Txn txn = while_unchanged(keys, snapshot, successor);
+  txn.success.emplace_back(Put{.key = keys.request, .value = request.encode()});
+  return txn;
+}
+
+Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
+               std::optional<Signal> signal) {
+  Txn txn = while_unchanged(keys, snapshot, successor);
+  const std::ptrdiff_t between = &successor - snapshot.queue.data() - 1;
+  for (std::ptrdiff_t i = 1; i <= std::min(between, kDisplacedAtOnceMax); ++i) {
+    txn.success.emplace_back(Delete{.key = snapshot.queue[static_cast<std::size_t>(i)].kv.key});
+  }
+  if (between > kDisplacedAtOnceMax) return txn;
+  txn.success.emplace_back(Delete{.key = snapshot.queue.front().kv.key});
+  if (signal) {
+    txn.success.emplace_back(Delete{.key = keys.request});
+    signal->to = successor.kv.key;
+    txn.success.emplace_back(Put{.key = keys.given, .value = signal->given().encode()});
+  }
+  return txn;
+}
+
+std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot,
+                                           const std::string& key) {
+  ask_at_ = Instant::max();
+  const Place* own = snapshot.find(key);
+  const Place* leader = snapshot.acting_leader();
+  if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
+      !snapshot.ready || leader->entry->is_outdated || own->entry->is_drained ||
+      (own->entry->is_outdated && !CONCLAVE_PLANTED(preempts_out_of_sync))) {
+    higher_since_.reset();
+    return std::nullopt;
+  }
+  if (std::exchange(leader_, leader->kv.key) != leader->kv.key) {
+    lower_since_.reset();
+    higher_since_.reset();
+    was_calm_ = false;
+  }
+  if (own->entry->rank <= leader->entry->rank) {
+    if (!lower_since_) lower_since_ = now;
+    higher_since_.reset();
+    return std::nullopt;
+  }
+  if (lower_since_ && now - *lower_since_ >= kCalm) was_calm_ = true;
+  lower_since_.reset();
+  const Instant higher_since = higher_since_.value_or(now);
+  higher_since_ = higher_since;
+
+  if (barred_ || obstacle_before(snapshot, key) != nullptr) return std::nullopt;
+  if (snapshot.ready->by_operator && !CONCLAVE_PLANTED(preempts_operators_choice)) {
+    return std::nullopt;
+  }
+  if (snapshot.request && snapshot.request->outcome != kRequestRefused) return std::nullopt;
+  const bool changing = own->entry->changing || leader->entry->changing;
+  const std::int64_t round = (was_calm_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
+  if (round > kRoundsMax && !CONCLAVE_PLANTED(preempts_without_end)) return std::nullopt;
+  const Instant due = higher_since + std::max(penalty_, changing ? patience_ : Duration(0));
+  if (now >= due) return Signal{.round = round};
+  ask_at_ = due;
+  return std::nullopt;
+}
+
+void Preemption::on_promoted(Instant now) {
+  barred_ = false;
+  promoted_at_ = now;
+}
+
+void Preemption::on_broken_term(Instant now) {
+  if (promoted_at_ && now - *promoted_at_ >= kCalm) penalties_.reset();
+  promoted_at_.reset();
+  penalty_ = penalties_.next();
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,86 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/backoff.h"
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/election/stored/entries.h"
+#include "conclave/machine/actions.h"
+#include "conclave/store/store.h"
+
+namespace conclave::election {
+
+// The part of a machine that reads an election at one revision, and again when a watch says that it
+// has changed. Events only wake it, since those of several watches come in no common order. The
+// exception is a candidate's new position, which depends on no other key and would otherwise make
+// every candidate read the election after each reading of any candidate. It
+// reads without a transaction, which a full etcd would refuse.
+//
+// A PrefixFollower cannot serve here. The queue and the entries have different prefixes, a user may
+// have no right to the keys between them, and a decision needs both at the same revision.
+//
+// The machine forwards all answers to SendGet, the notices of the watches below kWatches, and
+// on_timer().
+class SnapshotReader {
+ public:
+  using Action = std::variant<machine::SendGet, machine::StartWatch, machine::StopWatch>;
+  static constexpr std::size_t kWatches = 3;
+
+  // What wakes it; each includes those before.
+  enum class Interest : std::uint8_t { none, signals, queue, entries };
+
+  explicit SnapshotReader(const std::string& name) : name_(name), keys_(name) {}
+
+  // More interest than before brings a new snapshot.
+  void want(Instant now, Interest interest);
+  // Forgets the snapshot. The next one is from a read that begins now.
+  void refresh(Instant now);
+  // From now on it reads the queue alone, and every candidate looks foreign.
+  void do_without_entries() { with_entries_ = false; }
+
+  // Errors: the store has refused; the reader tries again all the same.
+  Result<void> on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
+  Result<void> on_watch(Instant now, machine::WatchId watch, const WatchNotice& notice);
+  void on_timer(Instant now);
+
+  // Null: there is none yet.
+  const Snapshot* snapshot() const { return snapshot_ ? &*snapshot_ : nullptr; }
+  Instant timer() const { return retry_at_; }
+
+  template <class To>
+  void move_actions(std::vector<To>& to) {
+    for (Action& action : actions_) {
+      std::visit([&to](auto& one) { to.emplace_back(std::move(one)); }, action);
+    }
+    actions_.clear();
+  }
+
+ private:
+  void read(Instant now);
+  void join(Instant now, const std::vector<KeyValue>& own_kvs);
+  void finish(Instant now, Snapshot snapshot);
+  bool is_wanted(std::size_t watch) const { return watch < static_cast<std::size_t>(interest_); }
+
+  std::string name_;
+  Keys keys_;
+  bool with_entries_ = true;
+  Interest interest_ = Interest::none;
+  std::array<bool, kWatches> watching_{};
+  std::optional<Snapshot> snapshot_;
+  std::uint64_t request_ = 0;
+  bool reading_ = false;
+  std::optional<GetResult> queue_;       // the first half of the read
+  std::optional<Snapshot> unconfirmed_;  // both halves, while the first is read again
+  std::int64_t watched_revision_ = 0;    // the latest revision that a watch has reported
+  Instant retry_at_ = Instant::max();
+  Backoff backoff_ = machine::kRetryBackoff;
+  std::vector<Action> actions_;
+};
+
+}  // namespace conclave::election
