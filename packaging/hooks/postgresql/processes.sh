@@ -112,13 +112,20 @@ patiently() {
 NO_LIMIT=86400
 
 has_exited() { ! kill -0 "$1" 2> /dev/null; }
+has_exited_or_suffices() { has_exited "$1" || "${suffices:-false}"; }
 
-# Runs a command that waits for the server's work, and sets `said` to its output.
+# Runs a command that waits for the server's work, and sets `said` to its output. If `suffices` names a condition that
+# comes true first, the command is left running, and `unfinished` is its process.
 run_patiently() {
   local output job result=0
   exec {output}< <(set -o pipefail && "$@" 2>&1 < /dev/null | tail -n 20)
   job=$!
-  patiently "$NO_LIMIT" has_exited "$job"
+  patiently "$NO_LIMIT" has_exited_or_suffices "$job"
+  if ! has_exited "$job"; then
+    unfinished=$job said=
+    exec {output}<&-
+    return 0
+  fi
   said=$(cat <&"$output")
   exec {output}<&-
   wait "$job" || result=$?

@@ -67,6 +67,8 @@ stop_writes() {
 }
 
 stop_server() {
+  # If the server went away under pg_ctlcluster, systemd would take its start for a failure.
+  [[ -z ${unfinished:-} ]] || patiently "$NO_LIMIT" has_exited "$unfinished"
   stop_writes
   kill_server
 }
