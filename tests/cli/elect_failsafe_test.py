@@ -61,6 +61,23 @@ class OnConclaved(Candidates):
         self.assertEqual(self.events(f"{A} demote") + self.events(f"{B} lead"), [])
         self.assertIn("re-elected", self.output("elect", "db", "--history"))
 
+    def test_datagrams_of_strangers_are_ignored(self) -> None:
+        ports = [self.port(), self.port()]
+        leader = self.stand(A, "--failsafe", f"127.0.0.1:{ports[0]}")
+        self.serves("db", A)
+        follower = self.stand(B, "--failsafe", f"127.0.0.1:{ports[1]}")
+        self.until("the mode is on", lambda: json.loads(self.output("elect", "db", "--list", "-w", "json"))["failsafe"])
+        self.member.kill()
+        sender = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+        # A message has 50 bytes, and begins with its version and its kind.
+        datagrams = [b"\xff" * size for size in (0, 1, 49, 50, 51, 65507)] + [bytes([1, kind]) + bytes(48) for kind in range(6)]
+        for datagram in datagrams * 20:
+            for port in ports:
+                sender.sendto(datagram, ("127.0.0.1", port))
+        self.await_outage(leader)
+        self.assertIsNone(follower.poll())
+        self.assertEqual(self.events(f"{A} demote") + self.events(f"{B} lead"), [])
+
     def test_status_says_why_the_mode_is_off(self) -> None:
         self.protected_pair()
         self.status_says("failsafe", 0)

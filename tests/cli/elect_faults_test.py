@@ -116,8 +116,11 @@ class FaultsOnConclaved(Candidates):
         processes[victim].send_signal(how)
         if victim == "store":
             self.sees(f"{step[:3]} demote begins", 2 if step.startswith(A) else 1)
-            self.member.send_signal(signal.SIGCONT)
         self.remove(step.replace(" ", ".") + ".hangs")
+        if victim == "store":
+            # A demotion that was ended at its deadline has failed, so the next candidate would not wait for it.
+            self.sees(f"{step[:3]} demote {step[:3]}")
+            self.member.send_signal(signal.SIGCONT)
         living = {A, B, C} - {victim}
 
         def has_settled() -> bool:

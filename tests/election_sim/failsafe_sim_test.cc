@@ -245,6 +245,28 @@ TEST(FailsafeCase, ASlowAndLossyLinkSuffices) {
   });
 }
 
+TEST(FailsafeCase, TheNextLeaderOutlastsAnOutageRightAfterAHandOver) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    restart_store(site.server, 30s);
+    site.advance(36s);
+    site.hand_over_to(site.hosts[1], false);
+    site.advance(2s);
+    restart_store(site.server, 30s);
+    site.advance(40s);
+    site.expect(site.leader() == &site.hosts[1] && site.hosts[1].demotions == 0, "it goes on");
+  });
+}
+
+TEST(FailsafeCase, APeerThatHasDiedBeforeTheOutageIsNotNeeded) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    site.lose_for_good(site.hosts[2]);
+    site.advance(CalmFailsafeSite::kTtl + 2s);
+    restart_store(site.server, 40s);
+    site.advance(60s);
+    site.expect(site.hosts[0].demotions == 0, "it is not demoted");
+  });
+}
+
 TEST(FailsafeCase, TheLeaderEntersAgainIfItsLeaseHasExpired) {
   expect_failsafe_case([](CalmFailsafeSite& site) {
     FailsafeHost& leader = site.hosts[0];
