@@ -8,7 +8,7 @@ conclave_room(election
           candidate/candidate_memory.cc candidate/candidate_position.cc candidate/candidate_pause.cc
           candidate/candidate_role.cc candidate/candidate_session.cc
           candidate/entry_writer.cc candidate/following.cc
-          commands/hand_over.cc commands/pause.cc
+          commands/hand_over.cc commands/pause.cc host/machine_identity.cc host/running_mark.cc
           stored/entries.cc stored/memory.cc stored/snapshot_reader.cc
   DEPENDS base store machine session
   LIBRARIES OpenSSL::Crypto

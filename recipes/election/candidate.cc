@@ -19,6 +19,7 @@
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/timeout.h"
 #include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/host/running_mark.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/requeue_delay.h"
@@ -451,6 +452,10 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .max_lag = options.max_lag,
                                    .copies = options.copies,
                                    .ttl = sessions->ttl};
+  if (options.service_outlives_process) {
+    election::recognize_predecessors(
+        config, std::make_shared<const election::RunningMark>(config.name, config.value));
+  }
   Result<std::unique_ptr<election::FailsafeLink>> link = std::unique_ptr<election::FailsafeLink>();
   if (!options.failsafe_address.empty())
     link = election::listen_for_failsafe(options.failsafe_address);

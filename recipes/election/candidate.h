@@ -18,7 +18,7 @@ struct CandidateOptions {
   // As in StandOptions (election.h).
   std::int64_t priority = 0;
   bool preempt = false;
-  // Only a healthy candidate stands; see Candidate::set_healthy().
+  // Only a healthy candidate campaigns; see Candidate::set_healthy().
   bool healthy = true;
 
   // Each callback may be empty. None may throw.
@@ -28,11 +28,11 @@ struct CandidateOptions {
   // on_demote is called and the turn passes on.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
   // Makes it stop leading; it follows each call of on_leader. After an error it is called again,
-  // this process does not stand meanwhile, and a hand-over is cancelled.
+  // this process does not campaign meanwhile, and a hand-over is cancelled.
   std::function<Result<void>()> on_demote{};
   // Another leads, or has proclaimed a new value. Of several changes only the newest is told.
   std::function<void(const Leader&)> on_follower{};
-  // What the candidate waits out: a store that is away or full, a right that is missing.
+  // What the candidate waits out: a store that is unreachable or full, a right that is missing.
   std::function<void(const Error&)> on_trouble{};
 
   // The options below are for a service that has data; docs/election.md has the rules.
@@ -52,10 +52,11 @@ struct CandidateOptions {
   // The candidate only follows.
   bool never_lead = false;
   // Set this if the service stays promoted when this process dies, as a database server does. Then
-  // on_demote is also called without on_leader, to finish the demotion of a process that died. And
-  // the election can be paused: see Election::pause(). During a pause, leads() and term.valid() are
-  // false, but `over` does not fire and close() does not demote. After it, on_leader is called
-  // again, without on_demote in between.
+  // on_demote is also called without on_leader, to finish the demotion of a process that died. If
+  // that process ran on this machine, nobody waits for its lease after that. And the election can
+  // be paused: see Election::pause(). During a pause, leads() and term.valid() are false, but
+  // `over` does not fire and close() does not demote. After it, on_leader is called again, without
+  // on_demote in between.
   bool service_outlives_process = false;
   // Set this to N if the service acknowledges a write only when N candidates have it, the leader
   // included. Nobody then leads until a candidate is known to have every acknowledged write. It is
@@ -75,8 +76,8 @@ struct CandidateOptions {
   std::string failsafe_address{};
 };
 
-// Keeps this process standing in an election, over lost sessions, outages and hand-overs, and calls
-// it when it leads and when another does.
+// Keeps this process campaigning in an election, over lost sessions, outages and hand-overs, and
+// calls it when it leads and when another does.
 //
 // Caveats. When the store stops answering, `over` fires and on_demote is due a fifth of the TTL
 // before the session's validity ends; the library cannot make a callback return, nor run one in a
@@ -105,7 +106,7 @@ struct CandidateOptions {
 //   Result<Candidate> candidate = Candidate::start(client, "db", "10.0.0.7:5432", options);
 class Candidate {
  public:
-  // Returns at once, also while the store is away. Errors: invalid_argument. io: it cannot
+  // Returns at once, also while the store is unreachable. Errors: invalid_argument. io: it cannot
   // listen on `failsafe_address`; looking that host up may block.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);

@@ -130,6 +130,12 @@ struct PlantedBugs {
   bool passes_over_unhealthy = false;
   // Without a maximum lag, a candidate whose reading fails waits for nobody.
   bool unread_leads_at_once = false;
+  // Without a maximum lag, a service that thaws waits for nobody.
+  bool thawed_leads_at_once = false;
+  // Without a maximum lag, a service is promoted although it has long been silent.
+  bool promotes_frozen = false;
+  // Under a maximum lag, a candidate keeps the turn for as long as its reading hangs.
+  bool hung_reading_keeps_turn = false;
   // One holder more than allowed may have writes that the new leader lacks.
   bool needs_one_report_less = false;
   // A holder reports its position while it still replicates the former leader.

@@ -1,11 +1,10 @@
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "conclave/base/os/unique_fd.h"
 
-// How the processes of one candidate find each other on a host.
+// How a candidate's new process takes over a demotion from the guardian of the last one.
 namespace conclave::runner {
 
 // The local socket at which a guardian without a candidate waits for the next one. Invalid if that
@@ -18,20 +17,5 @@ UniqueFd accept_next_process(const UniqueFd& listener);
 // it could hit the caller's term. Blocks until the attempt that is under way has ended, or
 // `cancel_fd` is readable; that leaves the demotion where it is.
 bool take_over_demotion(const std::string& identity, int cancel_fd);
-
-// While it exists, it shows the other processes in this network namespace that a process of this
-// candidate is running.
-class RunningMark {
- public:
-  RunningMark(const std::string& election, const std::string& value);
-
-  // Whether no other process with this id has such a mark now. In doubt it returns false.
-  bool is_absent(std::int64_t pid) const;
-
- private:
-  std::string candidate_;
-  int slot_ = 0;
-  UniqueFd socket_;
-};
 
 }  // namespace conclave::runner

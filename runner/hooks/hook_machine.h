@@ -45,8 +45,8 @@ struct HookAction {
   friend bool operator==(const HookAction&, const HookAction&) = default;
 };
 
-// Decides when hooks and command start and are ended, as the service of candidate/role.h. Pure: time
-// is an argument.
+// Decides when hooks and command start and are ended, as the service of candidate/role.h. Pure:
+// time is an argument.
 //
 // A demotion is due from the start of a promotion until a demotion has succeeded, or until a pause.
 // It starts when a command under a lock would get SIGTERM, at the latest, and is killed when that

@@ -19,12 +19,12 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
 #include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/host/running_mark.h"
 #include "conclave/election/stored/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/demotion_socket.h"
-#include "conclave/runner/hooks/machine_identity.h"
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/lock.h"
@@ -183,15 +183,11 @@ class ElectionPolicy final : CandidacyPort {
       if (config.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
-    const auto mark = std::make_shared<const RunningMark>(name_, config.value);
+    const auto mark = std::make_shared<const election::RunningMark>(name_, config.value);
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
+    election::recognize_predecessors(config, mark);
     on_flaws(flaws_of(request_));
     config.notes = notes_;
-    const MachineIdentity here = MachineIdentity::of_this_process();
-    config.runs_on = here.encode();
-    config.is_gone = [mark, here](const std::string& runs_on, std::int64_t pid) {
-      return here.covers(runs_on) && mark->is_absent(pid);
-    };
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed(), *std::move(link));
     core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });

@@ -75,6 +75,63 @@ TEST(FailoverSimulation, AReplicaWithoutAPositionLeavesOneTtlForABetterOne) {
   }
 }
 
+// A stale replica freezes, and the other two machines lose power. Its reading fails `noticed_after`
+// the end of the term. It thaws late in the next TTL, and the others are back a little later.
+SimReport thaw_stale_replica(std::uint64_t seed, Duration noticed_after, bool fails_check) {
+  FailoverSimulation simulation(seed, false);
+  simulation.set_ttl(10s);
+  simulation.start_calm(std::nullopt, 20s);
+  Replica& frozen = simulation.replica_at(1);
+  frozen.source = nullptr;
+  frozen.read_time = noticed_after == 0s ? 0s : 1h;
+  frozen.reading_fails = noticed_after == 0s;
+  simulation.advance(3s);
+  const std::string key = simulation.leader()->promoted_on;
+  for (Replica& replica : simulation.replicas()) {
+    if (&replica != &frozen) FailoverSimulation::power_off(replica);
+  }
+  frozen.read_time = noticed_after;
+  frozen.reading_fails = true;
+  while (simulation.snapshot().is_head(key) && !simulation.failed()) simulation.advance(100ms);
+  simulation.advance(3s);
+  frozen.healthy = !fails_check;
+  simulation.advance(6s);
+  frozen.healthy = true;
+  frozen.reading_fails = false;
+  frozen.read_time = 0s;
+  simulation.advance(6s);
+  for (Replica& replica : simulation.replicas()) FailoverSimulation::power_on(replica);
+  if (simulation.await_leader(1min) > 4s) simulation.fail("the election waits");
+  if (simulation.leader() == &frozen) simulation.fail("the stale replica leads");
+  return simulation.report;
+}
+
+TEST(FailoverSimulation, AReplicaThatThawsLeavesOneTtlForABetterOne) {
+  for (const bool fails_check : {true, false}) {
+    expect_rule_holds([=](std::uint64_t seed) { return thaw_stale_replica(seed, 0s, fails_check); },
+                      {{PLANTED_BUG(election, thawed_leads_at_once), "stale replica"}});
+  }
+}
+
+TEST(FailoverSimulation, AReplicaThatHasJustFrozenIsNotPromoted) {
+  expect_rule_holds([](std::uint64_t seed) { return thaw_stale_replica(seed, 2s, true); },
+                    {{PLANTED_BUG(election, promotes_frozen), "stale replica"}});
+}
+
+TEST(FailoverSimulation, AReadingThatHangsDoesNotHoldUpTheOthersForEver) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.set_ttl(10s);
+    simulation.start_calm(1000, 20s);
+    Replica& other = simulation.replica_at(2);
+    simulation.replica_at(1).read_time = 1h;
+    simulation.fail_over(22s);
+    if (simulation.leader() != &other) simulation.fail("nobody leads");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, hung_reading_keeps_turn), "nobody leads"}});
+}
+
 TEST(FailoverSimulation, ALeaderThatRestartedEmptyInAPauseDoesNotLeadWithoutAMaximumLag) {
   for (const bool restarts_candidate : {false, true}) {
     const SeedRun run = [restarts_candidate](std::uint64_t seed) {
@@ -157,7 +214,7 @@ TEST(FailoverSimulation, SomebodyLeadsAsSoonAsTheClusterIsBack) {
     const SeedRun run = [max_lag](std::uint64_t seed) {
       FailoverSimulation simulation(seed, false);
       simulation.set_ttl(30s);
-      // As in a Candidate, which cannot tell whether another process has ended.
+      // As in a container, which cannot tell whether another process has ended.
       for (Replica& replica : simulation.replicas()) replica.config.is_gone = nullptr;
       simulation.start_calm(max_lag, 35s);
       restart_store(simulation.server, 45s);

@@ -68,7 +68,8 @@ struct CandidateConfig {
   bool has_follow_hook = false;  // otherwise it is always in sync
   bool cleans_up = false;        // the service takes Order::Kind::clean_up
   // Tells whether this machine has no other process of this candidate with that process id. It
-  // must not block. Without it, a leftover demotion waits until the earlier process's key is gone.
+  // must not block. Without it, a leftover demotion waits until the earlier process's key is gone,
+  // or `is_gone` says that the process is.
   std::function<bool(std::int64_t pid)> is_absent_here{};
   // See Order::insists. A hook that was written for release 0.2.0 may fail on a demoted service.
   bool insists_on_clean_up = true;

@@ -178,12 +178,14 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .is_kept_by_pause = !pause_.kept_key().empty(),
        .is_asked_to_pass = place_.is_asked_to_pass(),
        .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
+       .is_reading_overdue = position_.is_reading_overdue(),
        .position_moves = position_.has_moved(),
        .clearance = failsafe_.clearance(now),
        .last_objection = objection_,
        .now = now,
        .vacant_since = vacant_since_.value_or(now),
        .has_turn_since = place_.has_turn_since(),
+       .answered_at = position_.answered_at(),
        .ttl = context_.config.ttl});
 }
 
@@ -352,7 +354,7 @@ void CandidateMachine::set_healthy(Moment moment, bool healthy) {
 
 void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial) {
   role_.set_rank(rank);
-  position_.on_position(rank, serial);
+  position_.on_position(moment.now, rank, serial);
   advance(moment);
 }
 

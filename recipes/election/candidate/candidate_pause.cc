@@ -220,7 +220,7 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     forget_failed_take_back(snapshot);
     if (!head->entry) return;
     other_entry_ = head->entry->key;
-    return clean_up_if_absent(head->entry->process);
+    return clean_up_if_absent(*head->entry);
   }
   // A process that has ended its term itself, and has outlived its key, sees to its own demotion.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;
@@ -233,10 +233,15 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
 }
 
 // It asks once for each term. If that process ends later, its guardian demotes the service.
-void CandidatePause::clean_up_if_absent(const HolderInfo& holder) {
+void CandidatePause::clean_up_if_absent(const Entry& holder) {
   const TermId term = memory_.own_term();
   if (std::exchange(examined_term_, term) == term) return;
-  if (!context_.config.is_absent_here || !context_.config.is_absent_here(holder.pid)) return;
+  const CandidateConfig& config = context_.config;
+  const std::int64_t pid = holder.process.pid;
+  const bool is_absent = config.is_absent_here
+                             ? config.is_absent_here(pid)
+                             : config.is_gone && config.is_gone(holder.runs_on, pid);
+  if (!is_absent) return;
   disowned_term_ = term;
   clean_up();
 }

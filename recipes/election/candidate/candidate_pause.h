@@ -76,7 +76,7 @@ class CandidatePause {
   void yield(Instant now, const Snapshot& snapshot, const Pause& pause);
   bool take_back(const Snapshot& snapshot);
   void after_pause(Instant now, const Snapshot& snapshot);
-  void clean_up_if_absent(const HolderInfo& holder);
+  void clean_up_if_absent(const Entry& holder);
   void revoke_long_lease(Instant now);
   void clean_up();
   // Returns a transaction that replaces the pause, if nothing has changed since the snapshot.

@@ -35,7 +35,8 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
   if (!facts_.is_unread) facts_.position = config.rank;
 }
 
-void CandidatePosition::on_position(Rank position, std::uint64_t serial) {
+void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial) {
+  answered_at_ = now;
   if (position && !facts_.is_unread && position != facts_.position) has_moved_ = true;
   if (position && position != facts_.position && facts_.led_position && !is_outdated() &&
       role_.state() == CandidateRole::State::leading) {
@@ -107,6 +108,7 @@ void CandidatePosition::advance(Instant now, const Placement& placement) {
     note_terms();
     note_highest();
     note_lag(now, *snapshot, placement);
+    note_overdue_reading(now);
     // The wait for a better candidate must not run out while nobody can be chosen anyway.
     if (!facts_.never_leads && !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
       note_first_ttl(now, placement);
@@ -131,16 +133,31 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
   is_judged_ = true;
 }
 
+// A service that does not tell its position may be frozen, and miss what happens meanwhile. Without
+// a maximum lag it could lead all the same. So its first TTL begins anew when it falls silent, and
+// again when it comes back. Each happens once in a vacancy, so that the wait has an end.
+void CandidatePosition::note_silence() {
+  const TermId ended = memory_.view().vacant_after();
+  if (ended == 0 || CONCLAVE_PLANTED(unread_leads_at_once)) return;
+  if (facts_.is_unread && std::exchange(silent_after_, ended) != ended) first_ttl_ends_.reset();
+  // For an unhealthy service, the first TTL begins only when its check passes again.
+  const bool comes_back = silent_after_ == ended && (!facts_.is_unread || !role_.may_lead()) &&
+                          !CONCLAVE_PLANTED(thawed_leads_at_once);
+  if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
+}
+
+// A reading or a hook may hang although the check passes.
+void CandidatePosition::note_overdue_reading(Instant now) {
+  const Memory& view = memory_.view();
+  const bool is_stale = view.vacant_after() != 0 && !has_fresh_position(view, entry());
+  stale_since_ = is_stale ? std::optional(stale_since_.value_or(now)) : std::nullopt;
+  is_reading_overdue_ =
+      stale_since_ && context_.is_due_else_wake(now, *stale_since_ + context_.config.ttl);
+}
+
 void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) {
   const CandidateConfig& config = context_.config;
-  // A service that does not tell its position may be frozen, and miss what happens meanwhile.
-  // Without a maximum lag it could lead all the same, so once in each vacancy it counts as just
-  // come back.
-  const TermId ended = memory_.view().vacant_after();
-  if (!config.max_lag && facts_.is_unread && ended != 0 &&
-      !CONCLAVE_PLANTED(unread_leads_at_once) && std::exchange(renewed_after_, ended) != ended) {
-    first_ttl_ends_.reset();
-  }
+  if (!config.max_lag) note_silence();
   if (!first_ttl_ends_ && role_.may_lead()) {
     const Duration left = std::max(placement.deadline, now) - now;
     first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,

@@ -27,7 +27,7 @@ class CandidatePosition {
   CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
                     const CandidateRole& role);
 
-  void on_position(Rank position, std::uint64_t serial);
+  void on_position(Instant now, Rank position, std::uint64_t serial);
   void on_following(TermId term, bool succeeded);
   void on_promoted();
   // The service is about to follow that leader. Returns whether the store knows that.
@@ -54,6 +54,9 @@ class CandidatePosition {
   // The same as of the last reading. A running leader's position moves on between two readings, so
   // only a new reading can show that this candidate has fallen behind.
   bool was_read_behind() const { return was_read_behind_; }
+  // Whether a choice has needed a fresh position for a whole TTL, and there is none yet.
+  bool is_reading_overdue() const { return is_reading_overdue_; }
+  Instant answered_at() const { return answered_at_; }
   bool has_moved() const { return has_moved_; }
   // Whether the service has been promoted, and has not been told to follow anybody since.
   bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
@@ -72,6 +75,8 @@ class CandidatePosition {
   void load(const Entry& record);
   void note_highest();
   void note_lag(Instant now, const Snapshot& snapshot, const Placement& placement);
+  void note_silence();
+  void note_overdue_reading(Instant now);
   void note_first_ttl(Instant now, const Placement& placement);
   void ask_for_position(Instant now);
 
@@ -84,7 +89,11 @@ class CandidatePosition {
   bool was_read_behind_ = false;
   bool is_judged_ = false;  // was_read_behind_ is about the latest reading
   std::optional<Instant> first_ttl_ends_;
-  TermId renewed_after_ = 0;  // the last term after which the first TTL has begun anew
+  // The last terms after which the service was found silent, and has then come back.
+  TermId silent_after_ = 0;
+  TermId back_after_ = 0;
+  std::optional<Instant> stale_since_;  // nobody leads, and it has no fresh position
+  bool is_reading_overdue_ = false;
 
   bool is_just_promoted_ = false;  // until the first reading after the promotion
   Rank highest_;                   // see Entry::highest_position
@@ -98,6 +107,7 @@ class CandidatePosition {
   std::uint64_t after_hook_serial_ = 0;  // the first one after the last hook
   std::uint64_t asked_serial_ = 0;       // of the latest request
   std::uint64_t answered_serial_ = 0;
+  Instant answered_at_{};
   Instant ask_again_at_{};
   // At the end of a pause. It is taken before the leader reads its own position, so the leader can
   // be below it only if that follower has data from elsewhere.

@@ -60,7 +60,8 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   const CandidateConfig& config = context_.config;
   if (!config.is_gone || !is_connected() || CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   std::vector<const Entry*> earlier = snapshot.running();
-  // A predecessor that cannot pause has run a command, and only its lease says when that has ended.
+  // A predecessor that cannot pause has had no service that this process could demote. It may have
+  // run a command, and only its lease says when that has ended.
   std::erase_if(earlier, [&](const Entry* entry) {
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
            !entry->may_pause;

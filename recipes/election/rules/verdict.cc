@@ -1,6 +1,7 @@
 // Who leads next, and why. decide() at the end of this file asks three questions, and the file
 // answers them in that order: must the candidate stay out of the queue, should it wait before it
-// chooses, and should it pass the turn to another?
+// chooses, and should it pass the turn to another? `Ranking` in succession.h says which of two
+// candidates is the better one.
 
 #include "conclave/election/rules/verdict.h"
 
@@ -20,6 +21,8 @@ using Stage = Situation::Stage;
 
 // Without a maximum lag, how long the first in the queue waits for a candidate that may be better.
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
+// A position is usually read once a second.
+constexpr Duration kSuspiciousSilence = std::chrono::seconds(3);
 
 Verdict stay_out(Reason reason, const Entry* other = nullptr) {
   return {Verdict::Kind::stay_out, reason, other != nullptr ? other->process.label : ""};
@@ -67,7 +70,9 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (holders ? !holders->is_in_sync(at.own) : !is_in_sync(at.memory, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
-  if (at.own.is_unread) return stay_out(Reason::no_position);
+  // With the turn, a candidate whose reading hangs would keep everybody else from leading.
+  const bool hangs = at.is_reading_overdue && !CONCLAVE_PLANTED(hung_reading_keeps_turn);
+  if (at.own.is_unread || hangs) return stay_out(Reason::no_position);
   if (at.is_behind) return stay_out(Reason::behind);
   return holders ? objection_by_copies(at, *holders) : std::nullopt;
 }
@@ -223,6 +228,16 @@ Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queue
   return Reason::none;
 }
 
+// A service that has not answered for a while may be frozen, so it has to answer or fail once more
+// before it is promoted. Under a maximum lag, the fresh position has shown that already.
+std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
+  if (at.own.max_lag || at.own.read_after == at.memory.vacant_after()) return std::nullopt;
+  const Instant until = at.has_turn_since + at.ttl;
+  const bool is_awaited = at.answered_at + kSuspiciousSilence < at.has_turn_since;
+  if (!is_awaited || at.now >= until || CONCLAVE_PLANTED(promotes_frozen)) return std::nullopt;
+  return wait_for(Reason::own_position_stale, nullptr, until);
+}
+
 std::optional<Verdict> reason_to_wait(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   const std::optional<Signal>& given = snapshot.given;
@@ -231,6 +246,7 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   if (given && given->has_caught_up && !at.own.is_outdated) return std::nullopt;
   if (!has_fresh_position(at.memory, at.own)) return wait_for(Reason::own_position_stale);
   if (given && (given->by_operator || !at.own.max_lag)) return std::nullopt;
+  if (std::optional<Verdict> wait = wait_for_sign_of_life(at)) return wait;
 
   const Instant until = at.has_turn_since + (at.own.max_lag ? at.ttl : kEnteringTimeout);
   if (at.now >= until) return std::nullopt;

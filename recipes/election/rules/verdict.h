@@ -50,16 +50,18 @@ struct Situation {
   std::string queue_key{};  // empty: it is not in the queue
   TermId own_term = 0;
   bool is_kept_by_pause = false;
-  bool is_asked_to_pass = false;  // by a request for a hand-over that it can meet without a term
-  bool is_behind = false;         // by more than its maximum lag
-  bool position_moves = false;    // it has reported two different positions
-  Clearance clearance{};          // of the failsafe mode
+  bool is_asked_to_pass = false;    // by a request for a hand-over that it can meet without a term
+  bool is_behind = false;           // by more than its maximum lag
+  bool is_reading_overdue = false;  // it has lacked a fresh position for a TTL
+  bool position_moves = false;      // it has reported two different positions
+  Clearance clearance{};            // of the failsafe mode
   // The verdict to stay out that the last snapshot has led to. It holds until the next snapshot.
   std::optional<Verdict> last_objection{};
 
   Instant now{};
   Instant vacant_since{};  // when the candidate found that nobody leads, in its present session
   Instant has_turn_since{};
+  Instant answered_at{};  // when a reading of its position has last succeeded or failed
   Duration ttl = std::chrono::seconds(10);
 };
 

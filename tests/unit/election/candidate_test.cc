@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -11,9 +12,11 @@
 #include <vector>
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include "conclave/base/os/stop.h"
 #include "conclave/election/candidate/candidate_machine.h"
+#include "conclave/election/host/running_mark.h"
 #include "conclave/election/stored/entries.h"
 #include "conclave/election/summary.h"
 #include "conclave/session/store_calls.h"
@@ -437,6 +440,47 @@ TEST_F(CandidateTest, OnlyAServiceThatOutlivesItsProcessIsDemotedForAnEarlierTer
     EXPECT_EQ(attempts > 0, outlives);
     EXPECT_FALSE(Election::history(store_, "db").value().at(0).demoted);
   }
+}
+
+// The store gets the keys of a leader from another store. Their lease never expires here.
+TEST_F(CandidateTest, ANewProcessDoesNotWaitForTheLeaseOfOneThatIsGone) {
+  test::LocalStore other;
+  std::optional<Candidate> earlier =
+      Candidate::start(other, "db", "a", {.service_outlives_process = true}).value();
+  ASSERT_TRUE(wait_until([&] {
+    const std::vector<TermRecord> terms = Election::history(other, "db").value();
+    return Election::status(other, "db").value().leader_acts && !terms.empty();
+  }));
+  const Leader leader = Election::leader(other, "db").value().value();
+  store_.executor().post([&] {
+    store_.grant(std::chrono::hours(1), leader.lease, Instant::max(), [](const Result<Grant>&) {});
+  });
+  const GetResult keys = session::read(other, {.key = "+", .range_end = "e"}).value();
+  Txn copy;
+  for (const KeyValue& kv : keys.kvs) {
+    copy.success.emplace_back(Put{.key = kv.key, .value = kv.value, .lease = kv.lease});
+  }
+  ASSERT_TRUE(session::commit(store_, copy));
+
+  std::atomic<int> demotions = 0;
+  const CandidateOptions options{.on_demote = [&]() -> Result<void> {
+                                   ++demotions;
+                                   return {};
+                                 },
+                                 .service_outlives_process = true};
+  {
+    const Candidate twin = Candidate::start(store_, "db", "a", options).value();
+    ASSERT_TRUE(
+        wait_until([&] { return Election::list(store_, "db").value().contenders.size() == 2; }));
+    EXPECT_EQ(Election::leader(store_, "db").value().value().key, leader.key);
+  }
+  EXPECT_EQ(demotions, 0);
+
+  earlier.reset();
+  ASSERT_TRUE(wait_until([] { return election::RunningMark("db", "a").is_absent(::getpid()); }));
+  const Candidate next = Candidate::start(store_, "db", "a", options).value();
+  EXPECT_TRUE(comes_to_lead(next));
+  EXPECT_EQ(demotions, 1);
 }
 
 // The backup has the cluster's id and the session's lease, so only the watch can tell.

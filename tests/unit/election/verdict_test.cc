@@ -42,6 +42,7 @@ struct Machine {
   bool follows_a = true;  // it has recorded a as its upstream
   Rank had{};             // a higher position that it has reported before
   bool cannot_demote = false;
+  Duration silent_for{};  // when the term ends; only of b, as the first machine
 };
 
 struct Row {
@@ -67,6 +68,16 @@ const std::vector<Row>& rows() {
       {"c is ahead, but has not followed a",
        {{"b", 980}, {.name = "c", .position = 5000, .in_sync = false}},
        "lead"},
+      {"b's service has answered just before the end of the term",
+       {{.name = "b", .position = 990, .is_fresh = false}, {"c", 980}},
+       "lead"},
+      {"b's service has been silent for some seconds",
+       {{.name = "b", .position = 990, .is_fresh = false, .silent_for = 4s}, {"c", 980}},
+       "wait: it reads its position again"},
+      {.when = "b's service has stayed silent for another TTL",
+       .machines = {{.name = "b", .position = 990, .is_fresh = false, .silent_for = 4s}},
+       .verdict = "lead",
+       .waited = 10s},
       {"c is first in the queue",
        {{"c", 980}, {"b", 990}},
        "wait: another candidate is ahead in the queue"},
@@ -129,6 +140,11 @@ const std::vector<Row>& rows() {
        {{.name = "b", .position = 990, .is_fresh = false}},
        "wait: it reads its position again",
        100},
+      {.when = "b's reading has hung for a TTL",
+       .machines = {{.name = "b", .position = 990, .is_fresh = false}, {"c", 980}},
+       .verdict = "stay out: its position cannot be read",
+       .max_lag = 100,
+       .waited = 10s},
       {"c's position is from before the end of the term",
        {{"b", 990}, {.name = "c", .position = 980, .is_fresh = false}},
        "wait: it waits for the position of c",
@@ -335,8 +351,10 @@ std::string verdict_of_b(const Row& row) {
        .queue_key = snapshot.find("b") != nullptr ? "b" : "",
        .is_behind = row.max_lag && !row.is_first_term &&
                     lag_of(own.position.value_or(0), kLastLeadersPosition) > row.max_lag,
+       .is_reading_overdue = row.waited >= 10s && !has_fresh_position(snapshot.memory, own),
        .clearance = {row.failsafe},
-       .now = Instant{} + row.waited});
+       .now = Instant{} + row.waited,
+       .answered_at = Instant{} - row.machines.front().silent_for});
   const char* const kinds[] = {"stay out: ", "wait: ", "pass: ", "lead"};
   return kinds[static_cast<int>(verdict.kind)] + verdict.sentence();
 }
