@@ -224,6 +224,11 @@ class Repairs(Hooks):
         [saved] = old.saved()
         self.assertEqual(self.rows_in(saved), ["1"])
 
+    def test_a_socket_in_the_data_directory_does_not_hinder_a_rewind(self) -> None:
+        old, new = self.diverge(f"unix_socket_directories = '{self.folder}, .'")
+        self.follow(old, new)
+        self.assertEqual(self.rows_in(old.saved()[0]), ["1"])
+
     def test_a_rewind_can_keep_the_wal_alone(self) -> None:
         old, new = self.diverge()
         old.environment["PG_REWIND_KEEPS"] = "wal"

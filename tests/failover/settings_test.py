@@ -443,7 +443,7 @@ class Switches(WithMonitor):
         self.assertEqual(self.lag(), 0)
 
 
-class WithSlots(Hooks):
+class WithSlots(WithMonitor):
     def slots(self, server: Server) -> list[str]:
         return server.sql("SELECT slot_name FROM pg_replication_slots ORDER BY 1")
 
@@ -466,6 +466,15 @@ class Slots(WithSlots):
             self.follow(server, new)
         self.assertEqual((self.slots(new), self.slots(old)), (["a", "c"], ["backup", "feed"]))
         self.assertIn("keep WAL on this server: backup, feed;", self.warnings(old, new))
+
+    def test_the_slot_of_a_replica_that_follows_late_is_dropped_too(self) -> None:
+        old, new, third = self.group(3)
+        self.use_own_slots(old, new, third)
+        self.hand_over(old, new)
+        for server in old, third:
+            self.follow(server, new)
+        monitor = self.monitor(old)
+        self.until("the end of the slot", lambda: self.ask(monitor, f"follower {new.value}") and not self.slots(old))
 
     def test_a_slot_serves_one_replica_and_is_reported_when_that_is_gone(self) -> None:
         leader, first, second = self.group(3, "primary_slot_name = shared", "wal_keep_size = 0", "max_wal_size = 32MB",

@@ -44,7 +44,7 @@ drop_replaced_slots() {
                       FROM pg_replication_slots WHERE restart_lsn IS NOT NULL" 2> /dev/null) || return 0
   [[ $names =~ ^[a-z0-9_,]+$ ]] || return 0
   dropped=$(sql "SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots slot
-                 WHERE NOT active AND slot_name = ANY (string_to_array('$names', ','))
+                 WHERE pg_is_in_recovery() AND NOT active AND slot_name = ANY (string_to_array('$names', ','))
                    AND (slot_type = 'physical' OR to_jsonb(slot) @> '{\"failover\": true, \"synced\": false}')" 2> /dev/null) || true
   for names in $dropped; do say "drops the slot ${names%|}, which the leader has replaced"; done
 }
