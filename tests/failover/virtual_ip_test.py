@@ -141,6 +141,17 @@ class VirtualIp(Machines):
         self.assertEqual([self.holders(address) for address in (*addresses, host.address)], [[], [], [], [host]])
         self.assertEqual(monitor("follower"), "ok -\n")
 
+    def test_the_monitor_answers_while_an_announcement_hangs_and_reports_its_failure(self) -> None:
+        host, release = self.network.hosts[0], self.folder / "release"
+        self.assertEqual(self.hook(host, "on-leader", ADDRESS)[0], 0)
+        (self.folder / "arping").write_text(f"#!/bin/sh\nuntil [ -e {release} ]; do sleep 0.1; done\necho refused\n")
+        (self.folder / "arping").chmod(0o755)
+        with mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"):
+            monitor = self.monitor(host, ADDRESS)
+        self.assertEqual([monitor("leader") for _ in range(3)], ["ok -\n"] * 3)
+        release.touch()
+        self.until("the warning", lambda: monitor("leader") == "warning cannot announce its address to the neighbours: refused\nok -\n")
+
     def test_the_other_addresses_of_a_network_stay(self) -> None:
         host, setting = self.network.hosts[0], "ipv4/conf/eth0/promote_secondaries"
         subprocess.run([*host.enter, "sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/*/promote_secondaries"], check=True, stdout=self.log)

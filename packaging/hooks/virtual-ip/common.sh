@@ -70,6 +70,15 @@ check_may_lead() {
   [[ $family == -6 ]] || command -v arping > /dev/null || fail "the program arping is missing; install iputils-arping"
 }
 
+# Fails unless this machine has the address exactly when it leads.
+examine() {
+  check_may_lead
+  case ${CONCLAVE_ROLE:-none} in
+    leader) [[ -n $(held) ]] || fail "$address has disappeared from $device" ;;
+    follower) [[ -z $(held) ]] || fail "this machine has $address, but does not lead" ;;
+  esac
+}
+
 # Runs a command while the kernel's setting in the file $1 is on, and then puts the operator's value back. The lock keeps
 # the hooks of another election from doing that too early.
 with_setting() (
