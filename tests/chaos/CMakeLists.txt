@@ -11,3 +11,7 @@ chaos_test(chaos_short processes 600 --ttl 18 --set replication=synchronous,gate
   --event deploy:web::0,hand_over:replica::1,kill_service:primary::20)
 chaos_test(chaos_seeds long 9000 --seed 101 --seeds 16)
 chaos_test(chaos_seeds_on_etcd long 2400 --seed 201 --seeds 4 --store etcd)
+
+add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+set_tests_properties(manual_production_then_postgresql PROPERTIES LABELS long TIMEOUT 900 SKIP_RETURN_CODE 77)

@@ -56,7 +56,9 @@ class Clients:
         connection = None
         while not self.stopping.wait(INTERVAL_S if connection else 5 * INTERVAL_S):
             try:
-                if not connection:
+                if not connection and self.database.has_virtual_address:
+                    connection, address = self.database.connect_to_virtual_address()
+                elif not connection:
                     connection, address = self.database.connect_to_primary(discover)
                 if not self.write(connection, names[address], True):
                     self.history.add(self.history.failures, Failure, f"{names[address]} is a replica")

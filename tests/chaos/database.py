@@ -5,10 +5,12 @@ import random
 import re
 from typing import Protocol
 
+from . import network
 from .host import Host, Unit, mount
 from .manual import Manual
 
 DISK_SIZE = "1g"
+VIRTUAL_ADDRESS = "10.0.0.50"
 
 
 class Connection(Protocol):
@@ -37,6 +39,7 @@ class Database(abc.ABC):
         self.manual, self.hosts, self.settings, self.ttl_s, self.peers = manual, hosts, settings, ttl_s, peers
         self.flags = ""
         self.variables = ""
+        self.has_virtual_address = settings["address"] == "virtual"
         for host in hosts:
             (host.folder / self.directory).mkdir()
             mount("-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "disk", host.folder / self.directory)
@@ -52,14 +55,29 @@ class Database(abc.ABC):
         line = re.sub(r" --ttl \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
         if self.settings["failsafe"] == "on" and "--failsafe" not in line:
             line += f" --failsafe {host.address}:2391"
-        host.enable("elect", Unit(f"{self.variables} exec {line} --ttl {self.ttl_s} {self.flags}"))
+        variables = self.variables
+        if self.has_virtual_address:
+            variables += f" VIRTUAL_IP={VIRTUAL_ADDRESS}"
+            line += " --hooks /usr/share/conclave/hooks/virtual-ip"
+        host.enable("elect", Unit(f"{variables} exec {line} --ttl {self.ttl_s} {self.flags}"))
+
+    def holders_of_address(self) -> list[Host]:
+        return [host for host in self.hosts if f" {VIRTUAL_ADDRESS}/" in host.run("ip -o address")[1]]
+
+    def connect_to_virtual_address(self) -> tuple[Connection, str]:
+        """Also returns the own address of the host that has answered."""
+        connection = self.connect_to(VIRTUAL_ADDRESS)
+        return connection, network.neighbour_at(VIRTUAL_ADDRESS)
+
+    def connect(self, host: Host) -> Connection:
+        return self.connect_to(host.address)
 
     @abc.abstractmethod
     def set_up(self, host: Host) -> None:
         """The first host gets the data."""
 
     @abc.abstractmethod
-    def connect(self, host: Host) -> Connection: ...
+    def connect_to(self, address: str) -> Connection: ...
 
     @abc.abstractmethod
     def connect_to_primary(self, discover) -> tuple[Connection, str]:

@@ -198,6 +198,11 @@ def kill_guardian(site, act):
     send(act.host.processes("hook-guardian"), signal.SIGKILL)
 
 
+@event(Kind.LOUD, "primary replica")
+def kill_monitor(site, act):
+    send(act.host.processes("monitor"), signal.SIGKILL)
+
+
 @event(Kind.LOUD, "primary replica web member", Effect.RESTARTS)
 def reboot(site, act):
     act.host.reboot()
@@ -294,6 +299,12 @@ def freeze_service(site, act):
 @event(Kind.SILENT, "primary replica web")
 def freeze_conclave(site, act):
     with stopped(site.conclave_of(act.host)):
+        act.hold()
+
+
+@event(Kind.SILENT, "primary replica")
+def freeze_monitor(site, act):
+    with stopped(act.host.processes("monitor")):
         act.hold()
 
 

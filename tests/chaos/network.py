@@ -24,6 +24,12 @@ def plug(name: str, address: str, pid: int) -> None:
     ip(f"address add {address}/24 dev eth0", "link set eth0 up", enter=("nsenter", f"--net=/proc/{pid}/ns/net"))
 
 
+def neighbour_at(address: str) -> str:
+    """The own address of the host to which the clients last sent packets for that address."""
+    said = subprocess.run(["ip", "neighbour", "show", address], stdout=subprocess.PIPE, text=True, check=True).stdout
+    return f"10.0.0.{int(said.partition('lladdr 02:00:00:00:00:')[2][:2] or '0', 16)}"
+
+
 def unplug(name: str) -> None:
     ip(f"link delete {name}")
 

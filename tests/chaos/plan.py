@@ -18,6 +18,7 @@ SETTINGS = {
         "upgrade-script": ("plain", "steps-down"),
         "overdue": ("hold", "release"),
         "failsafe": ("off", "on"),
+        "address": ("own", "own", "virtual"),
     },
     "postgresql": {
         "replication": ("asynchronous", "synchronous"),
@@ -37,7 +38,8 @@ SETTINGS = {
     },
 }
 # A value is picked only for a release whose manual has these words.
-OFFERED_BY = {("registration", "agent"): "catalog --agent",
+OFFERED_BY = {("address", "virtual"): "--hooks $hooks/virtual-ip",
+              ("registration", "agent"): "catalog --agent",
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)

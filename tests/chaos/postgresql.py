@@ -23,6 +23,17 @@ LINES = {
 }
 
 
+def create_cluster(host: Host, *lines: str) -> None:
+    """Does what Debian's package does, with these further lines of configuration."""
+    host.add_script("sudo", 'user=$2; shift 2; cd /; exec setpriv --reuid "$user" --regid "$user" --init-groups "$@"')
+    # Small WAL files keep clones quick.
+    host.do("install -d -o postgres -g postgres /var/lib/postgresql /var/log/postgresql\n"
+            "pg_createcluster -p 5432 15 main -- --wal-segsize 1 --no-sync")
+    host.write(f"{CONFIGURATION}/conf.d/site.conf", "\n".join(["shared_buffers = 16MB", *lines]))
+    control = "pg_ctlcluster 15 main"
+    host.enable("postgresql", Unit(f"{control} start", stop_line=f"{control} stop -m fast", reload_line=f"{control} reload"))
+
+
 class Connection:
     def __init__(self, hosts: str, **more: str) -> None:
         self.connection = psycopg2.connect(
@@ -68,17 +79,11 @@ class PostgreSQL(Database):
         return host.run(f"cd /; exec setpriv --reuid postgres --regid postgres --init-groups psql -XAtq -d app -c \"{text}\"", timeout_s)
 
     def set_up(self, host: Host) -> None:
-        host.add_script("sudo", 'user=$2; shift 2; cd /; exec setpriv --reuid "$user" --regid "$user" --init-groups "$@"')
-        # Small WAL files keep clones quick.
-        host.do("install -d -o postgres -g postgres /var/lib/postgresql /var/log/postgresql\n"
-                "pg_createcluster -p 5432 15 main -- --wal-segsize 1 --no-sync")
         lines = [text for (name, value), text in LINES.items() if self.settings[name] == value]
         if self.settings["slots"] == "physical":
             lines += [f"primary_slot_name = '{host.name.replace('-', '_')}'", "max_slot_wal_keep_size = 200MB"]
-        host.write(f"{CONFIGURATION}/conf.d/site.conf", "\n".join(["shared_buffers = 16MB", *lines]))
+        create_cluster(host, *lines)
         host.do(f"echo 'host app app 10.0.0.0/24 password' >> {CONFIGURATION}/pg_hba.conf")
-        control = "pg_ctlcluster 15 main"
-        host.enable(self.unit, Unit(f"{control} start", stop_line=f"{control} stop -m fast", reload_line=f"{control} reload"))
         if host is self.hosts[0]:
             host.do(self.manual.block(PAGE, "CREATE DATABASE app") + "sudo -u postgres psql -d app -c \"CREATE USER app PASSWORD 'app';"
                     "CREATE TABLE writes (id int PRIMARY KEY); GRANT ALL ON writes TO app; CREATE TABLE reports (id int)\"")
@@ -88,8 +93,8 @@ class PostgreSQL(Database):
         host.do(self.manual.block(PAGE, "wal_log_hints = on"))
         self.campaign(host, PAGE)
 
-    def connect(self, host: Host) -> Connection:
-        return Connection(host.address)
+    def connect_to(self, address: str) -> Connection:
+        return Connection(address)
 
     def connect_to_primary(self, discover) -> tuple[Connection, str]:
         connection = Connection(",".join(host.address for host in self.hosts), target_session_attrs="read-write")

@@ -71,15 +71,16 @@ class Redis(Database):
         host.units[self.unit] = Unit("exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf",
                                      restart_s=0.1, restarts_after_success=True)
         if self.page == "redis.md":
-            host.do(self.manual.block(self.page, "replicaof 127.0.0.1 0").replace("10.0.0.7", host.address))
+            listens = "* -::*" if self.has_virtual_address else f"127.0.0.1 {host.address}"
+            host.do(self.manual.block(self.page, "replicaof 127.0.0.1 0").replace("127.0.0.1 10.0.0.7", listens))
         else:
             # Release 0.3 describes these lines, but shows no file.
             host.do(f"printf '%s\\n' 'replicaof 127.0.0.1 0' {{requirepass,masterauth}}' {PASSWORD}' >> /etc/redis/redis.conf")
             host.start(self.unit)
         self.campaign(host, self.page)
 
-    def connect(self, host: Host) -> Connection:
-        return Connection(host.address, **self.login)
+    def connect_to(self, address: str) -> Connection:
+        return Connection(address, **self.login)
 
     def connect_to_primary(self, discover) -> tuple[Connection, str]:
         if not (address := discover().partition(":")[0]):

@@ -66,6 +66,8 @@ class Run:
         for service, hosts in (database.name, [primary]), (f"{database.name}-replica", set(database.hosts) - {primary}):
             if set(site.operator.ask(f"discover {service} -w addr")[1].split()) != set(map(database.value, hosts)):
                 found.add(f"the registry has the wrong servers as {service}")
+        if database.has_virtual_address and database.holders_of_address() != [primary]:
+            found.add("the primary is not the one holder of the virtual address")
         return found
 
     def recover(self) -> None:

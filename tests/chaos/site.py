@@ -33,20 +33,25 @@ class Programs:
     etcd: pathlib.Path | None
 
 
+def prepare_machine() -> None:
+    """Call it in namespaces of your own, before the first host is made."""
+    mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
+    ROOT.mkdir()
+    # The hosts need a place on which to mount their hooks.
+    for name in "share", "share.work":
+        (ROOT / name).mkdir()
+    mount("-t", "overlay", "overlay", "-o", f"lowerdir=/usr/share,upperdir={ROOT}/share,workdir={ROOT}/share.work", "/usr/share")
+    pathlib.Path("/usr/share/conclave").mkdir(exist_ok=True)
+    network.create_switch()
+
+
 class Site:
     def __init__(self, programs: Programs, settings: dict[str, str], ttl_s: int, output: pathlib.Path) -> None:
         self.programs, self.manual, self.settings, self.ttl_s, self.output = programs, programs.release.manual, settings, ttl_s, output
         self.history = History()
         self.errors: list[str] = []  # of the test itself
         self.log_file = open(output / "site.log", "w", buffering=1)
-        mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
-        ROOT.mkdir()
-        # The hosts need a place on which to mount their hooks.
-        for name in "share", "share.work":
-            (ROOT / name).mkdir()
-        mount("-t", "overlay", "overlay", "-o", f"lowerdir=/usr/share,upperdir={ROOT}/share,workdir={ROOT}/share.work", "/usr/share")
-        pathlib.Path("/usr/share/conclave").mkdir(exist_ok=True)
-        network.create_switch()
+        prepare_machine()
 
         self.hosts: list[Host] = []
         members = [self.add_host(f"member-{name}", 1 + index) for index, name in enumerate("abc")]
