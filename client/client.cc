@@ -143,7 +143,7 @@ Result<Client> Client::connect(ClientOptions options) {
                    .dial_timeout = dial_timeout,
                    .credentials = *std::move(credentials),
                    .seed = random_seed(),
-                   .on_answer = [&silence = impl->loop.silence()] { ++silence.answers; }};
+                   .on_answer = [&loop = impl->loop] { loop.silence().answered_at = loop.now(); }};
   // The task refers to `core`, so this wait must not end before it.
   const CallOptions no_limit{.timeout = std::chrono::milliseconds::max()};
   const Result<void> opened = impl->await<void>(

@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -21,8 +20,7 @@ namespace conclave::caller_runs {
 
 // What the destructors of one client have learnt about its store; see DestructorWait in patience.h.
 struct Silence {
-  std::atomic<std::uint64_t> answers = 0;         // counts the store's answers
-  std::atomic<std::uint64_t> answers_before = 0;  // the silence lasts while these two are equal
+  std::atomic<Instant> answered_at = Instant::min();  // an answer after `since` ends it
   std::atomic<Instant> since = Instant::min();
   std::atomic<Instant> until = Instant::min();  // it is forgotten then
 };

@@ -21,6 +21,10 @@ constexpr Duration kShortestSilence = std::chrono::milliseconds(200);
 // An idle client gets no answer that would show that the store is back.
 constexpr Duration kSilenceMemory = std::chrono::seconds(3);
 
+bool lasts(const caller_runs::Silence& silence, Instant now) {
+  return now < silence.until.load() && silence.answered_at.load() <= silence.since.load();
+}
+
 }  // namespace
 
 bool is_blocked(const Executor& executor) {
@@ -50,22 +54,19 @@ DestructorWait::DestructorWait(Executor& executor, Duration timeout)
     : loop_(dynamic_cast<CallerRunsExecutor*>(&executor)),
       timeout_(timeout),
       began_(executor.now()) {
-  if (loop_ == nullptr) return;
-  const caller_runs::Silence& silence = loop_->silence();
-  answers_ = silence.answers;
-  continues_silence_ = began_ < silence.until.load() && answers_ == silence.answers_before;
-  if (!continues_silence_) return;
-  timeout_ = std::clamp(silence.since.load() + timeout + kSharedWait - began_, Duration(), timeout);
+  if (loop_ == nullptr || !lasts(loop_->silence(), began_)) return;
+  const Instant end = loop_->silence().since.load() + timeout + kSharedWait;
+  timeout_ = std::clamp(end - began_, Duration(), timeout);
 }
 
 DestructorWait::~DestructorWait() {
   if (loop_ == nullptr) return;
   caller_runs::Silence& silence = loop_->silence();
-  if (silence.answers != answers_) return;
+  // An answer that was already on its way may have come during the wait.
+  const Instant silent_since = std::max(began_, silence.answered_at.load());
   const Instant now = loop_->now();
-  if (now - began_ < kShortestSilence) return;
-  if (!continues_silence_) silence.since = began_;
-  silence.answers_before = answers_;
+  if (now - silent_since < kShortestSilence) return;
+  if (!lasts(silence, began_)) silence.since = silent_since;
   silence.until = now + kSilenceMemory;
 }
 

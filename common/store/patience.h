@@ -1,7 +1,6 @@
 #pragma once
 
 #include <chrono>
-#include <cstdint>
 #include <optional>
 
 #include "conclave/base/clock.h"
@@ -52,8 +51,6 @@ class DestructorWait {
   caller_runs::CallerRunsExecutor* loop_;  // may be null
   Duration timeout_;
   Instant began_;
-  std::uint64_t answers_ = 0;
-  bool continues_silence_ = false;
 };
 
 }  // namespace conclave
