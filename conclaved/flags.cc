@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <span>
 #include <sstream>
 #include <string_view>
 
 #include <boost/program_options.hpp>
 
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_reader.h"
@@ -296,8 +296,10 @@ void read_initial_cluster(FlagReader& values, Config& config) {
   if (self == members.end()) {
     values.fail_bootstrap("initial-cluster",
                           "does not name this member, --name=" + config.node.name);
-  } else if (std::set(self->peer_urls.begin(), self->peer_urls.end()) !=
-             std::set(config.node.peer_urls.begin(), config.node.peer_urls.end())) {
+  } else if (are_same_addresses(self->peer_urls, config.node.peer_urls)) {
+    // Every founder computes this member's id from the spelling in --initial-cluster.
+    config.node.peer_urls = self->peer_urls;
+  } else {
     values.fail_bootstrap("initial-cluster", "differs from --initial-advertise-peer-urls=" +
                                                  values.text("initial-advertise-peer-urls"));
   }

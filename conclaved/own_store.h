@@ -4,8 +4,7 @@
 #include <span>
 #include <string>
 
-#include <strings.h>
-
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/url.h"
 #include "conclave/client/endpoint.h"
 
@@ -19,22 +18,21 @@ inline constexpr const char* kProxyListensThere =
 inline bool reaches(const client::Endpoint& store, const Url& listener,
                     std::span<const std::string> own = {}) {
   if (!store.socket_path.empty() || store.port != listener.port) return false;
-  const auto is_localhost = [](const std::string& host) {
-    return ::strcasecmp(host.c_str(), "localhost") == 0;
+  const std::string target = normalized_host(store.host);
+  const std::string bound = normalized_host(listener.host);
+  const auto address_of = [](const std::string& host) {
+    return host == "localhost" || is_wildcard_host(host) ? "127.0.0.1" : host;
   };
-  const auto address_of = [&](const std::string& host) {
-    return is_localhost(host) || is_wildcard_host(host) ? "127.0.0.1" : host;
-  };
-  if (address_of(store.host) == address_of(listener.host)) return true;
+  if (address_of(target) == address_of(bound)) return true;
   // gRPC tries both loopback addresses for this name.
-  if (is_localhost(store.host)) return listener.host == "::1";
+  if (target == "localhost") return bound == "::1";
   // "::" takes both families, "0.0.0.0" only its own.
-  const bool is_ipv6 = store.host.find(':') != std::string::npos;
-  if (!is_wildcard_host(listener.host) || (is_ipv6 && listener.host != "::")) return false;
+  const bool is_ipv6 = target.find(':') != std::string::npos;
+  if (!is_wildcard_host(bound) || (is_ipv6 && bound != "::")) return false;
   const bool is_loopback =
-      store.host == "::1" || (store.host.starts_with("127.") &&
-                              store.host.find_first_not_of("0123456789.") == std::string::npos);
-  return is_loopback || std::ranges::count(own, store.host) > 0;
+      target == "::1" ||
+      (target.starts_with("127.") && target.find_first_not_of("0123456789.") == std::string::npos);
+  return is_loopback || std::ranges::count(own, target) > 0;
 }
 
 }  // namespace conclave::server

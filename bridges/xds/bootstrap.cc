@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/url.h"
 #include "conclave/xds/messages.h"
 
@@ -111,7 +112,9 @@ Json services_listener(const HostPort& address) {
   Json listener;
   listener["name"] = "services";
   listener["address"] = socket_address(address.host, address.port);
-  if (address.host == "::") listener["address"]["socket_address"]["ipv4_compat"] = true;
+  if (normalized_host(address.host) == "::") {
+    listener["address"]["socket_address"]["ipv4_compat"] = true;
+  }
   Json& filter = listener["filter_chains"][0]["filters"][0];
   filter["name"] = "envoy.filters.network.http_connection_manager";
   filter["typed_config"] = manager;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/url.h"
 #include "conclave/cli/cluster/snapshot_file.h"
 #include "conclave/cli/format/fields.h"
@@ -103,8 +104,10 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
   bool names_this_one = named->empty();
   for (const NamedUrls& each : *named) {
     options.initial_cluster.push_back({each.name, texts(each.urls)});
-    names_this_one =
-        names_this_one || (each.name == options.name && texts(each.urls) == options.peer_urls);
+    if (each.name == options.name && are_same_addresses(texts(each.urls), options.peer_urls)) {
+      names_this_one = true;
+      options.peer_urls = texts(each.urls);  // the ids are computed from this spelling
+    }
   }
   if (!names_this_one) {
     return wrong_flag("initial-cluster", "does not name this member, --name " + options.name +

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/url.h"
@@ -29,7 +30,7 @@ bool is_own_host(const AccessRules& rules, const std::string& host) {
 }  // namespace
 
 Result<std::string> normal_origin(std::string_view url) {
-  const std::string lower = lower_cased(trimmed(url));
+  const std::string lower = normalized_address(trimmed(url));
   const bool is_tls = lower.starts_with("https://");
   std::string_view authority = authority_of(lower);
   authority = authority.substr(0, authority.find_first_of("/?#"));
@@ -45,7 +46,7 @@ Result<std::string> normal_origin(std::string_view url) {
 }
 
 bool is_loopback(const std::string& host) {
-  return host == "localhost" || host == "::1" ||
+  return host == "localhost" || normalized_host(host) == "::1" ||
          (host.starts_with("127.") && is_bindable_host(host));
 }
 

@@ -7,6 +7,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::server {
@@ -47,6 +48,10 @@ std::optional<std::uint64_t> find_member(const ClusterDescription& description,
                                          const std::vector<std::string>& peer_urls) {
   for (const replica::Member& member : description.membership.all()) {
     if (joined(member.peer_urls) == joined(peer_urls)) return member.id;
+  }
+  // This comes second, because earlier releases let two members have one address in two spellings.
+  for (const replica::Member& member : description.membership.all()) {
+    if (are_same_addresses(member.peer_urls, peer_urls)) return member.id;
   }
   return std::nullopt;
 }

@@ -1,10 +1,6 @@
 #include "conclave/registry/host_match.h"
 
-#include <array>
-
-#include <arpa/inet.h>
-
-#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/address_spelling.h"
 
 namespace conclave::registry {
 namespace {
@@ -23,13 +19,8 @@ bool is_election_entry(const EntryName& name, const KeyValue& kv) {
 }  // namespace
 
 std::string canonical_host(std::string host) {
-  in6_addr bytes{};
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  if (::inet_pton(AF_INET6, host.c_str(), &bytes) == 1) {
-    return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
-  }
   if (host.ends_with('.')) host.pop_back();
-  return lower_cased(host);
+  return normalized_host(host);
 }
 
 Result<std::string> checked_host(const std::string& host) {

@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
@@ -100,7 +101,7 @@ bool is_bindable_host(const std::string& host) {
 }
 
 bool is_wildcard_host(const std::string& host) {
-  return host == "0.0.0.0" || host == "::";
+  return host == "0.0.0.0" || normalized_host(host) == "::";
 }
 
 Url advertised_url(Url url) {

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include <boost/beast/core/string.hpp>
+#include "conclave/base/text/address_spelling.h"
 
 namespace conclave::front {
 namespace {
 
 bool is_same_name(std::string_view left, std::string_view right) {
-  return boost::beast::iequals({left.data(), left.size()}, {right.data(), right.size()});
+  return normalized_address(left) == normalized_address(right);
 }
 
 // A browser names neither the scheme's usual port nor a path.

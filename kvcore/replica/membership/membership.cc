@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/planted_bugs.h"
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/replica/peer_message.h"
 
 namespace conclave::replica {
@@ -67,9 +68,10 @@ void Membership::raise_level(Level level) {
 }
 
 bool Membership::has_peer_url(std::string_view url, std::uint64_t except) const {
+  const std::string wanted = normalized_address(url);
   return std::ranges::any_of(members_, [&](const auto& item) {
     return item.first != except &&
-           std::ranges::find(item.second.peer_urls, url) != item.second.peer_urls.end();
+           std::ranges::count(item.second.peer_urls, wanted, normalized_address) > 0;
   });
 }
 

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/text/address_spelling.h"
+
 namespace conclave {
 namespace {
 
@@ -92,6 +94,18 @@ TEST(Url, KnowsHostsThatNeedNoResolver) {
   EXPECT_FALSE(is_wildcard_host("127.0.0.1"));
   EXPECT_EQ(advertised_url({"http", "::", 2379}).text(), "http://localhost:2379");
   EXPECT_EQ(advertised_url({"https", "10.0.0.1", 2379}).text(), "https://10.0.0.1:2379");
+}
+
+TEST(Url, SpellingsOfOneAddressAreTheSame) {
+  EXPECT_EQ(normalized_address("http://[2001:0DB8:0:0:0:0:0:1]:2380"), "http://[2001:db8::1]:2380");
+  EXPECT_EQ(normalized_address("https://DB-1.Example:1"), "https://db-1.example:1");
+  for (const char* odd : {"", "[", "]", "][", "[]", "[x]:1"})
+    EXPECT_EQ(normalized_address(odd), odd);
+  EXPECT_TRUE(
+      are_same_addresses({"http://a:1", "http://[::1]:1"}, {"http://[0::1]:1", "http://A:1"}));
+  EXPECT_FALSE(are_same_addresses({"http://[::1]:1"}, {"http://[::1]:2"}));
+  EXPECT_FALSE(are_same_addresses({"http://[::1]:1"}, {"https://[::1]:1"}));
+  EXPECT_TRUE(is_wildcard_host("::0"));
 }
 
 }  // namespace

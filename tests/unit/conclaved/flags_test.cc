@@ -389,6 +389,12 @@ TEST(Flags, AClusterOfThreeIsRead) {
   EXPECT_TRUE(three.node.strict_reconfig_check);
 }
 
+TEST(Flags, AMemberTakesTheSpellingOfItsAddressThatTheOthersUse) {
+  const Config one = config({"--name=b", "--initial-advertise-peer-urls=http://[::1]:2380",
+                             "--initial-cluster=b=http://[0:0:0:0:0:0:0:1]:2380"});
+  EXPECT_EQ(one.node.peer_urls, std::vector<std::string>{"http://[0:0:0:0:0:0:0:1]:2380"});
+}
+
 TEST(Flags, AMemberAloneListensForNoOthers) {
   EXPECT_TRUE(config({}).node.listens_only_for_others);
   EXPECT_FALSE(config({"--listen-peer-urls=http://127.0.0.1:2380"}).node.listens_only_for_others);

@@ -257,7 +257,9 @@ TEST(Access, ActionsNeedLoopbackOrALoginOrAConsent) {
   EXPECT_EQ(action_refusal({.listens_on_loopback = false}, true), "");
   EXPECT_EQ(action_refusal({.listens_on_loopback = false, .allows_anonymous = true}, false), "");
   EXPECT_NE(action_refusal({.read_only = true}, true), "");
-  for (const char* host : {"localhost", "127.0.0.2", "::1"}) EXPECT_TRUE(is_loopback(host)) << host;
+  for (const char* host : {"localhost", "127.0.0.2", "::1", "0::1"}) {
+    EXPECT_TRUE(is_loopback(host)) << host;
+  }
   for (const char* host : {"0.0.0.0", "::", "127.example"}) EXPECT_FALSE(is_loopback(host)) << host;
 }
 

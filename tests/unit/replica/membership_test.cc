@@ -64,6 +64,7 @@ TEST(Membership, ALearnerIsOneUntilItIsPromoted) {
   members.apply(change(MemberChange::ADD, 2, "http://two"), {.voters = {1}, .learners = {2}});
   EXPECT_TRUE(members.find(2)->learner);
   EXPECT_TRUE(members.has_peer_url("http://two"));
+  EXPECT_TRUE(members.has_peer_url("http://Two")) << "another spelling";
   EXPECT_FALSE(members.has_peer_url("http://two", 2)) << "its own";
   members.apply(change(MemberChange::UPDATE, 2, "http://deux"), {.voters = {1}, .learners = {2}});
   EXPECT_TRUE(members.has_peer_url("http://deux"));
