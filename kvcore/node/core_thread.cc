@@ -25,6 +25,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
     : tick_(parts.tick),
       on_failure_(std::move(on_failure)),
       notice_(parts.notice ? std::move(parts.notice) : [](const std::string&) {}),
+      news_(parts.news ? std::move(parts.news) : notice_),
       queue_(parts.queue_length_max),
       replica_(std::move(parts.replica)),
       client_snapshots_(
@@ -74,7 +75,7 @@ CoreThread::~CoreThread() {
 }
 
 Result<void> CoreThread::connect(transport::Options options, const replica::Membership& others) {
-  PeerLinks::Core core{.post = {}, .arrived = {}, .notice = notice_};
+  PeerLinks::Core core{.post = {}, .arrived = {}, .notice = notice_, .news = news_};
   core.post = [this](std::function<void(replica::Replica&)> work) {
     return post([this, work = std::move(work)] {
       if (!failure_ && !ignores_peers_) work(*replica_);
@@ -104,9 +105,9 @@ void CoreThread::connect_if_due() {
   // Open the port on another thread, so that threads that wait for the core are not held up.
   run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
     const Result<void> connected = connect(options, {});
-    notice_(connected ? "there is another member: this one listens for it from now on"
-                      : "this member cannot listen for the other one, and has to be restarted: " +
-                            connected.error().message);
+    if (connected) return news_("there is another member: this one listens for it from now on");
+    notice_("this member cannot listen for the other one, and has to be restarted: " +
+            connected.error().message);
   });
 }
 

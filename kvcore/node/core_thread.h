@@ -39,6 +39,7 @@ class CoreThread final : public Node {
     DataDirectory directory;
     bool repairs;
     std::function<void(const std::string&)> notice;  // may be empty
+    std::function<void(const std::string&)> news{};  // empty: `notice`
     PasswordThread::Options passwords{};
     Duration snapshot_idle_timeout{std::chrono::seconds(60)};
   };
@@ -120,6 +121,7 @@ class CoreThread final : public Node {
   const Duration tick_;
   const OnFailure on_failure_;
   const std::function<void(const std::string&)> notice_;
+  const std::function<void(const std::string&)> news_;
   CoreQueue queue_;
   MemberStatus status_;
   std::atomic<bool> failure_told_{false};

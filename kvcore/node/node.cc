@@ -118,6 +118,7 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
                           .directory = directory,
                           .repairs = found->repairs,
                           .notice = options.notice,
+                          .news = options.news,
                           .passwords = {options.bcrypt_cost, options.signed_tokens}};
   auto core = std::make_unique<CoreThread>(std::move(parts), std::move(on_failure));
   if (listens) {

@@ -71,6 +71,8 @@ struct NodeOptions {
   std::shared_ptr<const auth::SignedTokens> signed_tokens;  // instead of random tokens
   // Called with messages for the operator, on any thread. Must not block. May be empty.
   std::function<void(const std::string&)> notice;
+  // The same for routine events, which need no action. If it is empty, `notice` gets them.
+  std::function<void(const std::string&)> news;
   std::uint64_t seed =
       0;  // of the random numbers for elections and lease ids; 0: drawn from the system
 };

@@ -117,8 +117,8 @@ void PeerLinks::follow(const replica::Replica& replica) {
   if (membership.version() == followed_) return;
   followed_ = membership.version();
   if (std::exchange(level_, membership.level()) != membership.level()) {
-    core_.notice("the cluster has level " + std::to_string(level_) +
-                 ": programs of a lower level cannot take part");
+    core_.news("the cluster has level " + std::to_string(level_) +
+               " of the data formats; a conclaved that lacks this level cannot join");
   }
   {
     const std::lock_guard guard(mutex_);
@@ -142,9 +142,10 @@ void PeerLinks::notice_leader(const replica::Replica& replica) {
   leader_ = replica.raft().leader();
   const std::string term = " in term " + std::to_string(replica.raft().term());
   if (leader_ == 0) {
-    core_.notice("nobody leads" + term);
+    core_.notice("there is no Raft leader" + term);
   } else {
-    core_.notice((leader_ == self_.member ? "this member" : name_of(leader_)) + " leads" + term);
+    core_.news((leader_ == self_.member ? "this member" : name_of(leader_)) +
+               " is the Raft leader" + term);
   }
 }
 

@@ -38,6 +38,7 @@ class PeerLinks final : private transport::Events {
     std::function<bool(std::shared_ptr<ArrivedSnapshot>)> arrived;
     // Called with messages for the operator; must not block.
     std::function<void(const std::string&)> notice;
+    std::function<void(const std::string&)> news;  // the same for routine events
   };
 
   PeerLinks(DataDirectory directory, Core core);
