@@ -156,7 +156,8 @@ front::Hooks hooks_of(const CertificateMonitor& certificates, Log& log) {
                       "quoted boolean; it is accepted, and not logged again",
                       {{"method", method}});
                 });
-              }};
+              },
+          .on_shortage = [&log](const std::string& text) { log.warn(text); }};
 }
 
 // The number of members according to the flags.
@@ -324,6 +325,7 @@ int serve(Config config, int signal_fd) {
   FailureMail failure;
   NodeOptions options = config.node;
   options.notice = [&log](const std::string& text) { log.warn(text); };
+  options.news = [&log](const std::string& text) { log.info(text); };
   // The node is declared first, so that it is destroyed after the front, whose thread drives it.
   std::unique_ptr<Node> node;
   Result<std::unique_ptr<front::Front>> front = front::Front::open(config.front);

@@ -11,6 +11,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include "conclave/base/os/resolver.h"
@@ -28,6 +29,13 @@ constexpr int kDatagramsInARow = 100;
 constexpr int kAcceptsInARow = 10;
 // Longer than another bridge takes, and shorter than any client waits.
 constexpr auto kCutOffDelay = std::chrono::milliseconds(50);
+
+// Under a low limit of descriptors, half of them stay free for the cluster and for monitoring.
+std::size_t dns_connections_that_fit() {
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return kConnectionsMax;
+  return std::min<rlim_t>(kConnectionsMax, files.rlim_cur / 2);
+}
 constexpr std::size_t kDelayedMax = 1000;
 
 Error cannot_listen(const HostPort& at, const std::string& why) {
@@ -235,7 +243,7 @@ void DnsServer::accept_connections() {
       return;
     }
     // Idle clients must not keep others out (RFC 7766, section 6.2.3).
-    if (connections_.size() == kConnectionsMax) {
+    if (connections_.size() >= dns_connections_that_fit()) {
       connections_.erase(std::ranges::min_element(connections_, {}, &Connection::idle_since));
     }
     connections_.push_back({.socket = std::make_unique<Socket>(fd),

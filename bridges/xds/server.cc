@@ -30,8 +30,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr int kRequestBytesMax = 4 << 20;
-// Left for the store's connection, the copy, the name servers and /health.
-constexpr int kReservedDescriptors = 64;
+// Left for the store's connection, the copy, the name servers and /health. It is more than the
+// HTTP server leaves, or that server would stop accepting at the same moment.
+constexpr int kReservedDescriptors = 80;
 constexpr Duration kTimerInterval = 1s;
 constexpr Duration kStatusInterval = 250ms;
 constexpr Duration kUnfinishedInterval = 100ms;
@@ -216,9 +217,13 @@ class XdsServer {
       const std::lock_guard lock(mutex_);
       ads_.emplace(BootClock::now(), std::move(view), AdsLimits()).set_cut_off(is_cut_off);
     }
-    return ports_->start([this](int socket, const std::function<void(int)>& pass_on) {
+    const auto note = [this](int socket, const std::function<void(int)>& pass_on) {
       sockets_.add(socket);
       pass_on(socket);
+    };
+    return ports_->start(note, [this](const std::string& text) {
+      const std::lock_guard lock(mutex_);
+      shortage_ = text;
     });
   }
 
@@ -231,7 +236,9 @@ class XdsServer {
 
   std::vector<std::string> take_warnings() {
     const std::lock_guard lock(mutex_);
-    return ads_ ? ads_->take_warnings() : std::vector<std::string>();
+    std::vector<std::string> lines = ads_ ? ads_->take_warnings() : std::vector<std::string>();
+    if (!shortage_.empty()) lines.push_back(std::exchange(shortage_, {}));
+    return lines;
   }
 
   AdsCounts counts() const {
@@ -382,7 +389,8 @@ class XdsServer {
   std::unique_ptr<grpc::Server> server_;
   HostLookups lookups_;
 
-  mutable std::mutex mutex_;  // for the five below
+  mutable std::mutex mutex_;  // for the six below
+  std::string shortage_;      // of descriptors, until it is reported
   std::optional<Ads> ads_;
   UnfinishedRequests unfinished_{
       {}, [this](const std::string& peer) { return sockets_.received_bytes(peer); }};

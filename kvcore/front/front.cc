@@ -10,6 +10,7 @@
 
 #include "conclave/api/limits.h"
 #include "conclave/base/os/acceptor.h"
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/front/connections/connections.h"
 #include "conclave/front/connections/handshakes.h"
 #include "conclave/front/http/router.h"
@@ -20,6 +21,9 @@ namespace {
 // File descriptors that are kept free for the log and for links to other members. A member without
 // them fails, and its clients would then exhaust the next member's.
 constexpr int kDescriptorsLeft = 64;
+// Only the ports for monitoring may use these descriptors, and exceed max_connections by as many.
+// So they still answer when clients have used up everything else.
+constexpr int kRoomForMonitoring = 16;
 
 // The time budget per watch response. Sending takes about half; the rest is for other work.
 constexpr std::chrono::microseconds kWatchResponseCost{3};
@@ -27,7 +31,8 @@ constexpr std::chrono::microseconds kWatchResponseCost{3};
 // As in etcd, one port then serves both kinds of clients. Port 0 stands for a new port each time.
 bool is_listed_with_and_without_tls(const Url& url, const std::vector<Url>& urls) {
   return url.port != 0 && std::ranges::any_of(urls, [&url](const Url& other) {
-           return other.address() == url.address() && other.is_tls() != url.is_tls();
+           return normalized_address(other.address()) == normalized_address(url.address()) &&
+                  other.is_tls() != url.is_tls();
          });
 }
 
@@ -77,7 +82,8 @@ Result<void> Front::Parts::bind(const Url& url, Offer offer, bool also_plain) {
     port.handshakes = std::make_unique<Handshakes>(
         *std::move(context), options.tls_handshake_timeout, std::move(outcomes));
   }
-  auto acceptor = Acceptor::bind(url, kDescriptorsLeft);
+  auto acceptor =
+      Acceptor::bind(url, kDescriptorsLeft + (offer == Offer::pages ? 0 : kRoomForMonitoring));
   if (!acceptor) return std::move(acceptor).error();
   port.acceptor = *std::move(acceptor);
   return {};
@@ -92,6 +98,7 @@ Service Front::Parts::service_for(const PortTraits& port) {
   service.resets_per_second = options.max_resets_per_second;
   service.liveness = {options.ping_interval_min, options.ping_interval, options.ping_timeout};
   service.certificates_name_users = options.certificates_name_users;
+  service.extra_connections = port.offer == Offer::pages ? kRoomForMonitoring : 0;
   service.open = [this, port](const Fields& head, const std::string& certificate_name,
                               const std::shared_ptr<Client>& client) {
     if (calls->client != client) calls->client = client;
@@ -158,13 +165,14 @@ Result<void> Front::serve(RequestHandler& handler, Driven* driven) {
   if (driven != nullptr) parts.loop.drive(driven);
   for (const Parts::Port& port : parts.ports) {
     if (port.handshakes != nullptr) port.handshakes->start();
-    const Result<void> started = port.acceptor->start([&parts, &port](int, int fd) {
+    const auto take = [&parts, &port](int, int fd) {
       if (port.handshakes != nullptr) {
         port.handshakes->begin(fd);
       } else {
         parts.add(std::make_unique<Socket>(fd), port.service);
       }
-    });
+    };
+    const Result<void> started = port.acceptor->start(take, parts.options.hooks.on_shortage);
     if (!started) return started;
   }
   return {};

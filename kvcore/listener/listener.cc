@@ -118,7 +118,7 @@ Error Listener::build_error() const {
   return {Errc::io, "gRPC cannot serve on" + urls};
 }
 
-Result<void> Listener::start(const Sorter& sorter) {
+Result<void> Listener::start(const Sorter& sorter, const Acceptor::OnShortage& on_shortage) {
   for (const Port& port : ports_) {
     const auto serve = [this, server = port.server.get()](int listener, int connection) {
       accepted_.add(connection);
@@ -129,10 +129,11 @@ Result<void> Listener::start(const Sorter& sorter) {
       const tls::CallerScope caller(connection);
       server->HandleNewConnection(&taken);
     };
-    const Result<void> started = port.acceptor->start([serve, sorter](int listener, int fd) {
+    const auto take = [serve, sorter](int listener, int fd) {
       if (!sorter) return serve(listener, fd);
       sorter(fd, [serve, listener](int connection) { serve(listener, connection); });
-    });
+    };
+    const Result<void> started = port.acceptor->start(take, on_shortage);
     if (!started) return started;
   }
   return {};

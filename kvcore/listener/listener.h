@@ -46,7 +46,7 @@ class Listener {
   // or passes it on: later, on one other thread, but not once shut_down() has begun.
   using Sorter = std::function<void(int connection, std::function<void(int connection)> pass_on)>;
   // Errors: Errc::io, if another process listens on one of the ports by now.
-  Result<void> start(const Sorter& sorter = {});
+  Result<void> start(const Sorter& sorter = {}, const Acceptor::OnShortage& on_shortage = {});
   // Closes the ports. May be called more than once.
   void stop();
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "tests/server/conclaved_fixture.h"
+#include "tests/support/http_connection.h"
 
 namespace conclave::test {
 namespace {
@@ -15,9 +16,10 @@ namespace {
 class DescriptorsTest : public ConclavedTest {
  protected:
   // Starts the server with a hard limit of descriptors, which it cannot raise.
-  void start_with_limit(int descriptors) {
+  void start_with_limit(int descriptors, const std::string& flags = "") {
     std::string line = "ulimit -n " + std::to_string(descriptors) + "; exec";
     for (const std::string& argument : command(data_dir())) line += " '" + argument + "'";
+    line += " " + flags;
     server_ =
         std::make_unique<Process>(std::vector<std::string>{"/bin/sh", "-c", line}, log_path());
     ASSERT_TRUE(wait_until([this] { return answers() || server_->poll(); }));
@@ -34,6 +36,25 @@ class DescriptorsTest : public ConclavedTest {
     EXPECT_EQ(::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)), 0);
     return fd;
   }
+
+  // Leaks connections until the log says `complaint`, and then asks the port for monitoring.
+  void expect_monitoring_despite_a_leak(int descriptors, const std::string& flags,
+                                        const std::string& complaint) {
+    const std::uint16_t monitoring = free_port();
+    ASSERT_NO_FATAL_FAILURE(start_with_limit(
+        descriptors,
+        flags + " --listen-metrics-urls http://127.0.0.1:" + std::to_string(monitoring)));
+    std::vector<int> leaked(400);
+    for (int& fd : leaked) fd = connect_silently();
+    EXPECT_TRUE(wait_until([&] { return server_->output().find(complaint) != std::string::npos; }))
+        << server_->output();
+    for (const std::string page : {"/livez", "/metrics"}) {
+      HttpConnection http(monitoring);
+      ASSERT_TRUE(http.send("GET " + page + " HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"));
+      EXPECT_TRUE(http.rest().starts_with("HTTP/1.1 200")) << page;
+    }
+    for (const int fd : leaked) close(fd);
+  }
 };
 
 TEST_F(DescriptorsTest, ConnectionsAreTakenAgainWhenSomeAreFree) {
@@ -49,6 +70,16 @@ TEST_F(DescriptorsTest, ConnectionsAreTakenAgainWhenSomeAreFree) {
   for (int i = 0; i < 70; ++i) ASSERT_TRUE(early.put("large", large)) << i;
   for (const int fd : silent) close(fd);
   EXPECT_TRUE(wait_until([this] { return answers(); })) << server_->output();
+}
+
+TEST_F(DescriptorsTest, MonitoringWorksWhenClientsHaveUsedUpTheDescriptors) {
+  expect_monitoring_despite_a_leak(200, "--header-timeout=1h",
+                                   "the limit of 200 open files is nearly reached");
+}
+
+TEST_F(DescriptorsTest, MonitoringWorksWhenClientsHaveUsedUpTheConnections) {
+  expect_monitoring_despite_a_leak(1000, "--header-timeout=1h --max-connections=20",
+                                   "--max-connections=20 is reached");
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -24,6 +25,8 @@ namespace conclave {
 namespace {
 
 constexpr int kExhaustedPauseMs = 100;
+constexpr std::chrono::minutes kShortageReportPause{1};
+constexpr rlim_t kLimitForFullReserve = 320;
 // TCP keep-alive: after 30 s of silence the system probes the other end up to 6 times, 10 s apart,
 // and then closes the connection.
 constexpr int kKeepAliveIdle_s = 30;
@@ -84,6 +87,15 @@ std::uint16_t port_of(int fd) {
   return ntohs(address.ss_family == AF_INET6
                    ? reinterpret_cast<const sockaddr_in6&>(address).sin6_port
                    : reinterpret_cast<const sockaddr_in&>(address).sin_port);
+}
+
+std::string shortage_text(const Url& url) {
+  rlimit limit{};
+  getrlimit(RLIMIT_NOFILE, &limit);
+  return "new connections to " + url.text() + " have to wait, because the limit of " +
+         std::to_string(limit.rlim_cur) +
+         " open files is nearly reached; look for a client that leaks connections, or raise the "
+         "limit (LimitNOFILE, ulimit -n)";
 }
 
 }  // namespace
@@ -147,13 +159,14 @@ Error Acceptor::failure(int why) const {
   return errno_error("cannot listen on " + url_.text(), why);
 }
 
-Result<void> Acceptor::start(Take take) {
+Result<void> Acceptor::start(Take take, OnShortage on_shortage) {
   for (const int listener : listeners_) {
     if (listen(listener, SOMAXCONN) != 0) return failure(errno);
   }
   stop_fd_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   CONCLAVE_CHECK(stop_fd_ >= 0, "no file descriptor is left to stop a thread with");
-  thread_ = std::thread([this, take = std::move(take)] { run(take); });
+  thread_ = std::thread(
+      [this, take = std::move(take), tell = std::move(on_shortage)] { run(take, tell); });
   return {};
 }
 
@@ -172,7 +185,8 @@ void Acceptor::stop() {
   for (const int listener : std::exchange(listeners_, {})) close(listener);
 }
 
-void Acceptor::run(const Take& take) const {
+void Acceptor::run(const Take& take, const OnShortage& on_shortage) const {
+  auto quiet_until = std::chrono::steady_clock::time_point::min();
   std::vector<pollfd> polled{{stop_fd_, POLLIN, 0}};
   for (const int listener : listeners_) polled.push_back({listener, POLLIN, 0});
   while (true) {
@@ -181,6 +195,10 @@ void Acceptor::run(const Take& take) const {
     bool exhausted = false;
     for (std::size_t i = 1; i < polled.size(); ++i) {
       if (polled[i].revents != 0) accept_all(polled[i].fd, take, exhausted);
+    }
+    if (exhausted && on_shortage && std::chrono::steady_clock::now() >= quiet_until) {
+      quiet_until = std::chrono::steady_clock::now() + kShortageReportPause;
+      on_shortage(shortage_text(url_));
     }
     // Connections that wait keep the listener readable, so without a pause this thread would spin
     // until a descriptor is free.
@@ -197,8 +215,9 @@ bool Acceptor::has_room(int listener) const {
   close(lowest);
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return true;
-  const auto left =
-      std::min<rlim_t>(static_cast<rlim_t>(reserved_descriptors_), limit.rlim_cur / 4);
+  const auto wanted = static_cast<rlim_t>(reserved_descriptors_);
+  const rlim_t share = std::max(wanted * limit.rlim_cur / kLimitForFullReserve, limit.rlim_cur / 8);
+  const rlim_t left = std::min(wanted, share);
   return static_cast<rlim_t>(lowest) + left < limit.rlim_cur;
 }
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <thread>
 #include <vector>
 
@@ -30,10 +31,14 @@ class Acceptor {
   // Receives a connection and has to close it; must not block. `listener` is the descriptor of the
   // listening socket, by which ports can be told apart.
   using Take = std::function<void(int listener, int connection)>;
+  // Gets a sentence for the operator when connections have to wait for descriptors, and then once a
+  // minute while that lasts. Must not block.
+  using OnShortage = std::function<void(const std::string& text)>;
 
   // Binds the port; connections are refused until start(). The acceptor leaves
-  // `reserved_descriptors` of the process's descriptors, but at most a quarter of them, free for
-  // other uses. Errors: Errc::io, naming the URL and the system's reason.
+  // `reserved_descriptors` of the process's descriptors free for other uses, such as a port with a
+  // smaller reserve. Under a limit of less than 320, the reserves shrink but keep their order.
+  // Errors: Errc::io, naming the URL and the system's reason.
   static Result<std::unique_ptr<Acceptor>> bind(const Url& url, int reserved_descriptors = 0);
   ~Acceptor();
   Acceptor(const Acceptor&) = delete;
@@ -43,7 +48,7 @@ class Acceptor {
   const Url& url() const { return url_; }
 
   // Errors: Errc::io, if another process listens on the port by now.
-  Result<void> start(Take take);
+  Result<void> start(Take take, OnShortage on_shortage = {});
   // Closes the port; no connection is handed over afterwards. May be called more than once.
   void stop();
 
@@ -54,7 +59,7 @@ class Acceptor {
   Result<void> bind_all();
   Result<void> bind_local();
   Error failure(int why) const;
-  void run(const Take& take) const;
+  void run(const Take& take, const OnShortage& on_shortage) const;
   bool has_room(int listener) const;
   void accept_all(int listener, const Take& take, bool& exhausted) const;
 

@@ -33,6 +33,7 @@ struct Service {
       open;
   // Whether the common name in a client's certificate is its user name.
   bool certificates_name_users = false;
+  std::uint64_t extra_connections = 0;  // by which this port may exceed the front's limit
 };
 
 // Connects a client's socket to its HTTP session. The loop owns the connection, which ends when the

@@ -70,12 +70,23 @@ bool Connections::evict(Choice choose) {
 }
 
 void Connections::add(std::unique_ptr<Socket> socket, const Service& service) {
-  if (calls_->counts.open() >= open_max_) return calls_->counts.cut(Cut::too_many);
+  const std::uint64_t open = calls_->counts.open();
+  if (open >= open_max_ && open - open_max_ >= service.extra_connections) return turn_away();
   const int fd = socket->fd();
   auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts,
                                                  calls_->budget);
   open_.push_back(*connection);
   loop_.watch(fd, std::move(connection));
+}
+
+void Connections::turn_away() {
+  calls_->counts.cut(Cut::too_many);
+  const Time now = loop_.timers().now();
+  if (!calls_->hooks.on_shortage || now < quiet_until_) return;
+  quiet_until_ = now + std::chrono::minutes(1);
+  calls_->hooks.on_shortage(
+      "new connections are closed, because --max-connections=" + std::to_string(open_max_) +
+      " is reached; look for a client that leaks connections");
 }
 
 void Connections::close(std::chrono::milliseconds patience, Closed closed) {

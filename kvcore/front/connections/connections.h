@@ -41,6 +41,7 @@ class Connections {
   using Choice = std::vector<std::size_t> (*)(std::span<const ConnectionUsage>,
                                               std::uint64_t bytes_max);
 
+  void turn_away();
   void look_after();
   Time after_turn();
   bool evict(Choice choose);
@@ -52,6 +53,7 @@ class Connections {
   Loop& loop_;
   const std::shared_ptr<Calls> calls_;
   const std::uint64_t open_max_;
+  Time quiet_until_ = Time::min();  // of the report that connections are turned away
   boost::intrusive::list<Connection, boost::intrusive::constant_time_size<false>> open_;
 
   Closing closing_ = Closing::no;
