@@ -163,10 +163,13 @@ void Replica::tick(Instant now) {
 void Replica::detect_stall() {
   const bool was_behind = core_.stall.is_behind;
   // The clients of a lone server have no other member to go to.
-  core_.stall = stall_detector_.tick({.log_write = outbox_.oldest_unsynced(),
-                                      .batch = checkpoints_.awaited_batch(),
-                                      .time_for_batch = checkpoints_.time_for_batch(),
-                                      .entry = core_.is_grouped() ? backlog_.blocked_entry() : 0});
+  core_.stall =
+      stall_detector_.tick({.log_write = outbox_.oldest_unsynced(),
+                            .batch = checkpoints_.awaited_batch(),
+                            .time_for_batch = checkpoints_.time_for_batch(),
+                            .entry = core_.is_grouped() ? backlog_.blocked_entry() : 0,
+                            .defragmentation = checkpoints_.awaited_defragmentation(),
+                            .time_for_defragmentation = checkpoints_.time_for_defragmentation()});
   if (CONCLAVE_PLANTED(stalled_member_keeps_streams)) core_.stall.is_behind = false;
   if (core_.stall.is_behind && !was_behind) turns_.refuse_all();
 }

@@ -8,9 +8,14 @@
 namespace conclave::replica {
 namespace {
 
-// At 16 MB and 100,000 records a second.
+// At 16 MB a second.
+Duration time_to_write(std::uint64_t bytes) {
+  return std::chrono::microseconds(bytes / 16);
+}
+
+// At 100,000 records a second.
 Duration time_to_commit(const mvcc::Batch& batch) {
-  return std::chrono::microseconds(batch.byte_count / 16 + batch.writes.size() * 10);
+  return time_to_write(batch.byte_count) + std::chrono::microseconds(batch.writes.size() * 10);
 }
 
 }  // namespace
@@ -134,6 +139,9 @@ void Checkpoints::begin_defragmentation() {
   if ((defragmentations_.empty() && !shrinks) || defragmentation_out_) return;
   core_.output.defragment = true;
   defragmentation_out_ = true;
+  ++defragmentation_count_;
+  time_for_defragmentation_ = time_to_write(size_in_use_bytes_);
+  if (batch_out_) time_for_defragmentation_ += 2 * time_for_batch_;  // it is copied, too
 }
 
 void Checkpoints::defragmented(bool done, std::uint64_t size_bytes,

@@ -53,6 +53,12 @@ class Checkpoints {
   void defragment(RequestId id) { defragmentations_.push_back(id); }
   void begin_defragmentation();
   void defragmented(bool done, std::uint64_t size_bytes, std::uint64_t size_in_use_bytes);
+  // The number of the defragmentation that is under way; 0: none.
+  std::uint64_t awaited_defragmentation() const {
+    return defragmentation_out_ ? defragmentation_count_ : 0;
+  }
+  // How long a slow but sound disk may take for it, and for the batch before it.
+  Duration time_for_defragmentation() const { return time_for_defragmentation_; }
 
   std::size_t callers() const { return defragmentations_.size(); }
   // Callers have no deadline, since a large file takes long to copy. Asks for a copy that is due.
@@ -80,6 +86,8 @@ class Checkpoints {
 
   std::vector<RequestId> defragmentations_;
   bool defragmentation_out_ = false;
+  std::uint64_t defragmentation_count_ = 0;
+  Duration time_for_defragmentation_{};
   AutoDefragmenter auto_defragmenter_{core_.options.quota_bytes};
   bool shrinking_due_ = false;
 };

@@ -10,6 +10,8 @@ std::string describe(const Stall& stall) {
     text += "its disk has not finished a write to the log";
   } else if (stall.store_hangs) {
     text += "its disk has not finished a commit to the store";
+  } else if (stall.defragmentation_hangs) {
+    text += "its disk has not finished a defragmentation of the store";
   } else {
     text += "it has been waiting for the cluster's new entries or for a snapshot";
   }
@@ -28,6 +30,8 @@ Stall StallDetector::tick(const Awaited& awaited) {
   return {
       .log_hangs = log_write_.count(awaited.log_write, tick_) >= kStallTimeout,
       .store_hangs = batch_.count(awaited.batch, tick_) >= kStallTimeout + awaited.time_for_batch,
+      .defragmentation_hangs = defragmentation_.count(awaited.defragmentation, tick_) >=
+                               kStallTimeout + awaited.time_for_defragmentation,
       .is_behind = entry_.count(awaited.entry, tick_) >= kStallTimeout};
 }
 

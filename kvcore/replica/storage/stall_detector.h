@@ -17,12 +17,13 @@ inline constexpr std::chrono::seconds kStallTimeout{5};
 struct Stall {
   bool log_hangs = false;
   bool store_hangs = false;
+  bool defragmentation_hangs = false;
   // The cluster has committed entries that this member cannot apply, whatever the cause. Only then
   // do clients gain by going to another member. If the disk of a lone server hangs, or all disks
   // do, nothing is committed, and so no watcher misses anything.
   bool is_behind = false;
 
-  bool any() const { return log_hangs || store_hangs || is_behind; }
+  bool any() const { return log_hangs || store_hangs || defragmentation_hangs || is_behind; }
   friend bool operator==(const Stall&, const Stall&) = default;
 };
 
@@ -39,6 +40,8 @@ class StallDetector {
     std::uint64_t batch = 0;      // the number of the batch that the store is committing
     Duration time_for_batch{};    // what a healthy disk may need for a batch of that size
     raft::Index entry = 0;        // the next entry, if it is committed and cannot be applied yet
+    std::uint64_t defragmentation = 0;    // the number of the one that is under way
+    Duration time_for_defragmentation{};  // what a healthy disk may need for a store of that size
   };
 
   explicit StallDetector(Duration tick) : tick_(tick) {}
@@ -57,6 +60,7 @@ class StallDetector {
   const Duration tick_;
   Wait log_write_;
   Wait batch_;
+  Wait defragmentation_;
   Wait entry_;
 };
 
