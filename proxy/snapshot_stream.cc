@@ -1,5 +1,6 @@
 #include "conclave/proxy/snapshot_stream.h"
 
+#include <chrono>
 #include <utility>
 
 #include "conclave/api/rpc.pb.h"
@@ -7,25 +8,47 @@
 
 namespace conclave::proxy {
 
-SnapshotStream::SnapshotStream(const Upstream& upstream, const std::string& token,
+SnapshotStream::SnapshotStream(const Upstream& upstream, std::string token,
                                std::function<void(api::Outcome)> begun)
-    : upstream_(upstream),
-      begun_(std::move(begun)),
-      call_(upstream, token, "/etcdserverpb.Maintenance/Snapshot",
-            etcdserverpb::SnapshotRequest().SerializeAsString(),
-            {.message = [this](std::string_view bytes) { received(bytes); },
-             .closed = [this](const CallStatus& status) { closed(status); }}) {}
+    : upstream_(upstream), token_(std::move(token)), begun_(std::move(begun)) {
+  ask(1);
+}
 
-void SnapshotStream::received(std::string_view bytes) {
+void SnapshotStream::ask(std::size_t attempt) {
+  // Two members can be passed over before a client's usual time-out of 5 s.
+  constexpr std::chrono::milliseconds kSilenceMax{1500};
+  if (attempt < upstream_.endpoints.size()) {
+    silence_timer_ =
+        upstream_.executor.run_at(upstream_.executor.now() + kSilenceMax, [this, attempt] {
+          silence_timer_ = 0;
+          calls_.rbegin()->second.avoid_member();
+          ask(attempt + 1);
+        });
+  }
+  Channel::StreamSink sink{
+      .message = [this, attempt](std::string_view bytes) { received(attempt, bytes); },
+      .closed = [this, attempt](const CallStatus& status) { closed(attempt, status); }};
+  calls_.try_emplace(attempt, upstream_, token_, "/etcdserverpb.Maintenance/Snapshot",
+                     etcdserverpb::SnapshotRequest().SerializeAsString(), std::move(sink));
+}
+
+void SnapshotStream::received(std::size_t attempt, std::string_view bytes) {
+  upstream_.executor.cancel(std::exchange(silence_timer_, 0));
+  std::erase_if(calls_, [attempt](const auto& call) { return call.first != attempt; });
   etcdserverpb::SnapshotResponse response;
   if (!response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
   pieces_.push_back(std::move(*response.mutable_blob()));
-  call_.stream()->pause();
+  calls_.begin()->second.stream()->pause();
   begin({});
   give();
 }
 
-void SnapshotStream::closed(const CallStatus& status) {
+void SnapshotStream::closed(std::size_t attempt, const CallStatus& status) {
+  if (calls_.size() > 1) {
+    calls_.erase(attempt);
+    return;
+  }
+  upstream_.executor.cancel(std::exchange(silence_timer_, 0));
   if (status.code == 0) {
     last_ = Piece(std::optional<std::string>());
     begin({});
@@ -57,7 +80,7 @@ void SnapshotStream::give() {
   } else if (last_) {
     std::exchange(waiting_, nullptr)(*last_);
   } else {
-    call_.stream()->resume();
+    calls_.begin()->second.stream()->resume();
   }
 }
 

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <cstddef>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,7 +16,8 @@
 
 namespace conclave::proxy {
 
-// A snapshot that the store sends. The proxy reads it only as fast as the client does.
+// A snapshot that the store sends. The proxy reads it only as fast as the client does. If a member
+// sends nothing, as when its disk hangs, the next one is asked too, and the first answer counts.
 //
 // Threads: the executor's tasks.
 class SnapshotStream {
@@ -22,24 +25,30 @@ class SnapshotStream {
   using Piece = Result<std::optional<std::string>>;  // nothing: there are no more pieces
 
   // `begun` is called when the first piece has arrived, or the store has refused.
-  SnapshotStream(const Upstream& upstream, const std::string& token,
+  SnapshotStream(const Upstream& upstream, std::string token,
                  std::function<void(api::Outcome)> begun);
+  ~SnapshotStream() { upstream_.executor.cancel(silence_timer_); }
+  SnapshotStream(const SnapshotStream&) = delete;
+  SnapshotStream& operator=(const SnapshotStream&) = delete;
 
   // Calls `done` with the next piece. One call at a time.
   void next(std::function<void(Piece)> done);
 
  private:
-  void received(std::string_view bytes);
-  void closed(const CallStatus& status);
+  void ask(std::size_t attempt);
+  void received(std::size_t attempt, std::string_view bytes);
+  void closed(std::size_t attempt, const CallStatus& status);
   void begin(const api::Outcome& outcome);
   void give();
 
   const Upstream upstream_;
+  const std::string token_;
   std::function<void(api::Outcome)> begun_;  // null once it was called
   std::function<void(Piece)> waiting_;
   std::deque<std::string> pieces_;
   std::optional<Piece> last_;  // the end or the error, which follows pieces_
-  WaitingCall call_;
+  Executor::TimerId silence_timer_ = 0;
+  std::map<std::size_t, WaitingCall> calls_;  // by attempt; only one once a piece has arrived
 };
 
 }  // namespace conclave::proxy

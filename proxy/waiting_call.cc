@@ -48,11 +48,13 @@ void WaitingCall::open() {
   stream_->finish_sending();
 }
 
+void WaitingCall::avoid_member() const {
+  if (stream_ != nullptr) upstream_.endpoints.failed(endpoint_);
+}
+
 void WaitingCall::closed(const CallStatus& status) {
   // The client's next call must not go to the member that has just sent it away.
-  if (stream_ != nullptr && client::judge(status).fate == client::Fate::not_carried_out) {
-    upstream_.endpoints.failed(endpoint_);
-  }
+  if (client::judge(status).fate == client::Fate::not_carried_out) avoid_member();
   std::exchange(sink_.closed, nullptr)(status);
 }
 

@@ -25,6 +25,8 @@ class WaitingCall {
 
   // Null until the request is sent.
   Stream* stream() const { return stream_.get(); }
+  // Makes later calls go to another member than this one has gone to.
+  void avoid_member() const;
 
  private:
   void open();

@@ -4,7 +4,6 @@
 #include <span>
 #include <string_view>
 
-#include "conclave/api/stall.h"
 #include "conclave/cli/cluster/endpoints.h"
 #include "conclave/cli/cluster/hash_agreement.h"
 #include "conclave/cli/exit_status.h"
@@ -57,19 +56,6 @@ Result<void> check_no_alarm(Client& client, const std::string& endpoint) {
     names += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
   }
   return Error{Errc::refused, "Active Alarm(s):" + names};
-}
-
-// Fails with the member's own words if it is stalled, and also if it does not answer. A member that
-// refuses to tell its status, for example to this user, counts as not stalled.
-Result<void> check_not_stalled(Client& client, const std::string& endpoint) {
-  const auto reply = client::call_at<api::StatusCall>(client, endpoint);
-  if (!reply) {
-    const Errc code = reply.error().code;
-    if (code == Errc::unavailable || code == Errc::timed_out) return reply.error();
-    return {};
-  }
-  if (api::stall_in(*reply).empty()) return {};
-  return Error{Errc::unavailable, std::string(api::stall_in(*reply))};
 }
 
 // Reports one endpoint's failure, and returns its exit status. The other endpoints are still asked.

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/api/stall.h"
 #include "conclave/cli/verbs/api_calls.h"
 
 namespace conclave::cli {
@@ -35,6 +36,20 @@ inline Result<void> read_linearizably(Client& client, const std::string& endpoin
   const auto reply = client::call_at<api::RangeCall>(client, endpoint, request, options);
   if (!reply && reply.error().code != Errc::permission_denied) return reply.error();
   return {};
+}
+
+// Fails with the member's own words if it is stalled, and also if it does not answer. A member that
+// refuses to tell its status, for example to this user, counts as not stalled.
+inline Result<void> check_not_stalled(Client& client, const std::string& endpoint,
+                                      const CallOptions& options = {}) {
+  const auto reply = client::call_at<api::StatusCall>(client, endpoint, {}, options);
+  if (!reply) {
+    const Errc code = reply.error().code;
+    if (code == Errc::unavailable || code == Errc::timed_out) return reply.error();
+    return {};
+  }
+  if (api::stall_in(*reply).empty()) return {};
+  return Error{Errc::unavailable, std::string(api::stall_in(*reply))};
 }
 
 }  // namespace conclave::cli

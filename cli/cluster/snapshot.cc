@@ -14,23 +14,6 @@
 namespace conclave::cli {
 namespace {
 
-// Chooses the endpoint to save from. A single one is taken even without a quorum: it may be all
-// that is left of the cluster. Of several, the first that answers a linearizable read is taken: its
-// state contains every write acknowledged before.
-Result<std::string> source(Client& client, const std::vector<std::string>& endpoints,
-                           const CallOptions& options) {
-  if (endpoints.size() == 1) return endpoints.front();
-  Error last{Errc::unavailable, "no endpoint is given"};
-  for (const std::string& endpoint : endpoints) {
-    const auto read = read_linearizably(client, endpoint, options);
-    if (read) return endpoint;
-    last = read.error();
-  }
-  last.message = "no endpoint is in contact with a majority (" + last.message +
-                 "); to save what one member has, name it alone with --endpoints";
-  return last;
-}
-
 Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile& file) {
   etcdserverpb::SnapshotResponse message;
   const auto broken_off = [&](Error error) {
@@ -67,6 +50,52 @@ Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile
   return {};
 }
 
+Result<void> download(Client& client, const std::string& endpoint, const CallOptions& options,
+                      SnapshotFile& file) {
+  auto stream = RawClient(client).open_at(endpoint, "/etcdserverpb.Maintenance/Snapshot", options);
+  if (!stream) return stream.error();
+  stream->send(etcdserverpb::SnapshotRequest().SerializeAsString());
+  stream->finish_sending();
+  return receive(*stream, options, file);
+}
+
+// Whether the member is at fault, and nothing is written yet, so that another one may do better.
+bool may_ask_another(const Error& error, const SnapshotFile& file) {
+  return file.size() == 0 && (error.code == Errc::unavailable || error.code == Errc::timed_out);
+}
+
+// Returns the endpoint that has sent the snapshot. A single one is taken even without a quorum: it
+// may be all that is left of the cluster. Of several, only one that answers a linearizable read is
+// taken, because its state contains every write acknowledged before.
+Result<std::string> download_from_any(Client& client, std::vector<std::string> endpoints,
+                                      const CallOptions& options, SnapshotFile& file) {
+  const std::size_t given = endpoints.size();
+  Error no_quorum{Errc::unavailable, "no endpoint is given"};
+  std::optional<Error> failure;
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    const std::string endpoint = endpoints[i];
+    if (given > 1) {
+      if (const auto read = read_linearizably(client, endpoint, options); !read) {
+        no_quorum = read.error();
+        continue;
+      }
+      // A stalled member comes last. It may still be able to send what its store has.
+      if (i < given && !check_not_stalled(client, endpoint, options)) {
+        endpoints.push_back(endpoint);
+        continue;
+      }
+    }
+    const Result<void> downloaded = download(client, endpoint, options, file);
+    if (downloaded) return endpoint;
+    failure = downloaded.error();
+    if (!may_ask_another(*failure, file)) break;
+  }
+  if (failure) return *failure;
+  no_quorum.message = "no endpoint is in contact with a majority (" + no_quorum.message +
+                      "); to save what one member has, name it alone with --endpoints";
+  return no_quorum;
+}
+
 struct Saved {
   SavedSnapshot snapshot;
   bool fills_standard_output = false;
@@ -80,14 +109,8 @@ Result<Saved> save(const std::string& path, const ClientOptions& store, std::sto
   auto file = SnapshotFile::create(path);
   if (!file) return file.error();
   const CallOptions options{store.request_timeout, std::move(stop)};
-  const auto endpoint = source(*client, store.endpoints, options);
+  const auto endpoint = download_from_any(*client, store.endpoints, options, *file);
   if (!endpoint) return endpoint.error();
-  auto stream =
-      RawClient(*client).open_at(*endpoint, "/etcdserverpb.Maintenance/Snapshot", options);
-  if (!stream) return stream.error();
-  stream->send(etcdserverpb::SnapshotRequest().SerializeAsString());
-  stream->finish_sending();
-  if (auto received = receive(*stream, options, *file); !received) return received.error();
   const bool fills_standard_output = file->is_standard_output();
   if (auto committed = file->commit(); !committed) return committed.error();
   return Saved{
@@ -119,7 +142,8 @@ int run_snapshot_save(const Arguments& arguments) {
 constexpr std::string_view kSnapshotDetails =
     "Saves one member's copy of the store, in the format of that member's server. If you give "
     "several endpoints, the first one that is in contact with a majority is used, so that no "
-    "acknowledged write is missing. If you give one endpoint, that member is saved even if the "
+    "acknowledged write is missing. A member that is stalled, or sends nothing, is passed over. If "
+    "you give one endpoint, that member is saved even if the "
     "cluster has no majority.\n"
     "\n"
     "The snapshot is written to FILE.part, and renamed to FILE when it is complete and on disk. "

@@ -107,6 +107,45 @@ TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoAndItsWatchersMove) {
   EXPECT_FALSE(is_stalled());
 }
 
+TEST(ClusterDisks, ABackupPassesOverAMemberWhoseStoreHangs) {
+  HungDisks disks;
+  ConclaveCluster cluster(3, {100, 1000}, &disks);
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+  const std::size_t hung = cluster.wait_for_follower();
+  const std::string healthy = cluster.endpoint((hung + 1) % 3);
+  disks.hang_store(hung);
+  ASSERT_TRUE(Client::connect({.endpoints = {healthy}})->put("k", "new"));
+  const TempDir directory;
+  const auto expect_backup = [&] {
+    const Ended saved =
+        Command().run({"--endpoints", cluster.endpoint(hung) + "," + healthy, "snapshot", "save",
+                       "-w", "json", directory.path() / "backup"});
+    EXPECT_EQ(saved.status, 0) << saved.output;
+    EXPECT_THAT(saved.output, HasSubstr(healthy));
+  };
+  expect_backup();  // before the member knows that it is stalled
+  EXPECT_TRUE(wait_until([&] { return cluster.says(hung, "is stalled: its disk"); }));
+  expect_backup();
+  disks.heal(hung);
+}
+
+TEST(ClusterDisks, ADiskThatHangsDuringADefragmentationIsReported) {
+  HungDisks disks;
+  ConclaveCluster cluster(1, {100, 1000}, &disks);
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
+  ASSERT_TRUE(cluster.defragment(0)) << "it also waits for all earlier commits";
+  disks.hang_store(0);
+  disks.hang_log(0);
+  EXPECT_NE(
+      Command().run({"--endpoints", cluster.endpoint(0), "--command-timeout=2s", "defrag"}).status,
+      0);
+  EXPECT_TRUE(wait_until([&] { return cluster.says(0, "has not finished a defragmentation"); }))
+      << cluster.log(0);
+  EXPECT_THAT(response_to(cluster.endpoint(0), "/health"), StartsWith("HTTP/1.1 503"));
+  disks.heal(0);
+  EXPECT_TRUE(wait_until([&] { return cluster.says(0, "is no longer stalled"); }));
+}
+
 // The member never applies the login, so it cannot know the token.
 TEST(ClusterDisks, AMemberWhoseDiskHangsSaysSoToAUserWithAPassword) {
   HungDisks disks;

@@ -310,6 +310,24 @@ TEST_F(CoreTest, ASnapshotThatSomebodyHasLeftIsGivenToNobody) {
   EXPECT_EQ(first, "own");
 }
 
+TEST_F(CoreTest, ASnapshotComesFromTheMemberThatSendsFirst) {
+  for (const bool is_only_slow : {false, true}) {
+    Asked<api::SnapshotRightCall> asked;
+    submit(asked);
+    const auto silent = network_.streams().back();
+    executor_.advance(2s);
+    const auto next = network_.streams().back();
+    ASSERT_NE(next->endpoint, silent->endpoint);
+    SnapshotResponse response;
+    response.set_blob("piece");
+    (is_only_slow ? silent : next)->reply(response);
+    executor_.run();
+    ASSERT_TRUE(asked.outcome && !asked.outcome->is_refused());
+    EXPECT_EQ(silent->alive(), is_only_slow);
+    EXPECT_EQ(next->alive(), !is_only_slow);
+  }
+}
+
 TEST_F(CoreTest, RenewalsOfAllClientsShareAStream) {
   Asked<api::LeaseKeepAliveCall> one;
   Asked<api::LeaseKeepAliveCall> other;
