@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/base/os/program_start.h"
+#include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/unread_variables.h"
@@ -58,6 +59,7 @@ int main(int argc, char** argv) {
   explain_failures_with(unread_variables(*arguments, variable));
   conclave::explain_remarks_with(take_explanation);
   for (const std::string& warning : arguments->warnings) say("warning: " + warning);
+  for (const std::string& hint : likely_mistakes(*arguments)) say("hint: " + hint);
   arguments->command_line = command_line(argc, argv);
   return arguments->verb->run(*arguments);
 }

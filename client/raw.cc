@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/client/client_impl.h"
+#include "conclave/client/core/failure_text.h"
 #include "conclave/client/core/verdict.h"
 
 namespace conclave {
@@ -52,9 +53,10 @@ struct RawStream::State {
     const std::size_t before = waiting_bytes.fetch_sub(bytes);
     return before > kWaitingBytesLow && before - bytes <= kWaitingBytesLow;
   }
-  void closed(const CallStatus& status) {
+  void closed(const CallStatus& status, const std::string& endpoint) {
     if (status.code == 0) return replies.end(std::optional<std::string>());
-    replies.end(client::judge(status).error(status.message));
+    replies.end(client::judge(status).error(
+        status.sent ? status.message : client::failure_text(endpoint, status.message)));
   }
 
   client::LoopExecutor* loop;
@@ -179,7 +181,7 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
                if (status.code != 0 && client::judge(status).fate != client::Fate::refused) {
                  endpoints.failed(index);
                }
-               raw->closed(status);
+               raw->closed(status, endpoints.name(index));
              }});
     done({});
   }

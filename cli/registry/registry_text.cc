@@ -60,7 +60,11 @@ std::string note(const KnownInstance& known) {
   if (!failure.empty()) notes.push_back(printable(failure));
   if (known.decided) {
     const std::string& reason = known.decided->reason;
-    notes.push_back("by an operator" + (reason.empty() ? "" : ": " + printable(reason)));
+    const bool is_rollouts = reason.starts_with("rollout ");
+    const char* const author = is_rollouts      ? "by "
+                               : reason.empty() ? "by an operator"
+                                                : "by an operator: ";
+    notes.push_back(author + printable(reason));
   }
   return joined(notes, "; ");
 }

@@ -86,6 +86,7 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   if (host.holds_permit && host.state != RolloutHost::State::running) text += ", holds its permit";
   if (host.held) text += ", held";
   if (host.never_asked) text += ", has never asked";
+  if (host.never_asked && !plan.is_standing()) text += " for " + plan.version;
   if (!host.note.empty()) text += ": " + host.note;
   return text;
 }
@@ -205,9 +206,14 @@ std::string rollout_text(const RolloutState& state) {
   for (const std::string& window : plan.windows) add("window " + window);
   for (const std::string& blackout : plan.blackouts) add("blackout " + blackout);
   if (state.outcome != RolloutState::Outcome::succeeded) {
+    if (!state.obstacles.empty() && !state.admissible.empty()) {
+      add("may start now: " + some_host_names(state.admissible));
+    }
     for (const RolloutRefusal& why : state.obstacles) add(obstacle_line(state, why));
   }
-  if (state.estimated_end_ms != 0) add("may end " + clock->text(state.estimated_end_ms));
+  if (state.estimated_end_ms != 0) {
+    add("may end " + clock->text(state.estimated_end_ms) + ", if the hosts ask on time");
+  }
   for (const RolloutHost& host : state.hosts) {
     if (host.state == RolloutHost::State::done && !host.held && !host.recheck_overdue) continue;
     add(rollout_host_line(host, plan, *clock));

@@ -17,12 +17,15 @@
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/client/core/failure_text.h"
 #include "conclave/runner/guardian/notice.h"
 
 namespace conclave::cli {
 namespace {
 
 constexpr const char* kLoginAdvice = "; authentication is on, so log in (--user)";
+constexpr const char* kNoServerAdvice =
+    "start a server with conclaved, or name another with --endpoints or CONCLAVE_ENDPOINTS";
 
 // Recipes and bridges report their trouble as lines for people, which have no reason any more. So
 // the client tells us why its requests fail, and the next line gets the advice.
@@ -47,7 +50,7 @@ bool points_to_wrong_store(const Error& error) {
 void note_failed_request(const Error& error) {
   if (points_to_wrong_store(error)) advice().may_be_wrong_store = true;
   // A recipe may have given up on the request sooner, and have reported that in its only line.
-  const std::string more = advice().has_said_line ? take_explanation() : "";
+  const std::string more = advice().has_said_line ? take_explanation("") : "";
   if (!more.empty()) remark(more);
   if (error.reason != ErrorReason::login_required) return;
   const std::lock_guard lock(advice().mutex);
@@ -62,7 +65,9 @@ bool quotes_login_demand(const std::string& line) {
 
 bool can_be_read_again(const std::string& path) {
   const Result<FilePlace> place = find_place(path);
-  return path != "-" && place && !place->in_place;
+  // After a change of user, the password may have come from the copy of another process's file.
+  const bool is_out_of_reach = path.starts_with("/proc/") && ::access(path.c_str(), R_OK) != 0;
+  return path != "-" && place && !place->in_place && !is_out_of_reach;
 }
 
 }  // namespace
@@ -77,6 +82,8 @@ int fail(const Error& error) {
   const bool may_explain = points_to_wrong_store(error) || advice().may_be_wrong_store;
   if (may_explain && error.code != Errc::invalid_argument && !advice().unread_variables.empty()) {
     text += " (" + advice().unread_variables + ")";
+  } else if (client::tells_of_no_server(text) && !advice().has_said_line) {
+    text.append("; ").append(kNoServerAdvice);
   }
   std::fprintf(stderr, "Error: %s\n", text.c_str());
   return static_cast<int>(status_of(error.code));
@@ -87,16 +94,19 @@ Error of_store(Error error) {
   return error;
 }
 
-std::string take_explanation() {
+std::string take_explanation(const std::string& line) {
   static std::atomic<bool> is_taken = false;
-  advice().has_said_line = true;
-  return advice().may_be_wrong_store && !is_taken.exchange(true) ? advice().unread_variables : "";
+  const bool is_first_line = !advice().has_said_line.exchange(true);
+  std::string text = advice().may_be_wrong_store ? advice().unread_variables : "";
+  const bool lacks_server = is_first_line && client::tells_of_no_server(line);
+  if (lacks_server && advice().unread_variables.empty()) text = kNoServerAdvice;
+  return !text.empty() && !is_taken.exchange(true) ? text : "";
 }
 
 void say(const std::string& text) {
   std::fprintf(stderr, "conclave: %s%s\n", text.c_str(),
                quotes_login_demand(text) ? kLoginAdvice : "");
-  if (const std::string more = take_explanation(); !more.empty()) say(more);
+  if (const std::string more = take_explanation(text); !more.empty()) say(more);
 }
 
 std::optional<std::size_t> terminal_rows() {

@@ -23,10 +23,10 @@ int fail(const Error& error);
 Error of_store(Error error);
 // Writes a line to stderr that begins with the name of this program.
 void say(const std::string& text);
-// That sentence, once a request has failed for a reason that it may explain; it is returned only
-// once.
-// Call it after each line for the user.
-std::string take_explanation();
+// Call it after each line for the user. Returns that sentence once a request has failed for a
+// reason that it may explain, or what to do if the first line says that no server answers. It
+// returns a text only once.
+std::string take_explanation(const std::string& line);
 // The height of the terminal on standard output, which may say 0; nullopt if that is no terminal.
 std::optional<std::size_t> terminal_rows();
 // All of standard input. Errc::io if it cannot be read, for example because it is closed.

@@ -6,6 +6,7 @@
 #include "conclave/api/auth.pb.h"
 #include "conclave/api/errors.h"
 #include "conclave/base/timeout.h"
+#include "conclave/client/core/failure_text.h"
 
 namespace conclave::client {
 
@@ -42,10 +43,8 @@ std::string describe(const CallStatus& status, const std::string& endpoint,
                      const std::string& method) {
   if (status.message.starts_with("etcdserver: ")) return status.message;
   // gRPC's text for this does not say what the call has waited for.
-  if (is_silence(status)) {
-    return endpoint + ": " + (status.message.empty() ? "" : status.message + ": ") + kSilence;
-  }
-  if (!status.message.empty()) return endpoint + ": " + status.message;
+  if (is_silence(status)) return endpoint + ": " + kSilence;
+  if (!status.message.empty()) return failure_text(endpoint, status.message);
   // Without a text there is only the code.
   if (status.code == static_cast<int>(api::StatusCode::unimplemented)) {
     return endpoint + ": the server does not implement " + method;

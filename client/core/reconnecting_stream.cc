@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/client/core/failure_text.h"
 #include "conclave/client/core/verdict.h"
 
 namespace conclave::client {
@@ -118,7 +119,7 @@ void ReconnectingStream::reopen(bool endpoint_failed) {
 }
 
 void ReconnectingStream::closed(const CallStatus& status) {
-  last_failure_ = endpoints_->name(endpoint_) + ": " + status.message;
+  last_failure_ = failure_text(endpoints_->name(endpoint_), status.message);
   const Verdict verdict = judge(status);
   if (verdict.fate == Fate::refused && verdict.code != Errc::unavailable) {
     return refuse(verdict.error(status.message));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/api/errors.h"
+#include "conclave/client/core/failure_text.h"
 
 namespace conclave::client {
 
@@ -92,7 +93,7 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
     stop();
     return call_waiters();
   }
-  last_failure_ = endpoints_->name(index) + ": " + status.message;
+  last_failure_ = failure_text(endpoints_->name(index), status.message);
   if (!searching_) return;
   line.short_pause_ends_at = executor_->now() + line.backoff.next(*random_);
   dial_at(std::max(line.short_pause_ends_at, executor_->now() + long_pause()), index);

@@ -11,17 +11,17 @@
 namespace conclave {
 namespace {
 
-std::string (*explain_remark)() = nullptr;
+std::string (*explain_remark)(const std::string&) = nullptr;
 
 }  // namespace
 
-void explain_remarks_with(std::string (*explain)()) {
+void explain_remarks_with(std::string (*explain)(const std::string& remark)) {
   explain_remark = explain;
 }
 
 void remark(const std::string& text) {
   try_to_tell("conclave: " + text);
-  const std::string more = explain_remark != nullptr ? explain_remark() : "";
+  const std::string more = explain_remark != nullptr ? explain_remark(text) : "";
   if (!more.empty()) remark(more);
 }
 

@@ -14,9 +14,9 @@ void try_to_tell(std::string_view line);
 
 // try_to_tell() with the program's name before the text.
 void remark(const std::string& text);
-// After each later remark(), prints what `explain` returns, unless that is empty.
+// After each later remark(), prints what `explain` returns for it, unless that is empty.
 // Call it before any thread starts.
-void explain_remarks_with(std::string (*explain)());
+void explain_remarks_with(std::string (*explain)(const std::string& remark));
 
 // Returns within 20 ms. Only for a process with one thread that blocks SIGALRM and has no other use
 // for it.

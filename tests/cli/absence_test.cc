@@ -100,7 +100,24 @@ TEST_F(AbsenceTest, AnErrorSaysThatNoStoreHasAnswered) {
   Process& get =
       conclave(store.endpoints()[0], {"--user=ann:secret", "--command-timeout=300ms", "get", "k"});
   EXPECT_EQ(status_of(get), 122);
-  EXPECT_THAT(get.output(), ::testing::ContainsRegex("cluster has not answered|connect"));
+  EXPECT_THAT(get.output(), ::testing::ContainsRegex("cluster has not answered|no server answers"));
+}
+
+TEST_F(AbsenceTest, WithoutAServerTheCommandSaysWhatToDo) {
+  const std::string nowhere = "127.0.0.1:" + std::to_string(test::free_port());
+  const std::string cause = "no server answers at " + nowhere + ": Connection refused";
+  const std::string advice =
+      "start a server with conclaved, or name another with --endpoints or CONCLAVE_ENDPOINTS\n";
+  for (std::vector<std::string> words :
+       {std::vector<std::string>{"get", "k"}, {"snapshot", "save", file("s")}}) {
+    words.emplace_back("--command-timeout=2s");
+    Process& failing = conclave(nowhere, words);
+    EXPECT_EQ(status_of(failing), 122);
+    EXPECT_EQ(failing.output(), "Error: " + cause + "; " + advice);
+  }
+  Process& waiter = conclave(nowhere, {"lock", "a", "--", "true"});
+  ASSERT_TRUE(wait_until([&] { return waiter.output().ends_with(advice); })) << waiter.output();
+  EXPECT_THAT(waiter.output(), HasSubstr("the cluster is unreachable (" + cause + ")"));
 }
 
 TEST_F(AbsenceTest, ACommandOutlivesAnAbsenceOfHalfItsTtl) {

@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/text.h"
@@ -96,6 +97,36 @@ TEST_F(InputRulesTest, ANameThatWouldBeASecondLockIsRefused) {
   for (const char* name : {"my lock", "a/b", "gr\u00f6\u00dfe", "\u65e5\u672c"}) {
     EXPECT_THAT(parse({"lock", name})->operands, ElementsAre(name));
     EXPECT_THAT(warnings({"lock", name}), IsEmpty());
+  }
+}
+
+TEST_F(InputRulesTest, AnOperandThatLooksLikeAnActionGetsAHint) {
+  const auto hints = [this](const Line& words) { return likely_mistakes(parse(words).value()); };
+  EXPECT_THAT(hints({"lock", "list"}),
+              ElementsAre("\"list\" is taken as NAME, so this command joins a queue; did you mean "
+                          "conclave lock --list?"));
+  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(HasSubstr("elect NAME --list?")));
+  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(HasSubstr("elect NAME --pause?")));
+  EXPECT_THAT(hints({"semaphore", "list"}), ElementsAre(HasSubstr("semaphore NAME --status?")));
+  for (const Line& meant : {Line{"lock", "list", "--", "true"},
+                            {"lock", "--list", "list"},
+                            {"lock", "list", "-q"},
+                            {"lock", "pause"},
+                            {"elect", "db", "status", "--stay"},
+                            {"get", "list"}}) {
+    EXPECT_THAT(hints(meant), IsEmpty()) << testing::PrintToString(meant);
+  }
+}
+
+TEST_F(InputRulesTest, ATtlThatLooksLikeMillisecondsGetsAHint) {
+  const auto hints = [this](const std::string& ttl) {
+    return likely_mistakes(parse({"register", "web", "h:1", "--ttl", ttl}).value());
+  };
+  EXPECT_THAT(
+      hints("30000"),
+      ElementsAre("--ttl 30000 means 30000 seconds; for milliseconds, write --ttl 30000ms"));
+  for (const char* meant : {"30", "500", "3600", "86400", "30000s", "30000ms"}) {
+    EXPECT_THAT(hints(meant), IsEmpty()) << meant;
   }
 }
 

@@ -157,7 +157,9 @@ TEST_P(LostMutationTest, IsNeverSentAgain) {
   answer(GetParam());
   ASSERT_TRUE(put_);
   EXPECT_EQ(put_->error().code, Errc::unknown_outcome);
-  EXPECT_NE(put_->error().message.find(GetParam().message), std::string::npos);
+  const bool is_silence = GetParam().message == "Deadline Exceeded";
+  const std::string cause = is_silence ? "has not answered in time" : GetParam().message;
+  EXPECT_NE(put_->error().message.find(cause), std::string::npos);
   executor_.advance(60 * kSecond);
   EXPECT_FALSE(network_.has_call());
   // The next call does not wait for the endpoint that has failed.
@@ -183,7 +185,7 @@ TEST_F(CallerTest, MutationThatTimesOutSaysWhatItHasWaitedFor) {
   answer(CallStatus{4, "Deadline Exceeded"});
   ASSERT_TRUE(put_);
   EXPECT_EQ(put_->error().message,
-            "a:1: Deadline Exceeded: the cluster has not answered in time, and may still carry the "
+            "a:1: the cluster has not answered in time, and may still carry the "
             "request out");
 }
 
