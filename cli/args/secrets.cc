@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -12,6 +13,8 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "conclave/cli/args/password_copy.h"
 
 namespace conclave::cli {
 namespace {
@@ -64,7 +67,13 @@ Result<std::string> read_password_file(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> opened(
       path == "-" ? nullptr : std::fopen(path.c_str(), "rbe"), std::fclose);
   std::FILE* const file = path == "-" ? stdin : opened.get();
-  if (file == nullptr) return failure(std::generic_category().message(errno));
+  if (file == nullptr) {
+    const Error error = failure(std::generic_category().message(errno));
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread yet
+    const char* key = std::getenv(kPasswordCopyVariable);
+    if (auto copy = read_password_copy(key != nullptr ? key : "", path)) return *std::move(copy);
+    return error;
+  }
   std::string bytes(kBytesMax + 1, '\0');
   bytes.resize(std::fread(bytes.data(), 1, bytes.size(), file));
   if (std::ferror(file) != 0) return failure(std::generic_category().message(errno));

@@ -12,7 +12,8 @@ namespace conclave::cli {
 // verb; they keep the passwords.
 void hide_passwords(const Arguments& arguments, std::span<char* const> words);
 
-// The bytes of a file of 64 KiB at most; "-" is standard input. Errors: io, with the path.
+// The bytes of a file of 64 KiB at most; "-" is standard input. If the file cannot be opened, its
+// copy is taken, should there be one (password_copy.h). Errors: io, with the path.
 Result<std::string> read_password_file(const std::string& path);
 
 // Puts the password into a file that exists only in this process's memory, and returns a path below

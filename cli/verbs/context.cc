@@ -14,6 +14,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/password_copy.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
@@ -200,7 +201,9 @@ std::vector<std::pair<std::string, std::string>> connection_variables(const Argu
       files.push_back("password-file");
     } else {
       static const std::string kept = keep_password_in_memory(arguments.raw_text("password"));
+      static const std::string key = share_password_copy(kept, arguments.raw_text("password"));
       variables.emplace_back(variable_of("password-file"), kept);
+      variables.emplace_back(kPasswordCopyVariable, key);
     }
   } else if (arguments.has("user")) {
     variables.emplace_back(variable_of("password"), arguments.raw_text("password"));

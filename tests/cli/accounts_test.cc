@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include "tests/cli/command_fixture.h"
 
@@ -108,6 +109,18 @@ TEST_F(AccountsTest, ACommandCanUseAPipedPasswordButItsEnvironmentLacksIt) {
   EXPECT_EQ(ended.status, 0) << ended.output;
   EXPECT_THAT(ended.output, HasSubstr("CONCLAVE_USER=ann"));
   EXPECT_THAT(ended.output, Not(HasSubstr("secret")));
+}
+
+TEST_F(AccountsTest, ACommandThatChangesItsUserCanUseAPipedPassword) {
+  if (::geteuid() != 0) GTEST_SKIP() << "only root can change its user";
+  as_root({"role", "grant-permission", "deployer", "readwrite", "+sem/" + name_ + "/", "--prefix"});
+  // The other user may have no access to the build's folder, so the program is opened before.
+  const std::string script =
+      "exec 9< " CONCLAVE_COMMAND
+      "; setpriv --reuid 65534 --regid 65534 --clear-groups /proc/self/fd/9 checkpoint put half";
+  const Ended ended = piped("secret\\n", {"--user", "ann", "--password-file=-", "semaphore", name_,
+                                          "--limit", "1", "--id", "a", "--", "sh", "-c", script});
+  EXPECT_EQ(ended.status, 0) << ended.output;
 }
 
 TEST_F(AccountsTest, AWaiterOutlastsAPasswordThatReachesItsFileLate) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/cli/args/password_copy.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {
@@ -36,6 +37,19 @@ TEST(Secrets, NoPasswordIsSeen) {
 
 TEST(Secrets, ACommandIsLeftAsItIs) {
   EXPECT_EQ(seen({"lock", "a", "--", "x", "--password=secret"}), "lock a -- x --password=secret");
+}
+
+TEST(Secrets, TheCopyOfAPasswordNeedsItsKeyAndItsPath) {
+  const std::string password("se\0cret\r", 8);
+  const std::string key = share_password_copy("/proc/1/fd/3", password);
+  EXPECT_EQ(read_password_copy(key, "/proc/1/fd/3"), password);
+  EXPECT_EQ(read_password_copy(key, "/etc/password"), std::nullopt);
+  const std::string other = share_password_copy("/proc/1/fd/3", password);
+  const std::string mixed = key.substr(0, key.find(':')) + other.substr(other.find(':'));
+  for (const std::string& wrong :
+       {mixed, key.substr(0, key.size() - 4), std::string("x:"), std::string()}) {
+    EXPECT_EQ(read_password_copy(wrong, "/proc/1/fd/3"), std::nullopt) << wrong;
+  }
 }
 
 }  // namespace
