@@ -60,8 +60,10 @@ c++ -std=c++20 "$work/locker/main.cc" "${flags[@]}" -o "$work/locker-pkg-config/
 cp -r "$source/tests/releases/0.1/program" "$source/tests/releases/0.1/early_programs" "$work"
 make_project program program-install -DCMAKE_PREFIX_PATH="$work/prefix"
 "$work/program-install/program" "$work/program-data"
-cp -r "$source/tests/releases/0.2/program" "$work/program-0.2"
-make_project program-0.2 program-0.2-install -DCMAKE_PREFIX_PATH="$work/prefix"
-"$work/program-0.2-install/program" "$work/program-0.2-data"
+for release in 0.2 0.3; do
+  cp -r "$source/tests/releases/$release/program" "$work/program-$release"
+  make_project "program-$release" "program-$release-install" -DCMAKE_PREFIX_PATH="$work/prefix"
+  "$work/program-$release-install/program" "$work/program-$release-data"
+done
 make_project early_programs early-install -DCMAKE_PREFIX_PATH="$work/prefix"
 "$work/early-install/embedder" "$work/early-data"

@@ -106,6 +106,41 @@ store_recipes_of_0_2() {
   conclave render rendered/template rendered/file --prefix key --once
 }
 
+# candidate NAME VALUE POSITION: campaigns in the background, with hooks that note each call in NAME.hooks.
+candidate() {
+  echo "$3" > "$1-$2.position"
+  conclave elect "$1" "$2" --ttl 24h --stay --max-lag 100 --priority-from "cat $1-$2.position" \
+    --on-leader "echo $2 leads >> $1.hooks" --on-follower "echo $2 follows >> $1.hooks" --on-demote true > /dev/null &
+  await shows "\"value\":\"$2\"" elect "$1" --list -w json
+}
+
+store_recipes_of_0_3() {
+  # Both elections remember two terms and each candidate's position. One is paused, and the other has no process left.
+  for name in paused cold; do
+    local candidates=()
+    for value in first second; do candidate "$name" "$value" 5000 && candidates+=($!); done
+    conclave elect "$name" --hand-over first
+    await grep 'second follows' "$name.hooks"
+    conclave elect "$name" --hand-over second
+    await grep 'first follows' "$name.hooks"
+  done
+  conclave elect paused --pause
+  for process in "${candidates[@]}"; do
+    kill "$process"
+    wait "$process" || true
+  done
+
+  for host in 1 2 3; do in_background "127.0.1.$host:80" register guarded "127.0.1.$host:80"; done
+  printf '%s\n' 'g1 rack-1' 'g2 rack-2' 'g3 rack-2' > hosts
+  conclave rollout start guarded --version v1 --hosts hosts --limit 2 --canary g1 --keep-up guarded=2 --deadline 876000h
+  local run=(conclave rollout run guarded --state-dir host --boot-id-file boot-id --drain-time 10ms)
+  "${run[@]}" --id g1 --drain-host 127.0.1.1 -- true
+  "${run[@]}" --id g2 --drain-host 127.0.1.2 --reboot -- true
+  conclave rollout start soaking --version v1 --fleet 2 --canary s1 --soak 876000h --recheck
+  conclave rollout run soaking --state-dir host --boot-id-file boot-id --id s1 --until true -- true 2> soaking.log &
+  await grep 'the recheck follows' soaking.log
+}
+
 store_accounts() {
   conclave user add root:secret
   conclave user add ann:secret
@@ -125,11 +160,12 @@ record() {
 serve killed
 files=(killed stopped snapshot mirrored)
 parts=(keys recipes accounts)
-is_0_1=$(conclave version | grep -c '^conclave 0\.1\.' || true)
-if [ "$is_0_1" = 0 ]; then
+minor=$(conclave version | sed -n 's/^conclave 0\.\([0-9]*\)\..*/\1/p')
+if ((minor >= 2)); then
   files+=(host token rendered)
   parts=(keys recipes recipes_of_0_2 accounts)
 fi
+if ((minor >= 3)); then parts=(keys recipes recipes_of_0_2 recipes_of_0_3 accounts); fi
 for part in "${parts[@]}"; do "store_$part" > /dev/null; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
@@ -148,7 +184,7 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
   record semaphore backups --status
   record once --list
   record discover web
-  if [ "$is_0_1" = 0 ]; then
+  if ((minor >= 2)); then
     record lock --list orders
     record lock --list schema
     record elect --list db
@@ -156,6 +192,15 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record semaphore pinned --status
     record rollout status upgrades
     record rollout status reboots
+  fi
+  if ((minor >= 3)); then
+    for name in paused cold; do
+      record elect --list "$name"
+      record elect --history "$name"
+    done
+    record discover guarded
+    record rollout status guarded
+    record rollout status soaking
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

@@ -120,10 +120,17 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
     for (std::string line, answer; std::getline(answers, line) && std::getline(answers, answer);) {
       const Ended ended = run(line + " -w json");
       ASSERT_EQ(ended.status, 0) << line << ": " << ended.output;
-      expect_has_all_of(json::parse(answer), json::parse(ended.output), varying, line + ": ");
+      json recorded = json::parse(answer);
+      // Since 0.3, a plan names its cluster, and a restore into another one pauses it.
+      const bool names_cluster = release() != "0.1" && release() != "0.2";
+      if (is_snapshot() && names_cluster && line.starts_with("rollout status")) {
+        recorded["paused"] = true;
+        recorded.erase("obstacles");
+      }
+      expect_has_all_of(recorded, json::parse(ended.output), varying, line + ": ");
       ++compared;
     }
-    EXPECT_EQ(compared, release() == "0.1" ? 14 : 21);
+    EXPECT_EQ(compared, release() == "0.1" ? 14 : release() == "0.2" ? 21 : 28);
   }
 
   void revoke_leases_below(const std::string& prefix) {
@@ -196,6 +203,7 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
 };
 
 class SamplesSince02 : public Samples {};
+class SamplesSince03 : public Samples {};
 
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
   return std::get<1>(info.param);
@@ -205,8 +213,13 @@ auto stores() {
 }
 INSTANTIATE_TEST_SUITE_P(Release01, Samples, Combine(Values("0.1"), stores()), name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Release02, Samples, Combine(Values("0.2"), stores()), name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release03, Samples, Combine(Values("0.3"), stores()), name_of_sample);
 // A rollout in a restored cluster is another matter, which has tests of its own.
 INSTANTIATE_TEST_SUITE_P(Release02, SamplesSince02, Combine(Values("0.2"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release03, SamplesSince02, Combine(Values("0.3"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release03, SamplesSince03, Combine(Values("0.3"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -277,6 +290,52 @@ TEST_P(SamplesSince02, HostsGoOnFromTheirStateFiles) {
   expect_end(host + "new -- echo has-run", 0, HasSubstr("has-run"));
   expect_end(host + "held --timeout 0 -- echo has-run", 120, runs_nothing);
   EXPECT_THAT(run("rollout status upgrades -w json").output, HasSubstr(R"("done":4,"running":0)"));
+}
+
+TEST_P(SamplesSince03, RememberedTermsKeepAReplicaThatLagsFromLeading) {
+  const auto campaign = [this](const std::string& value, int position, int timeout_s) {
+    std::ofstream(sample("position")) << "#!/bin/sh\necho " << position << "\n";
+    std::filesystem::permissions(sample("position"), std::filesystem::perms::owner_all);
+    return run("elect cold " + value + " --ttl 10 --max-lag 100 --priority-from " +
+                   sample("position") + " --timeout " + std::to_string(timeout_s),
+               "true");
+  };
+  EXPECT_EQ(campaign("first", 4000, 12).status, 120) << "the last leader had reached 5000";
+  const Ended current = campaign("second", 5000, 60);
+  EXPECT_EQ(current.status, 0) << current.output;
+  EXPECT_EQ(json::parse(run("elect cold --history -w json").output)["terms"].size(), 3U);
+}
+
+TEST_P(SamplesSince03, APauseHoldsUntilItIsResumed) {
+  for (const char* prefix : {"paused/", "+elect/paused/"}) revoke_leases_below(prefix);
+  const std::string campaign = "elect paused third --ttl 10 --timeout ";
+  const Ended waiting = run(campaign + "3 --priority 5000", "true");
+  EXPECT_EQ(waiting.status, 120) << waiting.output;
+  EXPECT_THAT(run("elect paused --list").output, HasSubstr("paused"));
+  const Ended resumed = run("elect paused --resume --force --timeout 60");
+  EXPECT_EQ(resumed.status, 0) << resumed.output;
+  EXPECT_EQ(json::parse(run("elect paused --list -w json").output).at("paused"), false);
+}
+
+TEST_P(SamplesSince03, GuardedPlansKeepTheirGuardsAndDrainsEnd) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const auto upgrade = [this](const std::string& rollout, const std::string& flags) {
+    return run_on_host("conclave rollout run " + rollout +
+                       " --state-dir host --boot-id-file boot-id " + flags + " -- echo has-run");
+  };
+  const std::string third = "--id g3 --drain-host 127.0.1.3 --drain-time 10ms --timeout ";
+  EXPECT_THAT(upgrade("guarded", third + "0").output, HasSubstr("keep-up guarded=2"));
+  EXPECT_THAT(upgrade("guarded", "--id other --drain-host 127.0.1.4 --timeout 0").output,
+              HasSubstr("not in the list"));
+  EXPECT_THAT(upgrade("soaking", "--id s2 --until true --timeout 0").output, HasSubstr("soaks"));
+
+  ASSERT_EQ(run_on_host("echo after > boot-id").status, 0);
+  const Ended rebooted = upgrade("guarded", "--id g2 --drain-host 127.0.1.2 --reboot --timeout 60");
+  EXPECT_EQ(rebooted.status, 0) << rebooted.output;
+  EXPECT_THAT(rebooted.output, Not(HasSubstr("has-run")));
+  EXPECT_THAT(run("discover guarded -w addr").output, HasSubstr("127.0.1.2:80"));
+  EXPECT_THAT(upgrade("guarded", third + "60").output, HasSubstr("has-run"));
+  EXPECT_THAT(run("rollout status guarded -w json").output, HasSubstr(R"("outcome":"succeeded")"));
 }
 
 }  // namespace

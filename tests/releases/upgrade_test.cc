@@ -14,6 +14,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/level.h"
+#include "conclave/shards/shard_member.h"
 
 #include "tests/faults/cluster_rounds.h"
 #include "tests/faults/command.h"
@@ -147,7 +148,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   std::string endpoints_;
 };
 
-INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::Values("0.1", "0.2"),
+INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::Values("0.1", "0.2", "0.3"),
                          [](const auto& release) { return "Release0" + release.param.substr(2); });
 
 TEST_P(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
@@ -232,6 +233,54 @@ TEST_P(Upgrade, TheReleaseOpensTheDirectoryOnlyIfItKnowsTheLevel) {
   cluster_.use_programs(0, kCurrent);
   cluster_.start(0);
   ASSERT_TRUE(cluster_.wait_until_ready()) << cluster_.recent_output();
+  EXPECT_TRUE(cluster_.wait_until_equal());
+}
+
+class UpgradeSince03 : public Upgrade {};
+INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::Values("0.3"),
+                         [](const auto& release) { return "Release0" + release.param.substr(2); });
+
+TEST_P(UpgradeSince03, EveryRecipeWorksAllTheWayThereAndBack) {
+  const TempDir folder;
+  const auto script = [&](const std::string& part) {
+    return std::vector<std::string>{CONCLAVE_SAMPLES_DIR "/every_recipe.sh",
+                                    released_,
+                                    kCurrent,
+                                    endpoints_,
+                                    folder.path(),
+                                    part};
+  };
+  Load load({.endpoints = cluster_.endpoints(), .pause = 20ms});
+  Contenders lock(released_, endpoints_, "lock contended");
+  Holder permit(released_, endpoints_, "semaphore upgrades --limit 1");
+  Session session = Session::open(cluster_.client(), {.ttl = 60s}).value();
+  const ShardMember shards =
+      ShardMember::join(session, "work", {.shards = 4, .name = "only", .join_delay = 0ms}).value();
+  Process residents(script("residents"), folder.path() / "residents.log");
+  ASSERT_TRUE(wait_until(
+      [&] { return permit.holds() && std::filesystem::exists(folder.path() / "ready"); }, 120s))
+      << residents.output();
+
+  int round = 0;
+  for (const std::string& programs : {std::string(kCurrent), released_}) {
+    for (std::size_t member = 0; member < cluster_.size(); ++member) {
+      SCOPED_TRACE("member " + std::to_string(member) + " runs " + programs);
+      ASSERT_NO_FATAL_FAILURE(restart(member, programs));
+      ASSERT_TRUE(cluster_.make_leader(member));
+      const std::string number = std::to_string(++round);
+      Process use(script(number), folder.path() / (number + ".log"));
+      ASSERT_EQ(use.wait(), 0) << use.output() << residents.output();
+      ASSERT_TRUE(lock.both_releases_get_turns());
+      EXPECT_EQ(permit.status_of_rival(), 120);
+      EXPECT_EQ(shards.shards().size(), 4U);
+    }
+  }
+  residents.kill(SIGTERM);
+  EXPECT_EQ(residents.wait(), 0) << residents.output();
+  permit.expect_orderly_end();
+  load.stop();
+  lock.expect_one_at_a_time(/*has_fences=*/true);
+  EXPECT_EQ(load.violations(cluster_.client()), "");
   EXPECT_TRUE(cluster_.wait_until_equal());
 }
 
