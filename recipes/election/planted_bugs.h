@@ -134,6 +134,8 @@ struct PlantedBugs {
   bool thawed_leads_at_once = false;
   // Without a maximum lag, a service is promoted although it has long been silent.
   bool promotes_frozen = false;
+  // A service without a position leads although better candidates are just starting.
+  bool silent_overtakes_starting = false;
   // Under a maximum lag, a candidate keeps the turn for as long as its reading hangs.
   bool hung_reading_keeps_turn = false;
   // One holder more than allowed may have writes that the new leader lacks.

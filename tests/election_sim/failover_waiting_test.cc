@@ -118,6 +118,32 @@ TEST(FailoverSimulation, AReplicaThatHasJustFrozenIsNotPromoted) {
                     {{PLANTED_BUG(election, promotes_frozen), "stale replica"}});
 }
 
+TEST(FailoverSimulation, ASilentReplicaWaitsForOthersThatAreJustStarting) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.set_ttl(10s);
+    simulation.start_calm(std::nullopt, 20s);
+    Replica& silent = simulation.replica_at(1);
+    silent.source = nullptr;
+    silent.reading_fails = true;
+    simulation.advance(3s);
+    const std::string key = simulation.leader()->promoted_on;
+    for (Replica& replica : simulation.replicas()) {
+      if (&replica != &silent) FailoverSimulation::power_off(replica);
+    }
+    while (simulation.snapshot().is_head(key) && !simulation.failed()) simulation.advance(100ms);
+    simulation.advance(9s);
+    for (Replica& replica : simulation.replicas()) {
+      if (&replica != &silent) replica.down_until = simulation.world.now() + 4s;
+      FailoverSimulation::power_on(replica);
+    }
+    if (simulation.await_leader(1min) > 8s) simulation.fail("the election waits");
+    if (simulation.leader() == &silent) simulation.fail("the stale replica leads");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, silent_overtakes_starting), "stale replica"}});
+}
+
 TEST(FailoverSimulation, AReadingThatHangsDoesNotHoldUpTheOthersForEver) {
   const SeedRun run = [](std::uint64_t seed) {
     FailoverSimulation simulation(seed, false);

@@ -77,6 +77,9 @@ void CandidateMachine::advance(Moment moment) {
   // Wanting more of the election discards the snapshot, so no verdict rests on one that lacks it.
   context_.reader.want(now, interest());
   const Verdict present = verdict(now);
+  if (present.kind == Verdict::Kind::stay_out && present.until > now) {
+    context_.wake_at(present.until);
+  }
   note_wait(now, present);
   if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");

@@ -123,10 +123,27 @@ bool is_choice_under_way(const Situation& at) {
   });
 }
 
+// A service that is still silent at the end of its first TTL is a poor leader. So it waits for up
+// to one more TTL if others have just come back, and only need a moment to get ready.
+std::optional<Verdict> objection_while_silent(const Situation& at) {
+  const Instant until = at.vacant_since + 2 * at.ttl;
+  if (!at.own.is_unread || at.memory.vacant_after() == 0 || at.now >= until) return std::nullopt;
+  if (CONCLAVE_PLANTED(silent_overtakes_starting)) return std::nullopt;
+  const auto has_just_come_back = [&](const Entry* other) {
+    return other->is_new && other->candidate != at.own.candidate;
+  };
+  const Entry* better = better_absentee(at);
+  if (better == nullptr || std::ranges::none_of(at.snapshot->running(), has_just_come_back)) {
+    return std::nullopt;
+  }
+  return Verdict{Verdict::Kind::stay_out, Reason::better_absent, better->process.label, until};
+}
+
 // After an outage, the first candidate to come back may not be the best. So in its first TTL, a
 // candidate leaves room for a better one that the cluster remembers.
 std::optional<Verdict> objection_after_return(const Situation& at) {
-  if (!at.own.is_new || is_choice_under_way(at)) return std::nullopt;
+  if (is_choice_under_way(at)) return std::nullopt;
+  if (!at.own.is_new) return objection_while_silent(at);
   // Under --copies, the reports have shown that no absent candidate has more acknowledged writes.
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
