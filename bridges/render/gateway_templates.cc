@@ -6,6 +6,7 @@ namespace {
 // These templates use only labels, addresses and weights. None of them can have a character that
 // ends a word, so nothing in the store can add a directive.
 
+// nginx before 1.15.3 refuses keepalive_timeout in an upstream, so the user has to ask for it.
 constexpr std::string_view kNginx = R"(# Written by conclave render.
 worker_processes auto;
 events {
@@ -20,8 +21,8 @@ http {
 {{/available}}{{^available}}
     server 127.0.0.1:1 down;
 {{/available}}
-    keepalive 32;
-    keepalive_timeout 1s;
+    keepalive 32;{{#set.idle}}
+    keepalive_timeout {{set.idle}};{{/set.idle}}
   }
 {{/services}}
   map $http_host $client_host {
@@ -95,8 +96,8 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 }
 )";
 
-// nginx before 1.15.3 refuses keepalive_timeout in an upstream. A time-out for connecting would
-// clash with one that the user has set, so these three templates can only advise it.
+// A time-out for connecting would clash with one that the user has set, so these three templates
+// can only advise it.
 constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Use in a location:
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;
