@@ -86,7 +86,7 @@ void use_election(Client& client) {
   const auto read_position = []() -> Result<std::int64_t> { return 5000; };
   const CandidateOptions options{{.ttl = 60s}, 0,     false, true,   on_leader,
                                  {},           {},    {},    follow, read_position,
-                                 std::nullopt, false, false};
+                                 std::nullopt, false, true};
   Candidate candidate = Candidate::start(client, "db", "first", options).value();
   promoted.get_future().get();
   const PauseOptions patient{false, std::stop_token(), std::nullopt};
