@@ -200,11 +200,13 @@ bool StateCache::refresh(std::int64_t now_ms) {
   for (const auto& [section, name] : due) decode(section, name, now_ms);
   if (std::exchange(are_findings_old_, false)) {
     std::vector<Finding> left_drains = find_left_drains(keys_, state_);
-    // The end of a permit changes the pages of services and elections, too.
+    // The end of a permit changes the pages of services and elections, and an override those of
+    // rollouts.
     const auto text = [](const Finding& one) { return std::tie(one.name, one.text); };
     if (!std::ranges::equal(left_drains, state_.left_drains, {}, text, text)) {
       ++generations_.at(static_cast<std::size_t>(Section::services));
       ++generations_.at(static_cast<std::size_t>(Section::elections));
+      ++generations_.at(static_cast<std::size_t>(Section::rollouts));
     }
     state_.left_drains = std::move(left_drains);
     findings_ = findings_of(state_);

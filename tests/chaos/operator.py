@@ -60,6 +60,10 @@ class Operator:
             elif found := re.search(r"(10\.0\.0\.\d+).*new base backup, and then delete (/\S+)", text):
                 self.site.note(f"deletes {found[2]} at {found[1]}")
                 self.host_at(found[1]).run(f"rm {found[2]}")
+            elif found := re.search(r"if it is gone for good, use conclave (override \S+ \S+ --clear)", text):
+                self.do(found[1])
+            elif "conclave rollout set upgrades --hosts" in text:
+                self.do("rollout set upgrades --hosts hosts.csv")
             elif re.match(r"rollouts? upgrades:.*paused", text):
                 self.do("rollout resume upgrades")
             elif re.match(r"rollouts? upgrades:.*(failed|stopped)", text):

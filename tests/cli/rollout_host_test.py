@@ -142,6 +142,23 @@ class OnConclaved(Fleet):
         self.ends(self.host("a", NOTE, *DRAIN), 1)
         self.assertEqual((self.overrides(), self.lines()), ({}, []))
 
+    def test_status_names_the_step_for_an_instance_that_is_gone_for_good(self) -> None:
+        def status() -> str:
+            return subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status"], capture_output=True, text=True).stdout
+
+        self.announce("web/crashed")
+        self.announce("web/a")
+        self.order("start", "--version", "v1", "--deadline", "5s")
+        crash = f"{CONCLAVE} --endpoints {self.endpoints} del +svc/web/crashed/instance"
+        self.ends(self.host("a", crash, *DRAIN), 1)
+        self.assertIn("conclave override web crashed --clear", " ".join(status().split()))
+        self.do("override", "web", "crashed", "--clear")
+        self.assertNotIn("gone for good", " ".join(status().split()))
+        self.order("retry", "a")
+        self.order("forgive")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, {}))
+
     def problems(self) -> str:
         done = subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status", "-w", "json"], capture_output=True)
         return json.dumps([each for each in json.loads(done.stdout)["attention"] if each["problem"]])
