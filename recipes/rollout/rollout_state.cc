@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
@@ -449,6 +450,13 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   take_waiters(table, keys, kvs, windows, now_ms, plan);
   take_holders(table, snapshot, now_ms);
   explain_capacity(state, snapshot, table, services);
+  // A host that writes the plan back into a wiped store does not know the list.
+  if (plan.has_list && state.plan.hosts.empty()) {
+    state.obstacles.push_back({RolloutReason::not_listed,
+                               "the store has lost the list of hosts; give it again with conclave "
+                               "rollout set " +
+                                   shell_word(keys.name) + " --hosts FILE"});
+  }
   if (plan.aborted) {
     state.obstacles = {final_refusal(keys, snapshot, {}).value()};
     state.shortage.reset();

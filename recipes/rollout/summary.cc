@@ -22,6 +22,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
   }
   for (const RolloutRefusal& obstacle : state.obstacles) {
     if (obstacle.reason == RolloutReason::stopped) out.problem("stopped", obstacle.text);
+    if (obstacle.reason == RolloutReason::not_listed) out.problem("list_lost", obstacle.text);
     if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);
     if (obstacle.reason == RolloutReason::aborted) out.notice("aborted", obstacle.text);
     if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0) {

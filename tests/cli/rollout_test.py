@@ -386,6 +386,26 @@ class OnConclaved(Fleet):
         self.ends(host)
         self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1"]))
 
+    def test_a_list_of_hosts_that_a_wipe_has_taken_is_asked_for(self) -> None:
+        hosts = self.folder / "hosts.txt"
+        hosts.write_text("a\nb\n")
+        self.order("start", "--version", "v1", "--hosts", hosts)
+        host = self.host("a", BLOCK)
+        self.until("its start", self.lines)
+        self.stop_store()
+        shutil.rmtree(next(self.folder.glob("m[0-9]*")))
+        self.restart_store()
+        self.until("the permit", lambda: "has it again" in self.recent())
+        (self.folder / "go").touch()
+        self.ends(host)
+        self.assertIn("rollout set up --hosts FILE", self.order("resume"))
+        status = subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status", "-w", "json"], capture_output=True, text=True)
+        self.assertEqual((status.returncode, "list_lost" in status.stdout), (2, True))
+        self.order("set", "--hosts", hosts)
+        self.assertEqual(self.obstacles(), [])
+        self.ends(self.host("b"))
+        self.assertEqual(self.hosts(), {"a": "done", "b": "done"})
+
     def test_wait_ends_if_the_last_host_vanishes(self) -> None:
         self.order("start", "--version", "v1", "--fleet", 1, "--failure-budget", 2, "--deadline", "1s",
                    "--on-overdue", "release")
