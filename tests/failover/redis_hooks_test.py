@@ -380,6 +380,15 @@ class Health(RedisRig):
         self.until("a warning", lambda: "warning refuses writes" in self.round(monitor, "leader"))
         self.assertRegex(self.round(monitor, "leader"), r"ok \d+$")
 
+    def test_a_replica_whose_link_is_silent_says_so(self) -> None:
+        master, replica = self.site(2, "repl-ping-replica-period 1")
+        monitor = self.monitor(replica)
+        self.assertNotIn("warning receives nothing", self.round(monitor, "follower", master))
+        self.freeze(master)
+        self.until("a warning", lambda: "warning receives nothing" in self.round(monitor, "follower", master))
+        os.kill(self.servers[master].pid, signal.SIGCONT)
+        self.until("its end", lambda: "warning receives nothing" not in self.round(monitor, "follower", master))
+
     def test_a_master_that_cannot_save_says_that_it_refuses_writes(self) -> None:
         master, _ = self.site(2, "save 3600 1")
         (self.folder / str(master) / "dump.rdb").unlink(missing_ok=True)

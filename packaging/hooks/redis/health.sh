@@ -88,6 +88,11 @@ examine_follower() {
   is_leader_unreachable=
   problem="is not a replica of $CONCLAVE_LEADER"
   parse_address "$CONCLAVE_LEADER" && { follows "$host" "$port" || follows 127.0.0.1 0; } || return 1
+  # After lost packets, a link can stay up and carry nothing until repl-timeout. A master sends at least its pings.
+  if ((${ours[master_last_io_seconds_ago]:-0} >= 10)) && read_setting repl-ping-replica-period &&
+    ((ours[master_last_io_seconds_ago] > value + 3)); then
+    report "warning receives nothing from $CONCLAVE_LEADER, although its link seems to be up"
+  fi
   if [[ ${ours[master_link_status]} == up ]] && { [[ ${1:-} != thoroughly ]] || is_listening; }; then return 0; fi
   if ! read_theirs 1 replication; then
     if is_out_of_reach; then
