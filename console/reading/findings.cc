@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/console/reading/store_state.h"
 
 namespace conclave::console {
@@ -12,7 +13,7 @@ namespace {
 constexpr std::uint64_t kNoticeableLag = 5'000;
 constexpr std::int64_t kNoticeableSpacePercent = 80;
 constexpr std::int64_t kCriticalSpacePercent = 95;
-constexpr std::size_t kFindingBytesMax = 300;
+constexpr std::size_t kFindingBytesMax = 500;
 
 std::vector<summary::Finding> member_findings(const MemberState& member,
                                               const ClusterState& cluster) {
@@ -49,7 +50,9 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
 std::vector<Finding> findings_of(const StoreState& state) {
   std::vector<Finding> all;
   const auto add = [&all](Section section, const std::string& name, summary::Finding finding) {
-    finding.text = finding.text.substr(0, kFindingBytesMax);
+    if (finding.text.size() > kFindingBytesMax) {
+      finding.text = as_utf8(std::string_view(finding.text).substr(0, kFindingBytesMax)) + "…";
+    }
     all.push_back({std::move(finding), section, name});
   };
   const std::vector<MemberState>& members = state.cluster.members;
