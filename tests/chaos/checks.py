@@ -24,6 +24,8 @@ class Rules:
     counts_copies: bool
     # Whether the manual says that a reload of this gateway closes its clients' idle connections.
     closes_connections: bool = False
+    # Whether instances return from a reboot under new ids, which the manual says are not drained at first.
+    reboots_with_new_ids: bool = False
 
     @property
     def window_s(self) -> float:
@@ -178,6 +180,12 @@ def check_routine(history: History, rules: Rules) -> Iterator[Finding]:
             yield Finding(f"web requests fail ({request.error})", request.began, request.ended)
 
 
+def has_just_returned(history: History, rules: Rules, request: Request) -> bool:
+    """Whether the host has begun to answer again, after a drain, within half a TTL."""
+    answers = [each.ended for each in between(history.requests, history.began, request.ended) if each.host == request.host]
+    return any(later - earlier > rules.drain_s and request.ended - later < rules.ttl_s / 2 for earlier, later in zip(answers, answers[1:]))
+
+
 def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
     for request in between(history.requests, history.began, history.ended):
         if request.error or request.service == "web" and not request.out_of_service or is_gateway_blind(history, rules, request):
@@ -185,6 +193,9 @@ def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
         # An instance that has crashed or is cut off stays listed for its TTL, and a frozen one answers late.
         if any(event.began > request.began - rules.ttl_s - rules.drain_s or event.kind is Kind.SILENT
                for event in faults(history, request.began - rules.ttl_s - rules.drain_s, request.ended, (request.host,))):
+            continue
+        if rules.reboots_with_new_ids and (request.service, request.out_of_service) == ("web", "upgrading") and has_just_returned(
+                history, rules, request):
             continue
         text = f"{request.host} gets requests while it is {request.out_of_service}"
         yield Finding(text if request.service == "web" else f"requests for web reach {request.service}", request.began, request.ended)

@@ -100,6 +100,15 @@ class Checks(unittest.TestCase):
         self.history.healths[:2] = [Health(frozenset({"member-a", "member-b"}), time) for time in (27, 28)]
         self.assertEqual(self.failed(), [])
 
+    def test_a_new_id_may_get_requests_only_just_after_its_reboot(self):
+        rules = dataclasses.replace(ASYNCHRONOUS, reboots_with_new_ids=True)
+        for number in range(200, 300):
+            self.history.requests[number] = Request(number / 10 - 0.01, number / 10, service="web", host="web-2")
+        self.answer(31, service="web", host="web-1", out_of_service="upgrading")
+        self.assertEqual((self.failed(), self.failed(rules)), ([3], []))
+        self.answer(34, service="web", host="web-1", out_of_service="upgrading")
+        self.assertEqual(self.failed(rules), [3])
+
     def test_the_site_stays_impaired(self):
         self.history.unmended.append(Remark("db-3 is not current", 99))
         self.assertEqual(self.failed(), [4])

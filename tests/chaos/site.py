@@ -68,7 +68,9 @@ class Site:
             ttl_s, self.web.drain_s, tuple(host.name for host in servers), tuple(host.name for host in backends),
             tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
             counts_copies="--copies" in self.database.flags,
-            closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"))
+            closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"),
+            reboots_with_new_ids=(settings["upgrade"], settings["ids"]) == ("reboot", "new-at-each-start")
+            and self.manual.says("After a reboot, an instance with a new id gets requests"))
 
     def add_host(self, name: str, number: int) -> Host:
         self.hosts.append(Host(name, f"10.0.0.{number}", self.log))
@@ -201,6 +203,9 @@ class Site:
 
     def restart_database(self, host: Host) -> None:
         """As the manual says, a primary is restarted in a pause."""
+        if not self.database.is_durable and any(text.startswith("no server") for text in self.impairments()):
+            self.note(f"does not restart {host.name}, whose memory may have the only copy of the data")
+            return
         with self.paused() if host is self.primary() else contextlib.nullcontext(True) as may_restart:
             if may_restart:
                 host.restart(self.database.unit)
