@@ -92,6 +92,9 @@ class Newcomer:
         on_all(self.servers, lambda host: host.restart("postgresql"))
         assert sql(primary, "CREATE TABLE afterwards AS SELECT 4711") == ""
         until("the table on all servers", lambda: all(sql(host, "TABLE afterwards") == "4711" for host in self.servers))
+        assert self.manual.says("conclave elect db --resume --force")
+        primary.do("conclave elect db --resume --force")
+        until("a status without problems", lambda: primary.run("conclave status")[0])
 
     def follow_the_manual(self) -> None:
         self.set_up()
