@@ -104,18 +104,23 @@ void Candidacy::on_report(election::Report report, const CommandEnd& command) {
   if (CONCLAVE_PLANTED(forgets_failed_demotion)) ending_.owes_demotion = false;
 }
 
-void Candidacy::on_guardian_killed() {
-  if (is_unguarded_) return;
+bool Candidacy::on_guardian_killed() {
+  if (is_unguarded_) return true;
   if (!std::exchange(ending_.guardian_failed, true)) {
     port_.warn("the hook guardian was killed; ending");
   }
   port_.quit();
   if (!port_.replace_guardian()) {
     is_unguarded_ = true;
+    if (ending_.owes_demotion && config_.has_demote_hook) {
+      port_.warn("--on-demote has not run: the service may still act as the leader");
+      return false;
+    }
     port_.report(election::Report::demotion_failed);
   } else if (ending_.owes_demotion) {
     port_.order_hooks(clean_up_);
   }
+  return true;
 }
 
 void Candidacy::on_signal(int signal) {
@@ -132,8 +137,7 @@ CandidacyEnd Candidacy::finish(std::optional<election::StopReason> last_term) {
   ending_.command_started = command_end_.started;
   CandidacyEnd end = end_of(ending_);
   if (end.kind == CandidacyEnd::Kind::undemoted) {
-    port_.warn(is_unguarded_ ? "--on-demote has not run: the service may still act as the leader"
-                             : "--on-demote has not succeeded; hook-guardian goes on repeating it");
+    port_.warn("--on-demote has not succeeded; hook-guardian goes on repeating it");
   }
   return end;
 }

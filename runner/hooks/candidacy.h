@@ -79,7 +79,9 @@ class Candidacy {
   void on_order(const election::Order& order);
   // `command`: how COMMAND has ended in this term, if it has.
   void on_report(election::Report report, const CommandEnd& command);
-  void on_guardian_killed();
+  // Returns false if nobody is left to demote the service. The process must then end as in a crash,
+  // so that its lease keeps the other candidates back until its next process has demoted.
+  [[nodiscard]] bool on_guardian_killed();
   void on_signal(int signal);
   // The candidate has left the queue for good. `last_term`: nullopt if it has never led.
   CandidacyEnd finish(std::optional<election::StopReason> last_term);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -339,7 +340,7 @@ class ElectionPolicy final : CandidacyPort {
         if (::poll(&output, 1, 0) != 0) print_(supervisor_.client(), leader);
       });
     }
-    if (hooks_->is_gone()) candidacy_.on_guardian_killed();
+    if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) std::_Exit(EXIT_FAILURE);
   }
 
   // The environment of the hooks and the COMMAND that follow from `order`.

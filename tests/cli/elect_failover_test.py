@@ -1,6 +1,7 @@
 """`conclave elect` for a service that has data: lag, pause and history, on real processes."""
 import json
 import os
+import pathlib
 import signal
 from typing import Any, cast
 
@@ -212,6 +213,23 @@ class OnConclaved(Candidates):
         self.sees(f"{A} lead {A}", 2)  # long before the earlier lease would expire
         self.until("a recorded demotion", lambda: self.shown("elect", "db", "--history")["terms"][0]["demoted"])
         self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "lead"])
+
+    def test_a_leader_that_has_lost_both_guardians_keeps_its_lease_until_it_is_demoted(self) -> None:
+        self.ttl = 600
+        leader = self.stand(A)
+        self.serves("db", A)
+        self.stand(B)
+        guardians = [pid for pid in family(leader.pid) if pathlib.Path(f"/proc/{pid}/comm").read_text() == "hook-guardian\n"]
+        self.assertEqual(len(guardians), 2)
+        for number in signal.SIGSTOP, signal.SIGKILL:
+            for guardian in guardians:
+                os.kill(guardian, number)
+        self.assertEqual(leader.wait(), 1)
+        self.assertEqual(self.output("elect", "db", "--leader"), A)
+        self.stand(A)
+        self.sees(f"{A} demote {A}")
+        self.until("a new term", lambda: len(self.shown("elect", "db", "--history")["terms"]) == 2)
+        self.assert_one_at_a_time()
 
     def test_a_candidate_with_a_maximum_lag_insists_on_that_demotion(self) -> None:
         flags = ("--max-lag", 0, "--priority-from", "echo 1")
