@@ -24,8 +24,8 @@ class Rules:
     counts_copies: bool
     # Whether the manual says that a reload of this gateway closes its clients' idle connections.
     closes_connections: bool = False
-    # Whether instances return from a reboot under new ids, which the manual says are not drained at first.
-    reboots_with_new_ids: bool = False
+    # For how long an instance that returns under a new id may get requests before it is drained, as the manual says.
+    new_id_grace_s: float = 0
 
     @property
     def window_s(self) -> float:
@@ -181,9 +181,9 @@ def check_routine(history: History, rules: Rules) -> Iterator[Finding]:
 
 
 def has_just_returned(history: History, rules: Rules, request: Request) -> bool:
-    """Whether the host has begun to answer again, after a drain, within half a TTL."""
+    """Whether the host has begun to answer again, after a drain, within the grace for a new id."""
     answers = [each.ended for each in between(history.requests, history.began, request.ended) if each.host == request.host]
-    return any(later - earlier > rules.drain_s and request.ended - later < rules.ttl_s / 2 for earlier, later in zip(answers, answers[1:]))
+    return any(later - earlier > rules.drain_s and request.ended - later < rules.new_id_grace_s for earlier, later in zip(answers, answers[1:]))
 
 
 def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
@@ -194,8 +194,7 @@ def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
         if any(event.began > request.began - rules.ttl_s - rules.drain_s or event.kind is Kind.SILENT
                for event in faults(history, request.began - rules.ttl_s - rules.drain_s, request.ended, (request.host,))):
             continue
-        if rules.reboots_with_new_ids and (request.service, request.out_of_service) == ("web", "upgrading") and has_just_returned(
-                history, rules, request):
+        if (request.service, request.out_of_service) == ("web", "upgrading") and has_just_returned(history, rules, request):
             continue
         text = f"{request.host} gets requests while it is {request.out_of_service}"
         yield Finding(text if request.service == "web" else f"requests for web reach {request.service}", request.began, request.ended)
@@ -222,7 +221,9 @@ def is_visible(history: History, rules: Rules, span: Finding, time: float) -> bo
         # The registry does not know how many instances there should be, but it knows of one that was left drained.
         return not events
     if span.text.endswith("is not current"):
-        return not any(not event.is_fault and span.text.split()[0] in event.hosts for event in events)
+        # A server whose machine has just come back is catching up, which is no problem.
+        return not any(span.text.split()[0] in event.hosts and (not event.is_fault or Effect.RESTARTS in event.effects and
+                                                                0 <= time - event.ended < rules.window_s) for event in events)
     return span.text == NO_PRIMARY or span.text.endswith("is unhealthy")
 
 

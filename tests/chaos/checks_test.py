@@ -101,7 +101,7 @@ class Checks(unittest.TestCase):
         self.assertEqual(self.failed(), [])
 
     def test_a_new_id_may_get_requests_only_just_after_its_reboot(self):
-        rules = dataclasses.replace(ASYNCHRONOUS, reboots_with_new_ids=True)
+        rules = dataclasses.replace(ASYNCHRONOUS, new_id_grace_s=3)
         for number in range(200, 300):
             self.history.requests[number] = Request(number / 10 - 0.01, number / 10, service="web", host="web-2")
         self.answer(31, service="web", host="web-1", out_of_service="upgrading")

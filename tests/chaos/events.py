@@ -2,6 +2,7 @@
 import contextlib
 import dataclasses
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -131,6 +132,8 @@ def take_out(site, act):
         mark.touch()
         act.hold()
         mark.unlink()
+    # `--clear` also ends a rollout's drain, so a careful operator lets the host's upgrade finish.
+    site.wait_until(lambda: not re.search(rf"^\s*running\s+{act.host.name}\b", site.operator.ask("rollout status upgrades")[1], re.M), ttls=5)
     site.operator.insist(f"override --host {act.host.address} --clear")
 
 

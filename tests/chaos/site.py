@@ -69,8 +69,8 @@ class Site:
             tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
             counts_copies="--copies" in self.database.flags,
             closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"),
-            reboots_with_new_ids=(settings["upgrade"], settings["ids"]) == ("reboot", "new-at-each-start")
-            and self.manual.says("After a reboot, an instance with a new id gets requests"))
+            new_id_grace_s=(ttl_s / 2 if settings["upgrade"] == "reboot" else 1)
+            if settings["ids"] == "new-at-each-start" and self.manual.says("An instance with a new id gets requests") else 0)
 
     def add_host(self, name: str, number: int) -> Host:
         self.hosts.append(Host(name, f"10.0.0.{number}", self.log))
