@@ -225,7 +225,7 @@ class OnConclaved(Candidates):
             for guardian in guardians:
                 os.kill(guardian, number)
         self.assertEqual(leader.wait(), 1)
-        self.assertEqual(self.output("elect", "db", "--leader"), A)
+        self.assertEqual(self.output("elect", "db", "--leader").strip(), A)
         self.stand(A)
         self.sees(f"{A} demote {A}")
         self.until("a new term", lambda: len(self.shown("elect", "db", "--history")["terms"]) == 2)
