@@ -136,7 +136,7 @@ void DirectoryMachine::take(Instant now, const machine::Advanced& advanced) {
 void DirectoryMachine::publish(Instant now) {
   state_.expire(now);
   publish_at_ = Instant::max();
-  if (!state_.changed()) return;
+  if (!state_.changed() && !is_view_held_) return;
   Duration pause = config_.publish_interval;
   if (pause > Duration(0)) {
     pause = std::max(pause, kPausePerCost * static_cast<Duration::rep>(state_.view_cost()));
@@ -147,8 +147,22 @@ void DirectoryMachine::publish(Instant now) {
   }
   // Publish nothing before the first read: an empty view would claim that no instances exist.
   if (!live_ && !begun_with_copy_) return;
+  std::shared_ptr<const DirectoryView> view = state_.view();
+  const bool knows_others = now < reads_others_at_ && reads_others_at_ != Instant::max();
+  is_view_held_ = needs_other_services() && !knows_others && brings_back_missing(*view);
+  if (is_view_held_) return;
   published_at_ = now;
-  actions_.emplace_back(Published{state_.view()});
+  if (config_.is_for_gateway) published_service_ = view->service(config_.service);
+  actions_.emplace_back(Published{std::move(view)});
+}
+
+// An instance that was out of the views for a while may have left its address to another service.
+bool DirectoryMachine::brings_back_missing(const DirectoryView& view) const {
+  const auto service = view.service(config_.service);
+  return published_service_ &&
+         std::ranges::any_of(service->instances(), [this](const InstancePointer& one) {
+           return one->missing && published_service_->find(one->instance.id) == nullptr;
+         });
 }
 
 Instant DirectoryMachine::timer() const {

@@ -67,6 +67,7 @@ class DirectoryMachine final : public machine::FollowingMachine<machine::SendTxn
   bool needs_other_services() const;
   void read_other_services(Instant now);
   void publish(Instant now);
+  bool brings_back_missing(const DirectoryView& view) const;
 
   DirectoryConfig config_;
   DirectoryState state_;
@@ -81,6 +82,8 @@ class DirectoryMachine final : public machine::FollowingMachine<machine::SendTxn
   Instant heard_at_ = Instant::min();
 
   Instant reads_others_at_ = Instant::min();  // Instant::max() while that read is unanswered
+  bool is_view_held_ = false;                 // until that read is answered
+  std::shared_ptr<const ServiceView> published_service_;
 
   Instant published_at_ = Instant::min();
   Instant publish_at_ = Instant::max();

@@ -86,6 +86,35 @@ TEST(DirectoryMachine, AGatewayOfOneServiceLooksWhoHasTheAddressesOfTheMissing) 
   EXPECT_EQ(web->find("h1"), nullptr);
 }
 
+TEST(DirectoryMachine, AGatewayOfOneServiceLooksBeforeItBringsTheMissingBack) {
+  DirectoryConfig config = defaults();
+  config.service = "web";
+  config.is_for_gateway = true;
+  config.keep.min = 1;
+  DirectoryMachine machine(config);
+  machine.start(kStart);
+  serve(machine, kStart, 1, web_keys(4));
+  const auto vanishes = [&machine](Instant now, const std::string& id, std::int64_t revision) {
+    const Event erased{.type = Event::Type::erase,
+                       .kv = {.key = instance_key("web", id), .mod_revision = revision},
+                       .prev_kv = std::nullopt};
+    machine.on_watch(now, {.revision = revision, .events = {erased}});
+    return serve(machine, now, 1, {});
+  };
+  EXPECT_EQ(vanishes(kStart + 100ms, "h1", 901)->service("web")->find("h1"), nullptr);
+  EXPECT_EQ(vanishes(kStart + 200ms, "h2", 903), nullptr) << "half are missing now";
+  const KeyValue admin{
+      .key = instance_key("admin", "x"), .value = "address=h1:80", .mod_revision = 902};
+  TxnResult answer;
+  answer.revision = 903;
+  answer.results.emplace_back(GetResult{.kvs = {admin}});
+  machine.on_txn(kStart + 300ms, 0, answer);
+  const auto view = serve(machine, kStart + 300ms, 1, {});
+  ASSERT_NE(view, nullptr);
+  EXPECT_EQ(view->service("web")->find("h1"), nullptr);
+  EXPECT_NE(view->service("web")->find("h2"), nullptr);
+}
+
 TEST(DirectoryMachine, ALargeRangeIsCountedLessOften) {
   DirectoryMachine machine(defaults());
   machine.start(kStart);
