@@ -14,8 +14,12 @@ Call Calls::begin(RequestId id, std::string op) {
 }
 
 void Calls::answer(const Call& call, Result<Json> result) {
-  Json message = result ? *std::move(result) : Json::object();
-  if (!result) message["error"] = json_of(options_.explain(result.error(), call.op, call.name));
+  Json message = Json::object();
+  if (result) {
+    message = *std::move(result);
+  } else {
+    message["error"] = json_of(options_.explain(result.error(), call.op, call.name));
+  }
   message["id"] = call.id;
   output_.send(message);
   open_.erase(call.id);

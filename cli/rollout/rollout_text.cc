@@ -242,8 +242,8 @@ std::string due_hosts_text(const RolloutState& state) {
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state) {
   std::vector<std::string> texts = unreadable_services(state);
   for (std::string& text : texts) {
-    text =
-        "may wait for instances of " + text + "; that is unknown, because " + why_unreadable(text);
+    const std::string why = why_unreadable(text);
+    text.insert(0, "may wait for instances of ").append("; that is unknown, because ").append(why);
   }
   return texts;
 }

@@ -73,7 +73,7 @@ class Reply : public PendingReply {
     return take();
   }
   // Only after the state has been `answered`.
-  T take() { return std::move(*value_); }
+  T take() { return std::move(value_.value()); }
 
  private:
   std::optional<T> value_;

@@ -1,9 +1,20 @@
 #pragma once
 
 // What the examples in the public headers take for granted: the reader's own variables and
-// functions. compile_cpp.py includes this after the headers.
+// functions.
+
+#include <cstdint>
+#include <stop_token>
+#include <string>
+#include <utility>
 
 #include <boost/asio/awaitable.hpp>
+
+#include "conclave/client/client.h"
+#include "conclave/lock/mutex.h"
+#include "conclave/registry/directory.h"
+#include "conclave/session/session.h"
+#include "conclave/shards/shard_member.h"
 
 namespace header_examples {
 

@@ -23,7 +23,7 @@ using boost::asio::use_future;
 using LongRunningTest = test::LibraryFixture;
 
 ErrorReason reason_of(const std::optional<Error>& loss) {
-  return loss.value_or(Error{}).reason;
+  return loss ? loss->reason : ErrorReason::none;
 }
 
 TEST_F(LongRunningTest, NoThreadOfTheLibraryTakesASignal) {

@@ -243,7 +243,7 @@ INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::Values("0.3"),
 TEST_P(UpgradeSince03, EveryRecipeWorksAllTheWayThereAndBack) {
   const TempDir folder;
   const auto script = [&](const std::string& part) {
-    return std::vector<std::string>{CONCLAVE_SAMPLES_DIR "/every_recipe.sh",
+    return std::vector<std::string>{std::string(CONCLAVE_SAMPLES_DIR) + "/every_recipe.sh",
                                     released_,
                                     kCurrent,
                                     endpoints_,

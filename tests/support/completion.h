@@ -23,7 +23,7 @@ class Completion {
   T wait() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [&] { return value_.has_value(); });
-    return std::move(*value_);
+    return std::move(value_.value());
   }
 
  private:
