@@ -19,6 +19,8 @@ class Operator:
 
     def do(self, words: str) -> bool:
         has_succeeded, said = self.ask(words)
+        # A restore or a wipe may have removed an override already.
+        has_succeeded = has_succeeded or "nothing was decided" in said
         self.site.note(f"conclave {words}{'' if has_succeeded else ' FAILS'}: {said}")
         return has_succeeded
 
