@@ -89,7 +89,8 @@ void FailoverChecker::check_preference(const Replica& replica, const Signal& giv
     if (other.synced_at + 500ms > ended_at || was_restored_) continue;
     const Place* place = place_of(other);
     if (place != nullptr && queued_at_[place->kv.key] < ended_at && !is_in_sync(replica) &&
-        place->entry && place->entry->reason == election::Reason::none) {
+        place->entry && place->entry->reason == election::Reason::none &&
+        hindered_until_[place->kv.key] + 50ms < now()) {
       simulation_.fail(who + " is preferred although it is out of sync");
     }
     const auto record = snapshot_.records.find(
@@ -151,6 +152,12 @@ void FailoverChecker::check() {
     recorded_.try_emplace(term.id, known_at);
   for (const auto& [key, kv] : server_.store().keys()) opened_at_.try_emplace(kv.lease, now());
   for (const Place& place : snapshot_.queue) queued_at_.try_emplace(place.kv.key, now());
+  // The others need a moment to hear that a candidate is ready again.
+  for (const Place& place : before.queue) {
+    if (place.entry && place.entry->reason != election::Reason::none) {
+      hindered_until_[place.kv.key] = now();
+    }
+  }
   if (snapshot_.given && given_.try_emplace(snapshot_.given->key, *snapshot_.given).second) {
     const bool is_handed_over = before.is_head(leader_key_) &&
                                 before.pending_request() != nullptr &&

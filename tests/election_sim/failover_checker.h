@@ -53,6 +53,7 @@ class FailoverChecker {
   std::map<election::TermId, Instant> recorded_;   // from when a process must know these terms
   std::map<LeaseId, Instant> opened_at_;           // when a session's first key came
   std::map<std::string, Instant> queued_at_;       // by key
+  std::map<std::string, Instant> hindered_until_;  // by key
   std::map<const Replica*, Instant> last_queued_;  // the last time that it had a key
   std::map<std::string, election::Signal> given_;  // by key
   std::set<std::string> handed_over_;  // the keys to which a demoted leader has given the turn
