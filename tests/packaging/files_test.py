@@ -110,6 +110,7 @@ class Files(Rig):
         if not shutil.which("dpkg-query"):
             self.skipTest("the licences come from Debian's packages")
         self.run_tool(PACKAGING / "documents.sh", ".")
+        self.assertFalse({"conclave", "conclaved"} & {path.name for path in self.folder.iterdir()}, "the tarball has the programs there")
         self.assertEqual(self.run_tool("diff", "-r", PACKAGING.parent / "docs", "docs"), "")
         for page in self.folder.rglob("*.md"):
             for link in re.findall(r"\]\(([^)#:\s]+)[)#]", page.read_text()):
