@@ -76,7 +76,7 @@ void HandOverMachine::time_out() {
   } else if (may_be_stored_ || is_sending()) {
     end(Error{Errc::unknown_outcome, "no answer from the cluster; the request may have arrived"});
   } else {
-    fail(Errc::unavailable, "no answer from the cluster");
+    fail(Errc::unavailable, why_unanswered());
   }
 }
 

@@ -37,6 +37,7 @@ class OperatorMachine {
     advance(clocks);
   }
   void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
+    outage_ = !answer && answer.error().code == Errc::unavailable ? answer.error().message : "";
     if (const auto read = reader_.on_get(clocks.now, request, answer); !read) end(read.error());
     advance(clocks);
   }
@@ -91,6 +92,9 @@ class OperatorMachine {
   bool is_sending() const { return is_sending_; }
   // False for a moment after a write that was not answered.
   bool may_send() const { return send_at_ == Instant::max(); }
+  std::string why_unanswered() const {
+    return outage_.empty() ? "no answer from the cluster" : outage_;
+  }
   // Whether the operation has run for `length`; if not, the machine wakes then.
   bool has_run_for(Instant now, Duration length) {
     if (now < started_at_ + length) wake_at_ = started_at_ + length;
@@ -126,6 +130,7 @@ class OperatorMachine {
   Instant answer_by_ = Instant::max();  // of the first read
   Instant send_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
+  std::string outage_;  // why the last read has not reached the cluster
   bool is_sending_ = false;
   bool has_ended_ = false;
 };

@@ -61,7 +61,7 @@ void PauseMachine::time_out() {
   end(has_begun_
           ? Error{Errc::timed_out,
                   "timed out: the leader has not confirmed yet; the request remains in effect"}
-          : Error{Errc::unavailable, "no answer from the cluster; nothing was done"});
+          : Error{Errc::unavailable, why_unanswered() + "; nothing was done"});
 }
 
 void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
@@ -138,7 +138,11 @@ void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<
 
 void PauseMachine::succeed(const Snapshot& snapshot) {
   PauseChange change{.changed = has_begun_};
-  if (const Place* leader = snapshot.acting_leader()) change.leader = leader->leader();
+  const Place* leader = snapshot.acting_leader();
+  // A demotion that began before the pause is tried again, and the key goes when it has ended.
+  const bool is_leaving =
+      leader != nullptr && leader->entry && leader->entry->reason == Reason::demotion_fails;
+  if (leader != nullptr && !is_leaving) change.leader = leader->leader();
   end(std::move(change));
 }
 
