@@ -42,11 +42,20 @@ RolloutPlan in_stored_form(RolloutPlan terms) {
   return terms;
 }
 
-void store_terms(const Keys& keys, const RolloutOrder& order, StoredPlan& plan, Change& change) {
+// A host that writes the plan back into a wiped store does not know the list. Terms that were made
+// from that plan have no hosts either, although nobody has asked to admit every host.
+bool awaits_lost_list(const Snapshot& snapshot, const RolloutOrder& order) {
+  const bool builds_on_plan = order.kind == OrderKind::set || order.inherited;
+  return builds_on_plan && !order.force && snapshot.plan && snapshot.plan->has_list &&
+         snapshot.list.empty();
+}
+
+void store_terms(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
+                 StoredPlan& plan, Change& change) {
   plan.terms = in_stored_form(order.plan);
   const std::vector<RolloutPlan::Host> hosts = std::exchange(plan.terms.hosts, {});
   if (plan.has_list && hosts.empty()) change.erase(keys.list, prefix_end(keys.list));
-  plan.has_list = !hosts.empty();
+  plan.has_list = !hosts.empty() || awaits_lost_list(snapshot, order);
   for (auto& [key, value] : list_parts(keys.list, hosts)) change.put(key, std::move(value));
   if (!order.local_zone.empty()) plan.local_zone = order.local_zone;
 }
@@ -66,7 +75,7 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
     change.start_recheck_deadline(terms);
   }
   if (plan.terms.recheck && !terms.recheck) change.erase(keys.rechecks, prefix_end(keys.rechecks));
-  store_terms(keys, order, plan, change);
+  store_terms(keys, snapshot, order, plan, change);
   change.apply_budget(terms.failure_budget, "");
   return {};
 }
@@ -195,7 +204,7 @@ Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
 
 Txn order_request(const Keys& keys, const RolloutOrder& order) {
   Txn txn = Snapshot::request(keys, order.host);
-  if (order.kind == OrderKind::start) {
+  if (order.kind <= OrderKind::set) {
     txn.success.emplace_back(Get{.key = keys.list, .range_end = prefix_end(keys.list)});
   }
   return txn;
@@ -237,7 +246,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   Change change(keys, snapshot, now_ms);
   adopt_restore(keys, snapshot, plan, change);
   if (starts && (!snapshot.plan || plan.terms.version != order.plan.version)) {
-    store_terms(keys, order, plan, change);
+    store_terms(keys, snapshot, order, plan, change);
     plan.round = std::max({now_ms, plan.approval() + 1, snapshot.deleted_round + 1});
     plan.inherited = order.inherited;
     change.erase(keys.rechecks, prefix_end(keys.rechecks));

@@ -64,6 +64,7 @@ Result<PlanChange::Committed> PlanChange::commit(const Rollout& rollout,
     const bool inherited = starts && inherits_from(*stored);
     const Result<void> done = rollout.order({.kind = kind,
                                              .plan = *plan,
+                                             .force = names_hosts_,
                                              .if_revision = stored->revision,
                                              .inherited = inherited,
                                              .local_zone = names_times ? local_zone_name() : ""});

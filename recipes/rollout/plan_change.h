@@ -15,6 +15,7 @@ class PlanChange {
  public:
   template <class T>
   void set(T RolloutPlan::*term, std::type_identity_t<T> value) {
+    if constexpr (std::is_same_v<T, decltype(RolloutPlan::hosts)>) names_hosts_ = true;
     edits_.emplace_back(
         [term, value = std::move(value)](RolloutPlan& plan) { plan.*term = value; });
   }
@@ -44,6 +45,7 @@ class PlanChange {
 
   std::vector<std::function<void(RolloutPlan&)>> edits_;
   bool resets_ = false;
+  bool names_hosts_ = false;  // also if the list is empty
 };
 
 // The flags of the safeguards that `before` has and `after` lacks, such as "--soak".

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/rollout/plan_change.h"
 #include "conclave/rollout/time_zones.h"
@@ -450,6 +451,29 @@ TEST_F(RolloutTest, AListGivesTheFleetAndTheZonesAndRefusesOthers) {
   for (const RolloutHost& host : state.hosts) EXPECT_EQ(host.never_asked, host.id == "c");
   start({.version = "2"});
   EXPECT_TRUE(rollout.terms().value().plan.hosts.empty());
+}
+
+TEST_F(RolloutTest, ALostListIsAwaitedUntilAnOperatorNamesTheHosts) {
+  const auto set = [&](auto RolloutPlan::*term, const auto& value) {
+    rollout::PlanChange change;
+    change.set(term, value);
+    change.commit(rollout, Order::set).value();
+  };
+  using Hosts = std::vector<RolloutPlan::Host>;
+  const auto lose_list = [&] { apply(Delete{keys.list, prefix_end(keys.list)}); };
+  start({.version = "1", .limit = {3}, .hosts = {{"a"}, {"b"}}});
+  lose_list();
+  set(&RolloutPlan::limit, Share{5});
+  EXPECT_EQ(ask("x").refusal.reason, Reason::not_listed);
+
+  set(&RolloutPlan::hosts, Hosts{{"a"}, {"b"}});
+  set(&RolloutPlan::limit, Share{4});
+  EXPECT_TRUE(ask("a").permit);
+  EXPECT_EQ(ask("x").refusal.reason, Reason::not_listed);
+
+  lose_list();
+  set(&RolloutPlan::hosts, Hosts{});
+  EXPECT_TRUE(ask("x").permit);
 }
 
 TEST_F(RolloutTest, OnlyTheNewTermsRaiseTheFormat) {
