@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
@@ -61,22 +63,25 @@ class UnattendedDrains {
 
 // A host that is tried again waits for each instance that it has drained. Only the operator knows
 // whether an absent one is still to come, or had died before the upgrade.
-void find_absent_instances(const KeyCache& keys, const std::string& rollout,
+// Each of the `rollouts` gets at most one finding.
+void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
                            std::vector<Finding>& found) {
   for (auto each = keys.values.lower_bound(registry::registry_prefix());
-       each != keys.values.end() && each->first.starts_with(registry::kAllServices); ++each) {
+       !rollouts.empty() && each != keys.values.end() &&
+       each->first.starts_with(registry::kAllServices);
+       ++each) {
     if (!each->first.ends_with("/override")) continue;
     const auto name = registry::parse_key(each->first);
     if (!name || keys.values.contains(registry::instance_key(name->service, name->id))) continue;
     for (const rollout::Drain& drain : rollout::drains_in(each->second)) {
-      if (drain.rollout != rollout || drain.is_late) continue;
+      if (!rollouts.contains(drain.rollout) || drain.is_late) continue;
       if (drain.is_attended(keys.entry(drain.permit_key()))) continue;
       const std::string text = "has drained an instance on " + drain.id +
                                " that is not registered; if it is gone for good, use conclave " +
                                "override " + shell_word(name->service) + " " +
                                shell_word(name->id) + " --clear";
-      found.push_back({{false, "absent_instance", text}, Section::rollouts, rollout});
-      return;
+      found.push_back({{false, "absent_instance", text}, Section::rollouts, drain.rollout});
+      rollouts.erase(drain.rollout);
     }
   }
 }
@@ -104,11 +109,11 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
     }
     drains.report(Section::elections, name, "avoids a candidate: ", found);
   }
+  std::set<std::string> troubled;
   for (const auto& [name, item] : state[Section::rollouts]) {
-    if (std::ranges::any_of(item.findings, &summary::Finding::is_problem)) {
-      find_absent_instances(keys, name, found);
-    }
+    if (std::ranges::any_of(item.findings, &summary::Finding::is_problem)) troubled.insert(name);
   }
+  find_absent_instances(keys, std::move(troubled), found);
   return found;
 }
 
