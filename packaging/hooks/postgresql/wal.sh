@@ -31,12 +31,13 @@ last_record_in() { LC_ALL=C run "$bin/pg_waldump" "${@:2}" "$1" 2> /dev/null | t
 read_last_record() {
   local files=() pages=() i name record length
   local pattern='tot\): *[0-9]+/ *([0-9]+),.* lsn: ([0-9A-F/]+), prev'
-  mapfile -t files < <(run find "$data/pg_wal/" -maxdepth 1 -regextype egrep -regex '.*/[0-9A-F]{24}' | LC_ALL=C sort -r)
+  # A clone or a rewind may move the directory away meanwhile. The caller reports the failure in its own words.
+  mapfile -t files < <(run find "$data/pg_wal/" -maxdepth 1 -regextype egrep -regex '.*/[0-9A-F]{24}' 2> /dev/null | LC_ALL=C sort -r)
   ((${#files[@]} > 0)) || return 1
   segment_size=${control[Bytes per WAL segment]:-}
   [[ $segment_size =~ ^[0-9]+$ ]] || return 1
   # A file that waits to be reused has a future name, but its first page still carries an old position.
-  mapfile -t pages < <(run head -qc 16 "${files[@]}" | od -An -v -w16 -tu8)
+  mapfile -t pages < <(run head -qc 16 "${files[@]}" 2> /dev/null | od -An -v -w16 -tu8)
   for i in "${!pages[@]}"; do
     name=${files[i]##*/}
     ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
