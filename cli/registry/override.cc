@@ -1,3 +1,4 @@
+#include <cstdio>
 #include <optional>
 #include <span>
 #include <string>
@@ -55,9 +56,11 @@ int override_host(Client& client, const std::string& host,
                   const std::optional<InstanceOverride>& decided) {
   const auto names = decided ? decide_host(client, host, *decided) : undecide_host(client, host);
   if (!names) {
-    Error error = names.error();
-    if (machine::is_transient(error.code)) error.message += "; some may have changed: run it again";
-    return fail(error);
+    const int status = fail(names.error());
+    if (machine::is_transient(names.error().code)) {
+      std::fputs("conclave: some instances may have changed, so run the command again\n", stderr);
+    }
+    return status;
   }
   const auto leaders = leaders_at(client, host);
   if (!leaders) return fail(leaders.error());

@@ -122,7 +122,7 @@ Result<void> RegistrationCore::wait(const std::stop_token& stop, std::optional<I
     const std::string why = standing_.problem ? ": " + standing_.problem->message : "";
     return Error{Errc::timed_out,
                  (was_registered_ ? "the cluster does not confirm " + name
-                                  : "the store does not have " + name + " yet") +
+                                  : name + " is not registered yet") +
                      why,
                  standing_.problem ? standing_.problem->reason : ErrorReason::none};
   }

@@ -121,6 +121,8 @@ class RegistrationPolicy {
       const auto why = registration_.wait({}, now);
       // An outage may end in a full store, which somebody has to mend.
       const bool is_full = !why && why.error().reason == ErrorReason::store_full;
+      // The first session gives up after 5 s, and only then says why no server answers.
+      if (told_ == RegistrationState::pending && !is_full && now < *pending_since_ + 6s) return;
       const bool is_news = is_full && !std::exchange(told_full_, true);
       if ((!std::exchange(told_pending_, true) || is_news) && !why) tell(why.error().message);
       return;

@@ -115,6 +115,15 @@ TEST_F(AbsenceTest, WithoutAServerTheCommandSaysWhatToDo) {
     EXPECT_EQ(status_of(failing), 122);
     EXPECT_EQ(failing.output(), "Error: " + cause + "; " + advice);
   }
+  Process& registering = conclave(nowhere, {"register", "web", "127.0.0.1:80"});
+  for (const char* action : {"--step-down", "--pause"}) {
+    Process& failing = conclave(nowhere, {"elect", "db", action});
+    EXPECT_EQ(status_of(failing), 122);
+    EXPECT_EQ(failing.output(), "Error: " + cause + "; nothing was done; " + advice);
+  }
+  ASSERT_TRUE(wait_until([&] { return registering.output().ends_with(advice); }))
+      << registering.output();
+  EXPECT_THAT(registering.output(), HasSubstr(" is not registered yet: " + cause));
   Process& waiter = conclave(nowhere, {"lock", "a", "--", "true"});
   ASSERT_TRUE(wait_until([&] { return waiter.output().ends_with(advice); })) << waiter.output();
   EXPECT_THAT(waiter.output(), HasSubstr("the cluster is unreachable (" + cause + ")"));
