@@ -53,7 +53,15 @@ void DrainSurvey::take(const KeyValue& kv) {
 }
 
 void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue& kv) {
-  if (registry::is_instance_on(name, kv, drain_.host)) add(target_of(name.service, name.id));
+  if (registry::is_instance_on(name, kv, drain_.host)) {
+    DrainTarget target = target_of(name.service, name.id);
+    if (const Result<Instance> instance = registry::decode_instance(name, kv);
+        instance && !is_late_) {
+      if (instance->status == InstanceStatus::down) down_keys_.insert(target.key);
+      if (instance->status == InstanceStatus::up) served_services_.insert(name.service);
+    }
+    add(std::move(target));
+  }
   if (!registry::is_leader_on(name, kv, drain_.host)) return;
   if (std::ranges::count(led_services_, name.service) == 0) led_services_.push_back(name.service);
   // The override is there before the leader becomes a follower, so that it gets no request as one.
@@ -110,9 +118,19 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
   }
 }
 
+// An application that has moved to another port leaves its former entry behind, which is down until
+// an agent removes it. Nothing will replace that entry. A machine whose instances of a service are
+// all down is different, because its upgrade is meant to repair them.
+void DrainSurvey::mark_leftovers() {
+  for (DrainTarget& target : targets_) {
+    target.is_late =
+        down_keys_.contains(target.key) && served_services_.contains(target.instance.service);
+  }
+}
+
 void DrainSurvey::end_first_pass(bool has_begun) {
   add_namesakes();
-  if (has_own_drain()) mark_newcomers(has_begun);
+  has_own_drain() ? mark_newcomers(has_begun) : mark_leftovers();
   is_late_ = true;
 }
 

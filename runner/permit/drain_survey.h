@@ -63,6 +63,7 @@ class DrainSurvey {
   void take_of_election(const KeyValue& kv);
   void add_namesakes();
   void mark_newcomers(bool has_begun);
+  void mark_leftovers();
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
@@ -72,6 +73,10 @@ class DrainSurvey {
   bool is_late_ = false;
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
+  // As the first pass has found the machine: the keys of the targets that report themselves down,
+  // and the services with an instance that is up.
+  std::set<std::string> down_keys_{};
+  std::set<std::string> served_services_{};
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};
   // Candidates with the machine's host name count only in elections where no VALUE names the

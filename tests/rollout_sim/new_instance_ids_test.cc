@@ -135,6 +135,30 @@ TEST_F(NewInstanceIds, EachInstanceThatHasGoneNeedsItsOwnSuccessor) {
   EXPECT_EQ(overrides(), Names{});
 }
 
+TEST_F(NewInstanceIds, AnEntryThatWasLeftBehindNeedsNoSuccessor) {
+  announce("web/1", "down");
+  announce("web/2");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  withdraw("web/2");
+  // The host has rebooted, and its next process drains again.
+  ASSERT_TRUE(begin(Goal::drain, /*has_begun=*/true));
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("web/3");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(NewInstanceIds, AServiceThatWasDownOnTheWholeMachineHasToReturn) {
+  announce("web/1", "down");
+  announce("api/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("web/2");
+  EXPECT_TRUE(serve());
+}
+
 TEST_F(NewInstanceIds, AnInstanceThatAnOperatorHasDrainedReplacesNothing) {
   announce("web/1");
   announce("web/2");

@@ -18,7 +18,8 @@ struct Drain {
   std::string host{};  // the machine, in its canonical form
   std::string rollout{};
   std::string id{};  // under which the machine had its permit
-  // The instance has appeared during the upgrade, and may go for good before that is over.
+  // The instance may go for good during the upgrade. It has appeared after the drain began, or it
+  // was down then, while another instance of its service was up on the machine.
   bool is_late = false;
 
   // The key of the permit under which the drain was made.
