@@ -37,6 +37,20 @@ class Follow(RedisRig):
         self.assertEqual([self.hook("check", replica, role, leader) for role in ("none", "follower", "leader")], [0, 0, 1])
         self.assertEqual([self.hook(name, master, "leader", leader) for name in ("check", "on-leader", "check")], [1, 0, 0])
 
+    def test_a_redis_that_has_restarted_since_its_position_was_read_is_not_promoted(self) -> None:
+        port = self.redis(AS_IN_THE_MANUAL)
+        for is_read_again in False, True:
+            self.succeed("priority-from", port)
+            self.crash(port)
+            self.boot(port)
+            if is_read_again:
+                self.succeed("priority-from", port)
+            else:
+                self.assertEqual(self.hook("on-leader", port), 1)
+                self.assertIn("has restarted since its position was read", self.reported)
+                self.assertEqual(self.info(port)["role"], "slave")
+            self.succeed("on-leader", port)
+
     def test_an_empty_leader_does_not_cost_the_data(self) -> None:
         full, empty = self.redis(), self.redis()
         self.ask(full, "set", "k", "precious")

@@ -53,6 +53,21 @@ note_position() {
   writer=$!
 }
 
+# Redis may restart, with older data or none, between the last reading of its position and its promotion. So whoever
+# tells conclave a position first notes which process it is from, and on-leader compares that.
+noted_run=''
+note_reading() {
+  [[ $noted_run != "${ours[run_id]}" ]] || return 0
+  noted_run=${ours[run_id]}
+  write_note reading "$noted_run" || true
+}
+
+# It forgets the reading, so that a note which nobody renews prevents one promotion at most.
+has_restarted_since_reading() {
+  local run
+  [[ -s $notes.reading ]] && read -r run < "$notes.reading" && [[ $run != "${ours[run_id]}" ]] && remove_note reading
+}
+
 # Sets `position`, and `history`, the replication ID that it belongs to. It needs what read_state reads.
 find_position() {
   local size state
