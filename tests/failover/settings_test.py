@@ -8,7 +8,7 @@ import sys
 import threading
 
 from hooks_test import Hooks, recycle_wal, rows
-from rig import BIN, Process
+from rig import BIN, PEERS, Process
 from server import HOOKS, OWNER, PROGRAMS, Refused, Server, slow_disk
 
 
@@ -555,6 +555,24 @@ class Monitor(WithMonitor):
         self.assertEqual([self.ask(of_leader, leads)[0] for _ in range(2)], ["check", "ok"])
         self.assertTrue(leader.pg_ctl("stop", "-W", "-m", "smart"))
         self.until("the shutdown", lambda: self.ask(of_leader, leads) == ["check", "-"] and not leader.processes("postgres"))
+
+    def test_a_stream_that_stays_silent_after_an_interruption_is_replaced(self) -> None:
+        leader, replica = self.group(2)
+        port = self.port()
+        relayed = (PEERS / "socat", f"TCP-LISTEN:{port},bind=127.0.0.1,fork,reuseaddr", f"TCP:{leader.value}")
+        relay, follows = self.start(*relayed), f"follower 127.0.0.1:{port}"
+        self.until("the relay", lambda: replica.hook("on-follower", CONCLAVE_LEADER=f"127.0.0.1:{port}").returncode == 0)
+        monitor = self.monitor(replica)
+        self.until("health", lambda: self.ask(monitor, follows)[0] == "ok")
+
+        # The relay's child keeps the present connection open, while new ones are refused.
+        leader.signal(signal.SIGSTOP, "walsender")
+        relay.kill()
+        self.until("a doubt", lambda: self.ask(monitor, follows)[0] == "check")
+        leader.sql("SET synchronous_commit = local; INSERT INTO writes VALUES (1)")
+        self.start(*relayed)
+        self.until("the row", lambda: self.ask(monitor, follows) and rows(replica) == ["1"])
+        self.assertIn("the stream has stayed silent", self.recent())
 
     def test_the_leaders_monitor_renews_the_permit_but_not_after_a_demotion(self) -> None:
         [leader] = self.group(1)
