@@ -2,6 +2,7 @@
 import concurrent.futures
 import pathlib
 import shutil
+import threading
 import time
 from collections.abc import Callable, Iterable
 
@@ -25,6 +26,8 @@ class Cluster:
     def __init__(self, manual: Manual, members: list[Host], workstation: Host, etcd: pathlib.Path | None) -> None:
         self.manual, self.members, self.workstation, self.etcd = manual, members, workstation, etcd
         self.rights = ""  # the commands that create the users and roles
+        # An operator who replaces the data of all members does not start one of them meanwhile.
+        self.maintenance = threading.Lock()
         if etcd:
             # Debian's etcd restores with etcdctl, and the current one with etcdutl.
             restorer = etcd.with_name(etcd.name.replace("etcd", "etcdutl"))
@@ -80,13 +83,13 @@ class Cluster:
 
     def replace_data(self, line: str) -> None:
         """Stops all members, takes their data away, and lets `line` start each of them again."""
-        on_all(self.members, lambda member: member.stop("conclaved"))
-
         def replace(member: Host) -> None:
             shutil.copy(self.workstation.folder / "var/backups/latest.db", member.folder / "var/backups/restore.db")
             member.do("rm -rf /var/lib/conclave/before-restore\n" + line)
 
-        on_all(self.members, replace)
+        with self.maintenance:
+            on_all(self.members, lambda member: member.stop("conclaved"))
+            on_all(self.members, replace)
 
     def wipe(self) -> None:
         self.replace_data("rm -r /var/lib/conclave/data; systemctl start conclaved")

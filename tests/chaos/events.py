@@ -99,7 +99,8 @@ def upgrade_conclave(site, act):
         host.install(site.programs.upgrade)
     with site.paused() as is_paused:
         for host in site.cluster.members if is_paused else ():
-            host.restart("conclaved")
+            with site.cluster.maintenance:
+                host.restart("conclaved")
             site.wait_until(lambda: site.operator.ask("endpoint health")[0], ttls=3)
         for host in site.database.hosts if is_paused else ():
             host.restart("elect")
