@@ -8,6 +8,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/rollout/draining/drains.h"
 
 namespace conclave::console {
@@ -61,9 +62,31 @@ class UnattendedDrains {
   Group unknown_{};
 };
 
+// Whether the machine has fewer instances of the service than the drain has found there. Instances
+// that have returned under new ids count.
+bool lacks_instances(const KeyCache& keys, const std::string& service,
+                     const rollout::Drain& drain) {
+  const auto is_awaited = [&](const rollout::Drain& other) {
+    return other.is_same_run(drain) && !other.is_late;
+  };
+  const std::string prefix = registry::service_prefix(service);
+  std::int64_t lack = 0;
+  for (auto each = keys.values.lower_bound(prefix);
+       each != keys.values.end() && each->first.starts_with(prefix); ++each) {
+    const auto name = registry::parse_key(each->first);
+    if (!name) continue;
+    if (name->kind == registry::EntryName::Kind::override_) {
+      lack += std::ranges::count_if(rollout::drains_in(each->second), is_awaited);
+    } else if (registry::is_instance_on(*name, each->second, drain.host)) {
+      --lack;
+    }
+  }
+  return lack > 0;
+}
+
 // A host that is tried again waits for each instance that it has drained. Only the operator knows
-// whether an absent one is still to come, or had died before the upgrade.
-// Each of the `rollouts` gets at most one finding.
+// whether an absent one is still to come, or had died before the upgrade. Each of the `rollouts`
+// gets at most one finding.
 void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
                            std::vector<Finding>& found) {
   for (auto each = keys.values.lower_bound(registry::registry_prefix());
@@ -76,6 +99,7 @@ void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
     for (const rollout::Drain& drain : rollout::drains_in(each->second)) {
       if (!rollouts.contains(drain.rollout) || drain.is_late) continue;
       if (drain.is_attended(keys.entry(drain.permit_key()))) continue;
+      if (!lacks_instances(keys, name->service, drain)) continue;
       const std::string text = "has drained an instance on " + drain.id +
                                " that is not registered; if it is gone for good, use conclave " +
                                "override " + shell_word(name->service) + " " +

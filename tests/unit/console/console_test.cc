@@ -9,6 +9,7 @@
 
 #include "conclave/console/acting/action.h"
 #include "conclave/console/acting/carry_out.h"
+#include "conclave/console/reading/left_drains.h"
 #include "conclave/console/reading/rights.h"
 #include "conclave/console/reading/state_cache.h"
 #include "conclave/console/serving/access.h"
@@ -175,6 +176,26 @@ TEST(StateCache, ADrainWithoutAPermitIsAProblemIfThePermitIsVisible) {
   limited.apply(drained, 1);
   limited.refresh(1);
   EXPECT_THAT(briefly(limited.findings()), ElementsAre("web unknown"));
+}
+
+TEST(Findings, NameOnlyADrainedInstanceThatHasNoSuccessor) {
+  const std::string drain = "status=draining\nhost=a\nowner=rollout os/a\n";
+  StateCache cache;
+  cache.apply({put_at(2, "+svc/admin/old/override", drain),
+               put_at(3, "+svc/admin/new/instance", "address=a:1\n"),
+               put_at(4, "+svc/web/old/override", drain),
+               put_at(5, "+svc/web/elsewhere/instance", "address=b:2\n")},
+              1);
+  RolloutState stopped;
+  stopped.obstacles = {{RolloutReason::stopped}};
+  StoreState now;
+  now[Section::rollouts]["os"] = summarize(RolloutRecord{stopped}, 0);
+  const std::vector<Finding> found = find_left_drains(cache.keys(), now);
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_THAT(found[0].text, testing::EndsWith("conclave override web old --clear"));
+
+  cache.apply({put_at(6, "+svc/web/new/instance", "address=a:2\n")}, 2);
+  EXPECT_THAT(find_left_drains(cache.keys(), now), IsEmpty());
 }
 
 TEST(Findings, OfCandidatesThatCouldNotTakeOver) {
