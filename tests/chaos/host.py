@@ -247,8 +247,10 @@ class Host:
             process.wait()
 
     def restart(self, name: str) -> None:
-        self.stop(name)
-        self.start(name)
+        # systemd refuses a restart during the shutdown, which would take the units out of their order.
+        if not self.is_shutting_down:
+            self.stop(name)
+            self.start(name)
 
     def reload(self, name: str) -> None:
         self.run(self.units[name].reload_line)
