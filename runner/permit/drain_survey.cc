@@ -55,10 +55,9 @@ void DrainSurvey::take(const KeyValue& kv) {
 void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue& kv) {
   if (registry::is_instance_on(name, kv, drain_.host)) {
     DrainTarget target = target_of(name.service, name.id);
-    if (const Result<Instance> instance = registry::decode_instance(name, kv);
-        instance && !is_late_) {
-      if (instance->status == InstanceStatus::down) down_keys_.insert(target.key);
-      if (instance->status == InstanceStatus::up) served_services_.insert(name.service);
+    if (const Result<Instance> instance = registry::decode_instance(name, kv); !is_late_) {
+      const bool is_up = instance && instance->status == InstanceStatus::up;
+      is_up ? served_services_.insert(name.service) : idle_keys_.insert(target.key);
     }
     add(std::move(target));
   }
@@ -118,13 +117,13 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
   }
 }
 
-// An application that has moved to another port leaves its former entry behind, which is down until
-// an agent removes it. Nothing will replace that entry. A machine whose instances of a service are
-// all down is different, because its upgrade is meant to repair them.
+// An application that has moved to another port leaves its former entry with an agent, as down or
+// as starting. Nothing will replace that entry. A machine on which no instance of a service is up
+// is different, because its upgrade is meant to repair them.
 void DrainSurvey::mark_leftovers() {
   for (DrainTarget& target : targets_) {
     target.is_late =
-        down_keys_.contains(target.key) && served_services_.contains(target.instance.service);
+        idle_keys_.contains(target.key) && served_services_.contains(target.instance.service);
   }
 }
 

@@ -73,9 +73,9 @@ class DrainSurvey {
   bool is_late_ = false;
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
-  // As the first pass has found the machine: the keys of the targets that report themselves down,
+  // As the first pass has found the machine: the keys of the targets that are not up,
   // and the services with an instance that is up.
-  std::set<std::string> down_keys_{};
+  std::set<std::string> idle_keys_{};
   std::set<std::string> served_services_{};
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};

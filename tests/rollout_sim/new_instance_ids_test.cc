@@ -136,11 +136,11 @@ TEST_F(NewInstanceIds, EachInstanceThatHasGoneNeedsItsOwnSuccessor) {
 }
 
 TEST_F(NewInstanceIds, AnEntryThatWasLeftBehindNeedsNoSuccessor) {
+  announce("web/0", "starting");
   announce("web/1", "down");
   announce("web/2");
   ASSERT_TRUE(begin(Goal::drain));
-  withdraw("web/1");
-  withdraw("web/2");
+  for (const char* name : {"web/0", "web/1", "web/2"}) withdraw(name);
   // The host has rebooted, and its next process drains again.
   ASSERT_TRUE(begin(Goal::drain, /*has_begun=*/true));
   EXPECT_FALSE(begin(Goal::put_back));

@@ -19,7 +19,7 @@ struct Drain {
   std::string rollout{};
   std::string id{};  // under which the machine had its permit
   // The instance may go for good during the upgrade. It has appeared after the drain began, or it
-  // was down then, while another instance of its service was up on the machine.
+  // was not up then, while another instance of its service was up on the machine.
   bool is_late = false;
 
   // The key of the permit under which the drain was made.
