@@ -99,13 +99,15 @@ void DrainSurvey::add_namesakes() {
 }
 
 // An instance that an earlier process has not drained is newer than that drain, if the upgrade has
-// begun. Otherwise it has to outlast the upgrade, unless it stands for a drained one that has gone.
+// begun. Otherwise it has to outlast the upgrade, unless it stands for a drained one that is not up.
 void DrainSurvey::mark_newcomers(bool has_begun) {
   std::map<std::string, int> vacancies;  // by service
   for (const auto& [key, drained] : own_drains_) {
     const bool is_there = std::ranges::count(targets_, key, &DrainTarget::key) > 0;
-    if (!is_there && !drained.is_late) ++vacancies[drained.instance.service];
-    if (is_there && drained.is_late) --vacancies[drained.instance.service];
+    // After a reboot, an agent announces the former entries again until it finds them dead.
+    const bool is_up = is_there && !idle_keys_.contains(key);
+    if (!is_up && !drained.is_late) ++vacancies[drained.instance.service];
+    if (is_up && drained.is_late) --vacancies[drained.instance.service];
   }
   for (DrainTarget& target : targets_) {
     if (!target.election.empty()) continue;

@@ -182,6 +182,20 @@ TEST_F(NewInstanceIds, AfterARebootTheOldEntryMayOutlastTheNextDrain) {
   EXPECT_EQ(overrides(), Names{});
 }
 
+TEST_F(NewInstanceIds, ARetryMayFindTheOldEntryBesideItsSuccessor) {
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  announce("web/1", "starting");
+  announce("web/2");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  withdraw("web/2");
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("web/3");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
+}
+
 TEST_F(NewInstanceIds, AnInstanceStaysNewWhenOthersChangeItsOverride) {
   const rollout::Drain other{.host = "here", .rollout = "other", .id = "a"};
   const std::string key = "+svc/web/2/override";
