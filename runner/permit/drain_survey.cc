@@ -99,7 +99,7 @@ void DrainSurvey::add_namesakes() {
 }
 
 // An instance that an earlier process has not drained is newer than that drain, if the upgrade has
-// begun. Otherwise it has to outlast the upgrade, unless it stands for a drained one that is not up.
+// begun. Otherwise it has to outlast the upgrade, unless it replaces a drained one that is not up.
 void DrainSurvey::mark_newcomers(bool has_begun) {
   std::map<std::string, int> vacancies;  // by service
   for (const auto& [key, drained] : own_drains_) {
