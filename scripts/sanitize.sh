@@ -27,6 +27,8 @@ fi
 if [ "$kind" = tsan ]; then select+=(-LE sim); fi
 cmake -S . -B "build-$kind" -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
   -DCONCLAVE_SANITIZE=$sanitizer -DCONCLAVE_PEERS_DIR="$PWD/build/peers/usr/bin" > /dev/null
+# The chaos test looks for its partners in the build folder.
+ln -sfn ../build/peers "build-$kind/peers"
 ninja -C "build-$kind" -j "$jobs" $target
 cd "build-$kind"
 ctest --output-on-failure --no-tests=error "${select[@]}" -j "$jobs"
