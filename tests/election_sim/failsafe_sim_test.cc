@@ -248,7 +248,8 @@ TEST(FailsafeCase, ASlowAndLossyLinkSuffices) {
 TEST(FailsafeCase, TheNextLeaderOutlastsAnOutageRightAfterAHandOver) {
   expect_failsafe_case([](CalmFailsafeSite& site) {
     restart_store(site.server, 30s);
-    site.advance(36s);
+    // A follower that has lost its lease enters the queue again only after half a TTL.
+    site.advance(30s + CalmFailsafeSite::kTtl);
     site.hand_over_to(site.hosts[1], false);
     site.advance(2s);
     restart_store(site.server, 30s);
