@@ -59,7 +59,8 @@ class Election(Site):
         writer.start()
         try:
             for successor in ports[1], ports[2], ports[0]:
-                self.do("elect", "cache", "--hand-over", f"127.0.0.1:{successor}")
+                # A replica has its link a moment before its hook reports that.
+                self.until("a hand-over", lambda: self.conclave("elect", "cache", "--hand-over", f"127.0.0.1:{successor}").wait() == 0)
                 self.until_whole()
                 before = len(acknowledged)
                 self.until("writes", lambda: len(acknowledged) > before + 20)

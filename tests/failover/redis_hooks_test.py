@@ -261,9 +261,6 @@ class Restarts(RedisRig):
 
 
 class Demotions(RedisRig):
-    def freeze(self, port: int) -> None:
-        os.kill(self.servers[port].pid, signal.SIGSTOP)
-
     def test_clients_of_a_former_master_are_disconnected_and_readers_stay(self) -> None:
         master, successor, other = self.site(3)
         writer, subscriber, reader = self.client(master), self.client(master, "subscribe news"), self.client(other)

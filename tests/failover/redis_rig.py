@@ -2,6 +2,7 @@
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import subprocess
 
@@ -55,6 +56,9 @@ class RedisRig(Rig):
     def crash(self, port: int) -> None:
         self.servers[port].kill()
         self.servers[port].wait()
+
+    def freeze(self, port: int) -> None:
+        os.kill(self.servers[port].pid, signal.SIGSTOP)
 
     def fill(self, port: int, count: int, name: str = "key") -> None:
         """Each key is a command of its own."""
