@@ -142,8 +142,9 @@ struct RolloutOrder {
   std::string host{};    // for hold, unhold, skip, retry, release
   std::string reason{};  // shown by status(); one line
   RolloutPlan plan{};    // for start, set
-  // For erase, see above. For set, and for an inherited start: if a wiped store has lost the list
-  // of hosts, a plan without hosts admits every host. Without `force`, the list is still awaited.
+  // For erase, see above. It also matters to set and to an inherited start, if a wiped store has
+  // lost the list of hosts and the new plan names none. The rollout then goes on waiting for its
+  // list. With `force`, it drops the list and admits every host.
   bool force = false;
   // Not 0: Errc::mismatch unless this is still RolloutState::revision.
   std::int64_t if_revision = 0;
