@@ -17,7 +17,7 @@ include(ConclavePackages)
 include(ConclaveBuild)
 
 # The rooms, in the order in which they depend on each other: a room's DEPENDS list is its permission
-# list, and tests/style/check_tree.py holds the #include lines against it.
+# list, and tests/system/style/check_tree.py holds the #include lines against it.
 conclave_add_rooms(
   common/base
   common/api
@@ -55,20 +55,20 @@ if(CONCLAVE_SERVER)
     kvcore/front
     kvcore/transport
     kvcore/node
-    proxy
-    conclaved
-    embedded
-    runner
-    bridges/http
-    bridges/catalog
-    bridges/fleetlock
-    bridges/dns
-    bridges/mirror
-    bridges/pipe
-    bridges/render
-    bridges/xds
-    console
-    cli
+    kvcore/proxy
+    kvcore/conclaved
+    kvcore/embedded
+    tools/runner
+    tools/bridges/http
+    tools/bridges/catalog
+    tools/bridges/fleetlock
+    tools/bridges/dns
+    tools/bridges/mirror
+    tools/bridges/pipe
+    tools/bridges/render
+    tools/bridges/xds
+    tools/console
+    tools/cli
   )
 endif()
 if(CONCLAVE_STANDALONE)

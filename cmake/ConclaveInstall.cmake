@@ -16,7 +16,7 @@ if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
                          etcd_snapshot node server embedded)
   install(TARGETS conclaved conclave RUNTIME DESTINATION bin COMPONENT programs)
-  install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/hooks DESTINATION share/conclave USE_SOURCE_PERMISSIONS COMPONENT programs)
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/hooks DESTINATION share/conclave USE_SOURCE_PERMISSIONS COMPONENT programs)
 endif()
 
 # What was written against a release builds with every later one.

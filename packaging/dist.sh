@@ -14,6 +14,6 @@ rm -rf "${build:?}/$name"
 mkdir -p "$build/$name"
 for program in conclaved conclave; do strip -o "$build/$name/$program" "$build/bin/$program"; done
 packaging/documents.sh "$build/$name"
-cp -r LICENSE packaging/{hooks,systemd,monitoring,needrestart} "$build/$name"
+cp -r LICENSE hooks packaging/{systemd,monitoring,needrestart} "$build/$name"
 tar -C "$build" --owner=0 --group=0 --numeric-owner --sort=name -czf "$build/$name.tar.gz" "$name"
 echo "$build/$name.tar.gz"

@@ -12,7 +12,7 @@ take() {
   local path
   if [ -d "$1" ]; then
     for path in "$1"/*; do
-      if [[ $1 == packaging/* || $path == *.h || $path == *.md ]]; then take "$path"; fi
+      if [[ $1 == packaging/* || $1 == hooks* || $path == *.h || $path == *.md ]]; then take "$path"; fi
     done
   elif [ ! -e "$out/$1" ]; then
     cp --parents "$1" "$out"

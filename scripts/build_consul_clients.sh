@@ -4,7 +4,7 @@
 #
 #   scripts/build_consul_clients.sh FOLDER
 set -euo pipefail
-sources=$(cd "$(dirname "$0")/.." && pwd)/tests/gateways/consul_clients
+sources=$(cd "$(dirname "$0")/.." && pwd)/tests/system/gateways/consul_clients
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)
 work=$(mktemp -d)

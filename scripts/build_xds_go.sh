@@ -4,7 +4,7 @@
 #
 #   scripts/build_xds_go.sh FOLDER
 set -euo pipefail
-source=$(cd "$(dirname "$0")/.." && pwd)/tests/xds/go/main.go
+source=$(cd "$(dirname "$0")/.." && pwd)/tests/system/xds/go/main.go
 mkdir -p "$1"
 program=$(cd "$1" && pwd)/xds-go
 if [ "$program" -nt "$source" ]; then exit 0; fi

@@ -46,7 +46,7 @@ ending_in 'cc|h' | xargs -r clang-format --dry-run --Werror
 if [ -n "$(ending_in 'm?js|ts')" ]; then
   modules=$PWD/build/node/node_modules # from scripts/setup.sh lint
   ending_in 'm?js' | NODE_PATH=$modules xargs -r "$modules/.bin/eslint" --config scripts/eslint.config.cjs
-  "$modules/.bin/tsc" --checkJs --project console/page
+  "$modules/.bin/tsc" --checkJs --project tools/console/page
 fi
 
 if [ -n "$(ending_in 'cc|h')" ]; then

@@ -6,7 +6,8 @@ endif()
 
 # Every folder below that has a CMakeLists.txt holds tests of one kind; see ARCHITECTURE.md.
 file(GLOB test_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt
-     ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt)
+     ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/*/CMakeLists.txt
+     ${CMAKE_CURRENT_SOURCE_DIR}/system/*/CMakeLists.txt)
 foreach(list IN LISTS test_lists)
   get_filename_component(folder ${list} DIRECTORY)
   add_subdirectory(${folder})

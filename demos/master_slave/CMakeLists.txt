@@ -8,5 +8,5 @@ conclave_program(master_slave
           redis_director.cc redis_director_shows.cc redis_writer.cc
   LINKS conclave_master_slave conclave_play conclave_election conclave_session conclave_client
         conclave_base)
-target_compile_definitions(master_slave PRIVATE CONCLAVE_REDIS_HOOKS="${PROJECT_SOURCE_DIR}/packaging/hooks/redis")
+target_compile_definitions(master_slave PRIVATE CONCLAVE_REDIS_HOOKS="${PROJECT_SOURCE_DIR}/hooks/redis")
 conclave_optimize_lightly(conclave_master_slave master_slave)

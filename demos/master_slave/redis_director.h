@@ -11,7 +11,7 @@
 namespace master_slave {
 
 // The second act: three machines, each with a Redis and a `conclave elect` that runs the hooks in
-// packaging/hooks/redis. Each reaches the store through a relay, which is stopped to cut it off.
+// hooks/redis. Each reaches the store through a relay, which is stopped to cut it off.
 class RedisDirector : public play::Director {
  public:
   // `programs` is the directory of redis-server and redis-cli.

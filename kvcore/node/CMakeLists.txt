@@ -1,6 +1,6 @@
 # The node: the replica object on its threads.
 conclave_room(node
-  SOURCES core/client_snapshots.cc core/core_queue.cc core_thread.cc core/member_status.cc core/watch_sinks.cc
+  SOURCES client_snapshots.cc core_queue.cc core_thread.cc member_status.cc watch_sinks.cc
           data_directory.cc identity.cc node.cc node_threads.cc password_thread.cc passwords.cc peer_links.cc replica_metrics.cc restore.cc sha256.cc
           member_start.cc snapshot_input.cc
   DEPENDS base api etcd_snapshot front replica wal lmdb transport

@@ -1,4 +1,4 @@
-#include "conclave/node/core/client_snapshots.h"
+#include "conclave/node/client_snapshots.h"
 
 #include <mutex>
 #include <optional>

@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "conclave/node/core/core_queue.h"
+#include "conclave/node/core_queue.h"
 #include "conclave/replica/output.h"
 
 namespace conclave::server {

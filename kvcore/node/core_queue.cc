@@ -1,4 +1,4 @@
-#include "conclave/node/core/core_queue.h"
+#include "conclave/node/core_queue.h"
 
 #include <optional>
 #include <utility>

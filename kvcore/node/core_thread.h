@@ -10,15 +10,15 @@
 #include <vector>
 
 #include "conclave/base/os/work_thread.h"
-#include "conclave/node/core/client_snapshots.h"
-#include "conclave/node/core/core_queue.h"
-#include "conclave/node/core/member_status.h"
-#include "conclave/node/core/watch_sinks.h"
+#include "conclave/node/client_snapshots.h"
+#include "conclave/node/core_queue.h"
 #include "conclave/node/data_directory.h"
+#include "conclave/node/member_status.h"
 #include "conclave/node/node.h"
 #include "conclave/node/node_threads.h"
 #include "conclave/node/password_thread.h"
 #include "conclave/node/peer_links.h"
+#include "conclave/node/watch_sinks.h"
 #include "conclave/replica/replica.h"
 #include "conclave/replica/storage/disk_order.h"
 

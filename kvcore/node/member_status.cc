@@ -1,4 +1,4 @@
-#include "conclave/node/core/member_status.h"
+#include "conclave/node/member_status.h"
 
 #include <chrono>
 #include <utility>

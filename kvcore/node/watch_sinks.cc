@@ -1,4 +1,4 @@
-#include "conclave/node/core/watch_sinks.h"
+#include "conclave/node/watch_sinks.h"
 
 #include <utility>
 

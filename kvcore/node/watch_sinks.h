@@ -5,7 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "conclave/node/core/core_queue.h"
+#include "conclave/node/core_queue.h"
 #include "conclave/replica/replica.h"
 
 namespace conclave::server {

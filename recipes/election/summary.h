@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "conclave/election/election.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/session/summary.h"
 
 namespace conclave {

@@ -1,4 +1,4 @@
-#include "conclave/rollout/draining/drains.h"
+#include "conclave/rollout/drains.h"
 
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"

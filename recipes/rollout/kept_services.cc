@@ -1,4 +1,4 @@
-#include "conclave/rollout/reporting/kept_services.h"
+#include "conclave/rollout/kept_services.h"
 
 #include <algorithm>
 #include <map>

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "conclave/rollout/entries.h"
-#include "conclave/rollout/reporting/kept_services.h"
+#include "conclave/rollout/kept_services.h"
 
 namespace conclave::rollout {
 

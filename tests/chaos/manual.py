@@ -4,7 +4,7 @@ import functools
 import pathlib
 import re
 
-from ..manual.pages import parse_page
+from ..system.manual.pages import parse_page
 
 
 class NotInManual(Exception):

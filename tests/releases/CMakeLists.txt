@@ -12,7 +12,7 @@ conclave_python_test(release_transcripts processes transcripts_test)
 conclave_python_test(release_declarations processes declarations_test)
 conclave_python_test(release_hooks long hooks_of_release_test.HooksOfRelease03)
 set_property(TEST release_hooks APPEND PROPERTY ENVIRONMENT_MODIFICATION
-             PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/failover)
+             PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/system/failover)
 
 set(releases ${PROJECT_BINARY_DIR}/releases)
 add_test(NAME release_build_0.1 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 0f885f3 ${releases}/0.1)

@@ -18,8 +18,8 @@
 
 #include "conclave/shards/shard_member.h"
 
-#include "tests/faults/command.h"
 #include "tests/support/conclave_cluster.h"
+#include "tests/system/faults/command.h"
 
 namespace conclave::test {
 namespace {

@@ -16,8 +16,8 @@
 #include "conclave/base/level.h"
 #include "conclave/shards/shard_member.h"
 
-#include "tests/faults/cluster_rounds.h"
-#include "tests/faults/command.h"
+#include "tests/system/faults/cluster_rounds.h"
+#include "tests/system/faults/command.h"
 
 namespace conclave::test {
 namespace {

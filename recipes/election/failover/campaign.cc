@@ -5,10 +5,10 @@
 #include <variant>
 
 #include "conclave/base/os/stop.h"
-#include "conclave/election/candidate/candidate_core.h"
-#include "conclave/election/commands/hand_over.h"
-#include "conclave/election/commands/pause.h"
 #include "conclave/election/election.h"
+#include "conclave/election/failover/candidate/candidate_core.h"
+#include "conclave/election/failover/commands/hand_over.h"
+#include "conclave/election/failover/commands/pause.h"
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"

@@ -6,9 +6,9 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
-#include "conclave/election/rules/holders.h"
-#include "conclave/election/rules/succession.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/rules/holders.h"
+#include "conclave/election/failover/rules/succession.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"

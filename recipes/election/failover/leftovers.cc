@@ -1,4 +1,4 @@
-#include "conclave/election/leftovers.h"
+#include "conclave/election/failover/leftovers.h"
 
 #include <algorithm>
 #include <chrono>
@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 namespace {

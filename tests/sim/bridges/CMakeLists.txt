@@ -1,6 +1,6 @@
 # The bridges with their planted bugs, which the shipped program does not contain.
 file(GLOB bridge_sources CONFIGURE_DEPENDS
-  ${CMAKE_SOURCE_DIR}/bridges/mirror/*.cc ${CMAKE_SOURCE_DIR}/bridges/render/*.cc)
+  ${CMAKE_SOURCE_DIR}/tools/bridges/mirror/*.cc ${CMAKE_SOURCE_DIR}/tools/bridges/render/*.cc)
 conclave_test(bridges_sim_test
   SOURCES mirror_cases_test.cc mirror_rig.cc mirror_sim_test.cc render_sim_test.cc ${bridge_sources}
   LINKS conclave_registry recipe_process
@@ -12,7 +12,7 @@ add_test(NAME bridges_sim_long COMMAND bridges_sim_test --gtest_filter=*HoldsUnd
 set_tests_properties(bridges_sim_long PROPERTIES TIMEOUT 1200 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=3000")
 
-set(catalog ${CMAKE_SOURCE_DIR}/bridges/catalog)
+set(catalog ${CMAKE_SOURCE_DIR}/tools/bridges/catalog)
 conclave_test(agent_sim_test
   SOURCES agent_sim_test.cc ${catalog}/query.cc ${catalog}/agent/agent.cc ${catalog}/agent/definitions.cc
           ${catalog}/agent/routes.cc

@@ -9,8 +9,8 @@
 #include "conclave/catalog/agent/planted_bugs.h"
 #include "conclave/catalog/agent/routes.h"
 
-#include "tests/recipes_sim/model_disk.h"
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/recipes/model_disk.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 namespace {

@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/bridges_sim/mirror_rig.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/bridges/mirror_rig.h"
+#include "tests/sim/recipes/store_faults.h"
 #include "tests/support/fresh_directory.h"
 
 namespace conclave::sim {

@@ -1,4 +1,4 @@
-#include "tests/bridges_sim/mirror_rig.h"
+#include "tests/sim/bridges/mirror_rig.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -10,7 +10,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/mirror/target.h"
 
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "conclave/mirror/copier.h"
 
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 namespace conclave::sim {
 

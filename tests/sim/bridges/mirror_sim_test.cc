@@ -9,9 +9,9 @@
 
 #include "conclave/mirror/planted_bugs.h"
 
-#include "tests/bridges_sim/mirror_rig.h"
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/bridges/mirror_rig.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 #include "tests/support/fresh_directory.h"
 
 namespace conclave::sim {

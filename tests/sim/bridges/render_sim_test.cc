@@ -18,9 +18,9 @@
 #include "conclave/render/planted_bugs.h"
 #include "conclave/render/renderer.h"
 
-#include "tests/recipes_sim/recipe_process.h"
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 namespace {

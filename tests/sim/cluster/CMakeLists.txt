@@ -6,7 +6,7 @@ conclave_batch(sources conclave_sim
   member/node_drain.cc member/node_snapshots.cc member/node_start.cc operator.cc plan.cc clients/registry_clients.cc run.cc
   clients/semaphore_clients.cc clients/shard_clients.cc space_keeper.cc clients/turn_call_client.cc turn_checker.cc
   clients/user_process.cc clients/watch_clients.cc member/node_slices.cc
-  ../support/registry_lines.cc ../support/semaphore_checker.cc ../support/simulated/sim_world.cc)
+  ../../support/registry_lines.cc ../../support/semaphore_checker.cc ../../support/simulated/sim_world.cc)
 add_library(conclave_sim STATIC ${sources})
 target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(conclave_sim PRIVATE conclave_warnings

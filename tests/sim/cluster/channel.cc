@@ -1,4 +1,4 @@
-#include "tests/sim/channel.h"
+#include "tests/sim/cluster/channel.h"
 
 #include <algorithm>
 #include <map>

@@ -8,7 +8,7 @@
 
 #include "conclave/client/core/channel.h"
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 #include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {

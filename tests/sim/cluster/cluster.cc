@@ -1,4 +1,4 @@
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "tests/sim/ledger.h"
-#include "tests/sim/member/node.h"
-#include "tests/sim/network.h"
-#include "tests/sim/plan.h"
-#include "tests/sim/trace.h"
+#include "tests/sim/cluster/ledger.h"
+#include "tests/sim/cluster/member/node.h"
+#include "tests/sim/cluster/network.h"
+#include "tests/sim/cluster/plan.h"
+#include "tests/sim/cluster/trace.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/sim/drains.h"
+#include "tests/sim/cluster/drains.h"
 
 #include <algorithm>
 

@@ -2,8 +2,8 @@
 
 #include <cstdint>
 
-#include "tests/sim/cluster.h"
-#include "tests/sim/operator.h"
+#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/operator.h"
 
 namespace conclave::sim {
 

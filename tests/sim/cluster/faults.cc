@@ -1,4 +1,4 @@
-#include "tests/sim/faults.h"
+#include "tests/sim/cluster/faults.h"
 
 #include <algorithm>
 

@@ -3,11 +3,11 @@
 #include <functional>
 #include <vector>
 
-#include "tests/sim/clients/lease_clients.h"
-#include "tests/sim/cluster.h"
-#include "tests/sim/drains.h"
-#include "tests/sim/forgotten_vote.h"
-#include "tests/sim/operator.h"
+#include "tests/sim/cluster/clients/lease_clients.h"
+#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/drains.h"
+#include "tests/sim/cluster/forgotten_vote.h"
+#include "tests/sim/cluster/operator.h"
 
 namespace conclave::sim {
 

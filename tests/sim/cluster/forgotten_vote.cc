@@ -1,4 +1,4 @@
-#include "tests/sim/forgotten_vote.h"
+#include "tests/sim/cluster/forgotten_vote.h"
 
 #include <utility>
 

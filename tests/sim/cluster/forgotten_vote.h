@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

@@ -12,12 +12,12 @@
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/turn.h"
 
-#include "tests/sim/channel.h"
-#include "tests/sim/clients/kv_clients.h"
-#include "tests/sim/clients/watch_clients.h"
-#include "tests/sim/drains.h"
-#include "tests/sim/forgotten_vote.h"
-#include "tests/sim/stage.h"
+#include "tests/sim/cluster/channel.h"
+#include "tests/sim/cluster/clients/kv_clients.h"
+#include "tests/sim/cluster/clients/watch_clients.h"
+#include "tests/sim/cluster/drains.h"
+#include "tests/sim/cluster/forgotten_vote.h"
+#include "tests/sim/cluster/stage.h"
 
 namespace conclave::sim {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/sim/lease_deadlines.h"
+#include "tests/sim/cluster/lease_deadlines.h"
 
 #include <algorithm>
 

@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

@@ -11,7 +11,7 @@
 
 #include "conclave/replica/replica.h"
 
-#include "tests/sim/trace.h"
+#include "tests/sim/cluster/trace.h"
 #include "tests/support/simulated/memory_storage.h"
 
 namespace conclave::sim {

@@ -17,7 +17,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "tests/sim/run.h"
+#include "tests/sim/cluster/run.h"
 
 namespace {
 

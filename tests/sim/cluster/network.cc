@@ -1,4 +1,4 @@
-#include "tests/sim/network.h"
+#include "tests/sim/cluster/network.h"
 
 #include <algorithm>
 

@@ -10,7 +10,7 @@
 
 #include "conclave/raft/types.h"
 
-#include "tests/sim/trace.h"
+#include "tests/sim/cluster/trace.h"
 #include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {

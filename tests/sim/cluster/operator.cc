@@ -1,4 +1,4 @@
-#include "tests/sim/operator.h"
+#include "tests/sim/cluster/operator.h"
 
 #include <algorithm>
 #include <utility>

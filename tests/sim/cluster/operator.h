@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

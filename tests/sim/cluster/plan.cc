@@ -1,4 +1,4 @@
-#include "tests/sim/plan.h"
+#include "tests/sim/cluster/plan.h"
 
 #include "conclave/base/check.h"
 

@@ -6,7 +6,7 @@
 
 #include "conclave/base/level.h"
 
-#include "tests/sim/network.h"
+#include "tests/sim/cluster/network.h"
 #include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {

@@ -1,24 +1,24 @@
-#include "tests/sim/run.h"
+#include "tests/sim/cluster/run.h"
 
 #include <algorithm>
 #include <memory>
 
-#include "tests/sim/clients/batch_client.h"
-#include "tests/sim/clients/election_clients.h"
-#include "tests/sim/clients/guest_client.h"
-#include "tests/sim/clients/kv_clients.h"
-#include "tests/sim/clients/lease_clients.h"
-#include "tests/sim/clients/lock_clients.h"
-#include "tests/sim/clients/registry_clients.h"
-#include "tests/sim/clients/semaphore_clients.h"
-#include "tests/sim/clients/shard_clients.h"
-#include "tests/sim/clients/turn_call_client.h"
-#include "tests/sim/clients/watch_clients.h"
-#include "tests/sim/cluster.h"
-#include "tests/sim/drains.h"
-#include "tests/sim/faults.h"
-#include "tests/sim/operator.h"
-#include "tests/sim/space_keeper.h"
+#include "tests/sim/cluster/clients/batch_client.h"
+#include "tests/sim/cluster/clients/election_clients.h"
+#include "tests/sim/cluster/clients/guest_client.h"
+#include "tests/sim/cluster/clients/kv_clients.h"
+#include "tests/sim/cluster/clients/lease_clients.h"
+#include "tests/sim/cluster/clients/lock_clients.h"
+#include "tests/sim/cluster/clients/registry_clients.h"
+#include "tests/sim/cluster/clients/semaphore_clients.h"
+#include "tests/sim/cluster/clients/shard_clients.h"
+#include "tests/sim/cluster/clients/turn_call_client.h"
+#include "tests/sim/cluster/clients/watch_clients.h"
+#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/drains.h"
+#include "tests/sim/cluster/faults.h"
+#include "tests/sim/cluster/operator.h"
+#include "tests/sim/cluster/space_keeper.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/sim/space_keeper.h"
+#include "tests/sim/cluster/space_keeper.h"
 
 #include <algorithm>
 #include <utility>

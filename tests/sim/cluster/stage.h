@@ -4,8 +4,8 @@
 #include <functional>
 #include <string>
 
-#include "tests/sim/clients/lease_clients.h"
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/clients/lease_clients.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

@@ -11,7 +11,7 @@
 
 #include "conclave/replica/locks/turn_requests.h"
 
-#include "tests/sim/stage.h"
+#include "tests/sim/cluster/stage.h"
 
 namespace conclave::sim {
 namespace {

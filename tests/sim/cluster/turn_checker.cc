@@ -1,4 +1,4 @@
-#include "tests/sim/turn_checker.h"
+#include "tests/sim/cluster/turn_checker.h"
 
 #include <algorithm>
 

@@ -10,7 +10,7 @@
 
 #include "conclave/session/turn/turn.h"
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

@@ -1,7 +1,7 @@
 // A cluster whose members are upgraded one by one, and members that lose parts of their data.
 #include <gtest/gtest.h>
 
-#include "tests/sim/stage.h"
+#include "tests/sim/cluster/stage.h"
 
 namespace conclave::sim {
 namespace {

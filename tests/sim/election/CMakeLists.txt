@@ -1,6 +1,6 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
-file(GLOB machines CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/*/*.cc
-  ${CMAKE_SOURCE_DIR}/recipes/election/leftovers.cc)
+file(GLOB machines CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/failover/*/*.cc
+  ${CMAKE_SOURCE_DIR}/recipes/election/failover/leftovers.cc)
 list(FILTER machines EXCLUDE REGEX "/host/[^/]*$")
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
@@ -8,9 +8,9 @@ conclave_test(election_sim_test
           failover_copies_test.cc failover_drain_test.cc failover_waiting_test.cc synchronous_replication.cc
           failsafe_sim_test.cc failsafe_site.cc
           model_guardian.cc ${machines}
-          ${CMAKE_SOURCE_DIR}/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/runner/hooks/hook_machine.cc
-          ${CMAKE_SOURCE_DIR}/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/runner/hooks/candidacy.cc
-          ${CMAKE_SOURCE_DIR}/runner/hooks/service_health.cc
+          ${CMAKE_SOURCE_DIR}/tools/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/tools/runner/hooks/hook_machine.cc
+          ${CMAKE_SOURCE_DIR}/tools/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/tools/runner/hooks/candidacy.cc
+          ${CMAKE_SOURCE_DIR}/tools/runner/hooks/service_health.cc
   LINKS recipe_process OpenSSL::Crypto
   LABELS sim core
   TIMEOUT 450)

@@ -1,4 +1,4 @@
-#include "tests/election_sim/candidate_process.h"
+#include "tests/sim/election/candidate_process.h"
 
 #include <csignal>
 #include <utility>

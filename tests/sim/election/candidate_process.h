@@ -5,12 +5,12 @@
 #include <optional>
 #include <string>
 
-#include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/failover/candidate/candidate_core.h"
 #include "conclave/runner/hooks/candidacy.h"
 
-#include "tests/election_sim/election_checker.h"
-#include "tests/election_sim/model_guardian.h"
-#include "tests/recipes_sim/recipe_process.h"
+#include "tests/sim/election/election_checker.h"
+#include "tests/sim/election/model_guardian.h"
+#include "tests/sim/recipes/recipe_process.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/election_sim/election_checker.h"
+#include "tests/sim/election/election_checker.h"
 
 #include <algorithm>
 #include <iostream>

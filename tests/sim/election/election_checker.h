@@ -9,10 +9,10 @@
 #include <string_view>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_machine.h"
 #include "conclave/election/election.h"
+#include "conclave/election/failover/candidate/candidate_machine.h"
 
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 namespace conclave::sim {
 

@@ -5,14 +5,14 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
-#include "conclave/election/commands/hand_over.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/commands/hand_over.h"
+#include "conclave/election/failover/planted_bugs.h"
 #include "conclave/machine/operation.h"
 #include "conclave/runner/planted_bugs.h"
 
-#include "tests/election_sim/candidate_process.h"
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/election/candidate_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/election_sim/failover_checker.h"
+#include "tests/sim/election/failover_checker.h"
 
 #include <algorithm>
 #include <utility>

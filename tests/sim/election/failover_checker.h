@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "tests/election_sim/replica.h"
+#include "tests/sim/election/replica.h"
 
 namespace conclave::sim {
 

@@ -5,10 +5,10 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
-#include "tests/election_sim/failover_simulation.h"
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/election/failover_simulation.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 namespace {

@@ -5,11 +5,11 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/planted_bugs.h"
-#include "conclave/election/rules/drain.h"
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/drain.h"
 
-#include "tests/election_sim/failover_simulation.h"
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/election/failover_simulation.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 namespace {

@@ -10,14 +10,14 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/commands/hand_over.h"
-#include "conclave/election/commands/pause.h"
+#include "conclave/election/failover/commands/hand_over.h"
+#include "conclave/election/failover/commands/pause.h"
 #include "conclave/machine/operation.h"
 
-#include "tests/election_sim/failover_checker.h"
-#include "tests/election_sim/synchronous_replication.h"
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/election/failover_checker.h"
+#include "tests/sim/election/synchronous_replication.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/election_sim/failsafe_site.h"
+#include "tests/sim/election/failsafe_site.h"
 
 #include <algorithm>
 #include <cstdlib>
@@ -6,7 +6,7 @@
 
 #include "conclave/session/requeue_delay.h"
 
-#include "tests/election_sim/election_checker.h"
+#include "tests/sim/election/election_checker.h"
 
 namespace conclave::sim {
 

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/failover/candidate/candidate_core.h"
 #include "conclave/machine/operation.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/hook_machine.h"
 
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 namespace conclave::sim {
 

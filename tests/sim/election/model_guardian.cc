@@ -1,4 +1,4 @@
-#include "tests/election_sim/model_guardian.h"
+#include "tests/sim/election/model_guardian.h"
 
 #include <algorithm>
 #include <utility>

@@ -7,7 +7,7 @@
 
 #include "conclave/runner/hooks/hook_machine.h"
 
-#include "tests/election_sim/election_checker.h"
+#include "tests/sim/election/election_checker.h"
 
 namespace conclave::sim {
 

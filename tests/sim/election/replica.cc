@@ -1,4 +1,4 @@
-#include "tests/election_sim/replica.h"
+#include "tests/sim/election/replica.h"
 
 #include <algorithm>
 #include <utility>

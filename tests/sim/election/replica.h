@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/failover/candidate/candidate_core.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/hook_machine.h"
 
-#include "tests/election_sim/election_checker.h"
-#include "tests/recipes_sim/recipe_process.h"
+#include "tests/sim/election/election_checker.h"
+#include "tests/sim/recipes/recipe_process.h"
 
 namespace conclave::sim {
 

@@ -1,9 +1,9 @@
-#include "tests/election_sim/synchronous_replication.h"
+#include "tests/sim/election/synchronous_replication.h"
 
 #include <algorithm>
 #include <functional>
 
-#include "conclave/election/rules/holders.h"
+#include "conclave/election/failover/rules/holders.h"
 
 namespace conclave::sim {
 namespace {

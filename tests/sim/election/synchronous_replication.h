@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/election_sim/replica.h"
+#include "tests/sim/election/replica.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/mutants/bugs.h"
+#include "tests/sim/mutants/bugs.h"
 
 #include <iterator>
 

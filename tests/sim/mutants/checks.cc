@@ -1,4 +1,4 @@
-#include "tests/mutants/checks.h"
+#include "tests/sim/mutants/checks.h"
 
 #include <cstdio>
 #include <cstdlib>
@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/sim/run.h"
+#include "tests/sim/cluster/run.h"
 
 namespace conclave::mutants {
 namespace {

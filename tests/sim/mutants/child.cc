@@ -1,4 +1,4 @@
-#include "tests/mutants/child.h"
+#include "tests/sim/mutants/child.h"
 
 #include <array>
 #include <csignal>
@@ -11,7 +11,7 @@
 
 #include "conclave/base/check.h"
 
-#include "tests/mutants/checks.h"
+#include "tests/sim/mutants/checks.h"
 
 namespace conclave::mutants {
 namespace {

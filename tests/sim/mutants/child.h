@@ -6,7 +6,7 @@
 
 #include <sys/types.h>
 
-#include "tests/mutants/bugs.h"
+#include "tests/sim/mutants/bugs.h"
 
 namespace conclave::mutants {
 

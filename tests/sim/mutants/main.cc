@@ -12,8 +12,8 @@
 
 #include <poll.h>
 
-#include "tests/mutants/bugs.h"
-#include "tests/mutants/child.h"
+#include "tests/sim/mutants/bugs.h"
+#include "tests/sim/mutants/child.h"
 
 namespace {
 

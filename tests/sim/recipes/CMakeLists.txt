@@ -5,8 +5,8 @@ conclave_test_library(recipe_process
 
 conclave_test(recipes_sim_test
   SOURCES checker.cc handover_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_sim_test.cc
-          registry_checker.cc registry_process.cc registry_sim_test.cc ../support/registry_lines.cc
-          semaphore_process.cc semaphore_sim_test.cc ../support/semaphore_checker.cc
+          registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
+          semaphore_process.cc semaphore_sim_test.cc ../../support/semaphore_checker.cc
   LINKS recipe_process conclave_election
   LABELS sim core
   TIMEOUT 600)
@@ -38,7 +38,7 @@ plant_bugs(registry registry/following/directory_*.cc registry/following/missing
 plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/share.cc)
 
 # One program for both: with every switch off, these sources do what the shipped ones do.
-set(runner ${CMAKE_SOURCE_DIR}/runner)
+set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(runner_sim_test
   SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc supervised_process.cc wiped_lock_test.cc
           ${runner}/guardian/deadline.cc ${runner}/guardian/message.cc

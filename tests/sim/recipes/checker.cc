@@ -2,7 +2,7 @@
 
 #include "conclave/session/turn/turn_key.h"
 
-#include "tests/recipes_sim/lock_simulation.h"
+#include "tests/sim/recipes/lock_simulation.h"
 
 namespace conclave::sim {
 

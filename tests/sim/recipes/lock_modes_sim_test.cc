@@ -16,8 +16,8 @@
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 
-#include "tests/recipes_sim/recipe_process.h"
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 namespace {

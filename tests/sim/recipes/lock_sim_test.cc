@@ -6,8 +6,8 @@
 #include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
-#include "tests/recipes_sim/lock_simulation.h"
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/recipes/lock_simulation.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 namespace {

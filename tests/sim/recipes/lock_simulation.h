@@ -12,8 +12,8 @@
 #include "conclave/session/turn/turn.h"
 #include "conclave/store/types.h"
 
-#include "tests/recipes_sim/recipe_process.h"
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/recipes/simulation.h"
 
 namespace conclave::sim {
 

@@ -1,7 +1,7 @@
-#include "tests/recipes_sim/recipe_process.h"
+#include "tests/sim/recipes/recipe_process.h"
 
 // A simulated process crashes without closing its session, so the session and its claims still own
-// each other. A real crash would free them. The tests in tests/recipes do check for leaks.
+// each other. A real crash would free them. The tests in tests/system/recipes do check for leaks.
 extern "C" const char* __asan_default_options() {  // NOLINT(bugprone-reserved-identifier)
   return "detect_leaks=0";
 }

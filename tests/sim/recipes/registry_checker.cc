@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/registry_checker.h"
+#include "tests/sim/recipes/registry_checker.h"
 
 #include <algorithm>
 #include <cstdio>

@@ -12,7 +12,7 @@
 #include "conclave/registry/directory_view.h"
 #include "conclave/store/types.h"
 
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/registry_process.h"
+#include "tests/sim/recipes/registry_process.h"
 
 #include <utility>
 

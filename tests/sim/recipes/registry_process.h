@@ -9,8 +9,8 @@
 #include "conclave/registry/following/directory_core.h"
 #include "conclave/registry/registry_core.h"
 
-#include "tests/recipes_sim/recipe_process.h"
-#include "tests/recipes_sim/registry_checker.h"
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/recipes/registry_checker.h"
 
 namespace conclave::sim {
 

@@ -14,9 +14,9 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/planted_bugs.h"
 
-#include "tests/recipes_sim/registry_process.h"
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/recipes/registry_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 #include "tests/support/registry_lines.h"
 
 namespace conclave::sim {

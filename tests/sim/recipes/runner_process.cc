@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/runner_process.h"
+#include "tests/sim/recipes/runner_process.h"
 
 #include <algorithm>
 #include <cerrno>

@@ -13,9 +13,9 @@
 #include "conclave/runner/permit/semaphore_host.h"
 #include "conclave/semaphore/permit_machine.h"
 
-#include "tests/recipes_sim/model_disk.h"
-#include "tests/recipes_sim/simulation.h"
-#include "tests/recipes_sim/supervised_process.h"
+#include "tests/sim/recipes/model_disk.h"
+#include "tests/sim/recipes/simulation.h"
+#include "tests/sim/recipes/supervised_process.h"
 
 namespace conclave::sim {
 

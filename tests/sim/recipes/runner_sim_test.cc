@@ -2,9 +2,9 @@
 
 #include "conclave/runner/planted_bugs.h"
 
-#include "tests/recipes_sim/runner_process.h"
-#include "tests/recipes_sim/runner_simulation.h"
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/recipes/runner_process.h"
+#include "tests/sim/recipes/runner_simulation.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/runner_simulation.h"
+#include "tests/sim/recipes/runner_simulation.h"
 
 #include <algorithm>
 #include <deque>
@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "tests/recipes_sim/runner_process.h"
+#include "tests/sim/recipes/runner_process.h"
 
 namespace conclave::sim {
 namespace {

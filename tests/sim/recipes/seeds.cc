@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/seeds.h"
+#include "tests/sim/recipes/seeds.h"
 
 #include <algorithm>
 #include <cstdlib>

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 // Runs a simulation on many seeds, within a test case.
 namespace conclave::sim {

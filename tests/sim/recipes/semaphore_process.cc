@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/semaphore_process.h"
+#include "tests/sim/recipes/semaphore_process.h"
 
 #include <algorithm>
 #include <utility>

@@ -6,7 +6,7 @@
 
 #include "conclave/semaphore/permit_machine.h"
 
-#include "tests/recipes_sim/recipe_process.h"
+#include "tests/sim/recipes/recipe_process.h"
 #include "tests/support/semaphore_checker.h"
 
 namespace conclave::sim {

@@ -9,8 +9,8 @@
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/planted_bugs.h"
 
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/semaphore_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/semaphore_process.h"
 
 namespace conclave::sim {
 namespace {

@@ -9,9 +9,9 @@
 #include "conclave/shards/planted_bugs.h"
 #include "conclave/shards/shards_core.h"
 
-#include "tests/recipes_sim/recipe_process.h"
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 namespace {

@@ -1,9 +1,9 @@
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 #include <chrono>
 #include <utility>
 
-#include "tests/recipes_sim/store_faults.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/recipes_sim/supervised_process.h"
+#include "tests/sim/recipes/supervised_process.h"
 
 #include <algorithm>
 #include <memory>

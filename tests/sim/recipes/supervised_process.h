@@ -7,7 +7,7 @@
 #include "conclave/runner/run_end.h"
 #include "conclave/runner/supervisor/wait_machine.h"
 
-#include "tests/recipes_sim/recipe_process.h"
+#include "tests/sim/recipes/recipe_process.h"
 
 namespace conclave::sim {
 

@@ -12,9 +12,9 @@
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/session/turn/turn.h"
 
-#include "tests/recipes_sim/seeds.h"
-#include "tests/recipes_sim/store_faults.h"
-#include "tests/recipes_sim/supervised_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
+#include "tests/sim/recipes/supervised_process.h"
 
 namespace conclave::sim {
 namespace {

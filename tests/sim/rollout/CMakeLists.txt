@@ -1,12 +1,12 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
 set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
-set(runner ${CMAKE_SOURCE_DIR}/runner)
+set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(rollout_sim_test
   SOURCES new_instance_ids_test.cc rare_orders_test.cc rollout_checker.cc rollout_process.cc
           rollout_sim_test.cc rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
-          ${rollout}/draining/drains.cc ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
-          ${rollout}/reporting/kept_services.cc
+          ${rollout}/drains.cc ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
+          ${rollout}/kept_services.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc

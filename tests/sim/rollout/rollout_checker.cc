@@ -1,4 +1,4 @@
-#include "tests/rollout_sim/rollout_checker.h"
+#include "tests/sim/rollout/rollout_checker.h"
 
 #include <algorithm>
 #include <chrono>

@@ -11,8 +11,8 @@
 
 #include "conclave/rollout/entries.h"
 
-#include "tests/recipes_sim/simulation.h"
-#include "tests/rollout_sim/calendars.h"
+#include "tests/sim/recipes/simulation.h"
+#include "tests/sim/rollout/calendars.h"
 
 namespace conclave::sim {
 

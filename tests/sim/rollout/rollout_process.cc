@@ -1,4 +1,4 @@
-#include "tests/rollout_sim/rollout_process.h"
+#include "tests/sim/rollout/rollout_process.h"
 
 #include <csignal>
 #include <utility>
@@ -7,7 +7,7 @@
 
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/acquire_machine.h"
-#include "conclave/rollout/draining/drains.h"
+#include "conclave/rollout/drains.h"
 
 namespace conclave::sim {
 

@@ -9,9 +9,9 @@
 
 #include "conclave/runner/permit/rollout_host.h"
 
-#include "tests/recipes_sim/model_disk.h"
-#include "tests/recipes_sim/recipe_process.h"
-#include "tests/rollout_sim/rollout_checker.h"
+#include "tests/sim/recipes/model_disk.h"
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/rollout/rollout_checker.h"
 
 namespace conclave::sim {
 

@@ -7,8 +7,8 @@
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/runner/planted_bugs.h"
 
-#include "tests/recipes_sim/seeds.h"
-#include "tests/rollout_sim/rollout_simulation.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/rollout/rollout_simulation.h"
 
 namespace conclave::sim {
 namespace {

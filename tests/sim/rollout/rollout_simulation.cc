@@ -1,4 +1,4 @@
-#include "tests/rollout_sim/rollout_simulation.h"
+#include "tests/sim/rollout/rollout_simulation.h"
 
 #include <algorithm>
 #include <deque>
@@ -11,9 +11,9 @@
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
 
-#include "tests/recipes_sim/store_faults.h"
-#include "tests/rollout_sim/direct_commit.h"
-#include "tests/rollout_sim/rollout_process.h"
+#include "tests/sim/recipes/store_faults.h"
+#include "tests/sim/rollout/direct_commit.h"
+#include "tests/sim/rollout/rollout_process.h"
 
 namespace conclave::sim {
 namespace {

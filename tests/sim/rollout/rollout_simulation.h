@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "tests/recipes_sim/simulation.h"
+#include "tests/sim/recipes/simulation.h"
 
 namespace conclave::sim {
 

@@ -11,7 +11,7 @@
 
 #include "conclave/api/auth.pb.h"
 
-#include "tests/api/api_fixture.h"
+#include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
 

@@ -1,7 +1,7 @@
 // Users, roles, logging in.
 #include <string>
 
-#include "tests/api/accounts_fixture.h"
+#include "tests/system/api/accounts_fixture.h"
 
 namespace conclave::test {
 

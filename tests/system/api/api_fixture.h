@@ -8,8 +8,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/api/peer.h"
-#include "tests/api/render.h"
+#include "tests/system/api/peer.h"
+#include "tests/system/api/render.h"
 
 namespace conclave::test {
 

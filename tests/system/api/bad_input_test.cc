@@ -6,7 +6,7 @@
 
 #include "conclave/base/random.h"
 
-#include "tests/api/api_fixture.h"
+#include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
 namespace {

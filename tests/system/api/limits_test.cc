@@ -1,6 +1,6 @@
 #include <string>
 
-#include "tests/api/api_fixture.h"
+#include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
 namespace {

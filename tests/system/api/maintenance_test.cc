@@ -4,7 +4,7 @@
 
 #include "conclave/api/health.grpc.pb.h"
 
-#include "tests/api/api_fixture.h"
+#include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
 

@@ -4,8 +4,8 @@
 
 #include "conclave/api/auth.pb.h"
 
-#include "tests/api/api_fixture.h"
-#include "tests/api/render.h"
+#include "tests/system/api/api_fixture.h"
+#include "tests/system/api/render.h"
 
 namespace conclave::test {
 

@@ -1,4 +1,4 @@
-#include "tests/api/peer.h"
+#include "tests/system/api/peer.h"
 
 #include <cstdlib>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "tests/api/render.h"
+#include "tests/system/api/render.h"
 
 #include <algorithm>
 #include <array>

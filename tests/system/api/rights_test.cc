@@ -1,8 +1,8 @@
 // The rights of users.
 #include <string>
 
-#include "tests/api/accounts_fixture.h"
 #include "tests/support/rights_model.h"
+#include "tests/system/api/accounts_fixture.h"
 
 namespace conclave::test {
 

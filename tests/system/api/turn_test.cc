@@ -9,7 +9,7 @@
 #include "conclave/api/election.grpc.pb.h"
 #include "conclave/api/lock.grpc.pb.h"
 
-#include "tests/api/api_fixture.h"
+#include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
 

@@ -8,7 +8,7 @@
 
 #include <gmock/gmock.h>
 
-#include "tests/api/api_fixture.h"
+#include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
 namespace {

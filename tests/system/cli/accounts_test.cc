@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "tests/cli/command_fixture.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -12,7 +12,7 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
-#include "tests/cli/store_server.h"
+#include "tests/system/cli/store_server.h"
 
 namespace conclave::test {
 

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/cli/command_fixture.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave {
 namespace {

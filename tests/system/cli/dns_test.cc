@@ -12,7 +12,7 @@
 
 #include "conclave/base/os/unique_fd.h"
 
-#include "tests/cli/command_fixture.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave {
 namespace {

@@ -11,7 +11,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
 
-#include "tests/cli/command_fixture.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave {
 namespace {

@@ -15,8 +15,8 @@ from typing import Any
 
 from rig import BIN, PEERS, Process, Rig, get
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-SAMPLE = ROOT / "tests/fuzz/corpus/etcd_snapshot/etcd-3.7.db"
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+SAMPLE = ROOT / "tests/unit/fuzz/corpus/etcd_snapshot/etcd-3.7.db"
 CONCLAVE = BIN / "conclave"
 
 
@@ -26,7 +26,7 @@ def example_of(section: str) -> str:
 
 
 def commands_of(section: str) -> list[str]:
-    # tests/packaging/move_in.sh runs those that need the package.
+    # tests/system/packaging/move_in.sh runs those that need the package.
     return re.findall(r"^((?:conclave|etcdutl) .*?)(?: &&)?$", example_of(section), re.MULTILINE)
 
 

@@ -12,8 +12,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/cli/command_fixture.h"
 #include "tests/support/etcd_cluster.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave {
 namespace {

@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/cli/command_fixture.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave {
 namespace {

@@ -14,7 +14,7 @@
 #include <netdb.h>
 #include <sys/stat.h>
 
-#include "tests/cli/command_fixture.h"
+#include "tests/system/cli/command_fixture.h"
 
 namespace conclave {
 namespace {

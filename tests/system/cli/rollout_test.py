@@ -14,7 +14,7 @@ from unittest import mock
 from rig import BIN, PEERS, Process, Rig
 
 CONCLAVE = BIN / "conclave"
-UNITS = pathlib.Path(__file__).resolve().parents[2] / "packaging/systemd"
+UNITS = pathlib.Path(__file__).resolve().parents[3] / "packaging/systemd"
 NOTE = 'echo "$CONCLAVE_ROLLOUT_HOST $CONCLAVE_ROLLOUT_VERSION" >> ran'
 NOTE_CHECKPOINT = f'echo "[$({CONCLAVE} checkpoint get)]" >> ran'
 BLOCK = f"{NOTE}; until [ -e go ]; do sleep 0.1; done"

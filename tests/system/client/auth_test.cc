@@ -1,7 +1,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "tests/client_etcd/etcd_fixture.h"
+#include "tests/system/client/etcd_fixture.h"
 
 namespace conclave {
 namespace {

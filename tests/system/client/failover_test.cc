@@ -6,7 +6,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/raw.h"
 
-#include "tests/client_etcd/etcd_fixture.h"
+#include "tests/system/client/etcd_fixture.h"
 
 namespace conclave {
 namespace {

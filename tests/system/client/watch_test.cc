@@ -1,6 +1,6 @@
 #include <thread>
 
-#include "tests/client_etcd/etcd_fixture.h"
+#include "tests/system/client/etcd_fixture.h"
 
 namespace conclave {
 namespace {

@@ -5,7 +5,7 @@ import time
 
 from console_rig import BrowserRig, fields
 
-PICTURE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "console.png"
+PICTURE = pathlib.Path(__file__).resolve().parents[3] / "docs" / "console.png"
 LEASE = 0x694D7A1B2C3D4E5F
 
 

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import test from "node:test";
 
 globalThis.location = { hash: "" };
-const { h, visible } = await import("../../console/page/dom.js");
-const { link, routeOf } = await import("../../console/page/state.js");
-const { bytes, duration, moment, shellWord } = await import("../../console/page/text.js");
+const { h, visible } = await import("../../../tools/console/page/dom.js");
+const { link, routeOf } = await import("../../../tools/console/page/state.js");
+const { bytes, duration, moment, shellWord } = await import("../../../tools/console/page/text.js");
 
 test("any name survives the address", () => {
   for (const name of ["a/b", "+svc/x y", "?&=#%", "\u{10feff}\n", "größe"]) {

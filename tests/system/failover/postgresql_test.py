@@ -239,7 +239,7 @@ class VirtualAddress(Cluster):
 
     def flags(self) -> list[object]:
         """Those of the manual's example."""
-        page = (HOOKS.parents[1] / "docs/postgresql.md").read_text()
+        page = (HOOKS.parent / "docs/postgresql.md").read_text()
         example = page.partition("VIRTUAL_IP=10.0.0.100 ")[2].partition("```")[0]
         words = shlex.split(example.replace("\\\n", "").replace("$hooks", str(HOOKS)))
         return [*words[words.index("--max-lag"):]]

@@ -460,7 +460,7 @@ class Settings(RedisRig):
         self.assertEqual(self.hook("on-demote", next(iter(self.servers)), REDIS_CLI_ARGS="--tls --cacert /missing"), 1)
 
     def test_the_user_of_the_manual(self) -> None:
-        page = (HOOKS.parents[2] / "docs/redis.md").read_text().replace(" \\\n", " ")
+        page = (HOOKS.parents[1] / "docs/redis.md").read_text().replace(" \\\n", " ")
         [rights] = (line for line in page.splitlines() if line.startswith("user failover "))
         self.variables["REDISCLI_AUTH"] = "choose-a-password"
         self.variables["REDIS_CLI_ARGS"] = "--user failover"

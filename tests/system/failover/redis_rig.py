@@ -8,7 +8,7 @@ import subprocess
 
 from rig import PEERS, Process, Rig
 
-HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks/redis"
+HOOKS = pathlib.Path(__file__).resolve().parents[3] / "hooks/redis"
 AS_IN_THE_MANUAL = "replicaof 127.0.0.1 0"
 
 

@@ -14,7 +14,7 @@ from unittest import mock
 from network import Host
 from rig import Rig
 
-HOOKS = pathlib.Path(__file__).resolve().parents[2] / "packaging/hooks"
+HOOKS = pathlib.Path(__file__).resolve().parents[3] / "hooks"
 PROGRAMS = pathlib.Path(os.environ.get("CONCLAVE_POSTGRESQL_BIN", "/usr/lib/postgresql/15/bin")).resolve()
 # PostgreSQL refuses to run as root.
 OWNER = pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())

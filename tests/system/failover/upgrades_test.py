@@ -15,7 +15,7 @@ RELEASE_0_3 = "84baceed"
 
 
 def earlier_hooks(rig: Rig) -> pathlib.Path:
-    files = subprocess.run(["git", "archive", f"{RELEASE_0_3}:packaging/hooks"], cwd=HOOKS.parents[1], stdout=subprocess.PIPE, stderr=rig.log)
+    files = subprocess.run(["git", "archive", f"{RELEASE_0_3}:packaging/hooks"], cwd=HOOKS.parent, stdout=subprocess.PIPE, stderr=rig.log)
     if files.returncode:
         rig.skipTest("this checkout has no history")
     (rig.folder / "hooks").mkdir()

@@ -8,7 +8,7 @@ conclave_test(power_cut_test
 # Faults of a cluster of real processes. Each program runs twice: shortly, and as long as a night has
 # time for.
 conclave_test_library(conclave_faults_support
-  SOURCES load.cc ../support/namespace_network.cc ../support/peer_network.cc
+  SOURCES load.cc ../../support/namespace_network.cc ../../support/peer_network.cc
   LINKS conclave_client conclave_test_linearizability)
 
 function(conclave_faults name)

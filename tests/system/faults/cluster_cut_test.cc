@@ -15,9 +15,9 @@
 #include "conclave/api/rpc.grpc.pb.h"
 #include "conclave/base/random.h"
 
-#include "tests/faults/asker.h"
-#include "tests/faults/cluster_rounds.h"
 #include "tests/support/peer_network.h"
+#include "tests/system/faults/asker.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

@@ -19,8 +19,8 @@
 
 #include "conclave/base/random.h"
 
-#include "tests/faults/cluster_rounds.h"
-#include "tests/faults/command.h"
+#include "tests/system/faults/cluster_rounds.h"
+#include "tests/system/faults/command.h"
 
 namespace conclave::test {
 namespace {

@@ -11,7 +11,7 @@
 #include "conclave/lmdb/store.h"
 #include "conclave/replica/membership/cluster_start.h"
 
-#include "tests/faults/cluster_rounds.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

@@ -16,9 +16,9 @@
 #include "conclave/api/stall.h"
 #include "conclave/base/random.h"
 
-#include "tests/faults/cluster_rounds.h"
-#include "tests/faults/command.h"
 #include "tests/support/http_connection.h"
+#include "tests/system/faults/cluster_rounds.h"
+#include "tests/system/faults/command.h"
 
 namespace conclave::test {
 namespace {

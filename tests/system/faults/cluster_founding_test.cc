@@ -10,7 +10,7 @@
 
 #include "conclave/api/server_name.h"
 
-#include "tests/faults/cluster_rounds.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

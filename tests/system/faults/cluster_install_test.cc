@@ -12,7 +12,7 @@
 
 #include "conclave/base/random.h"
 
-#include "tests/faults/cluster_rounds.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "conclave/base/bytes.h"
 
-#include "tests/faults/cluster_rounds.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

@@ -13,7 +13,7 @@
 #include "conclave/api/lock.grpc.pb.h"
 #include "conclave/base/bytes.h"
 
-#include "tests/faults/cluster_rounds.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

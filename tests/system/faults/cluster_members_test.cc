@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/faults/cluster_rounds.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

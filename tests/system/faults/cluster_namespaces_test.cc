@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/faults/asker.h"
-#include "tests/faults/cluster_rounds.h"
 #include "tests/support/namespace_network.h"
+#include "tests/system/faults/asker.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

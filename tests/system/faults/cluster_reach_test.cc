@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/faults/cluster_rounds.h"
 #include "tests/support/peer_network.h"
+#include "tests/system/faults/cluster_rounds.h"
 
 namespace conclave::test {
 namespace {

@@ -12,8 +12,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/faults/cluster_rounds.h"
-#include "tests/faults/command.h"
+#include "tests/system/faults/cluster_rounds.h"
+#include "tests/system/faults/command.h"
 
 namespace conclave::test {
 namespace {

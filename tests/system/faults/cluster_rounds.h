@@ -13,8 +13,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/faults/load.h"
 #include "tests/support/conclave_cluster.h"
+#include "tests/system/faults/load.h"
 
 namespace conclave::test {
 

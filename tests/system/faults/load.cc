@@ -1,4 +1,4 @@
-#include "tests/faults/load.h"
+#include "tests/system/faults/load.h"
 
 #include <algorithm>
 #include <atomic>

@@ -18,7 +18,7 @@ JAR, GO, LIBRARIES = PEERS / "consul-spring.jar", PEERS / "consul-go", PEERS / "
 class Clients(EnvoyRig):
     def start_spring(self, port: int) -> Process:
         [properties] = re.findall(r"<!-- file: application.properties -->\n```\w+\n(.*?)```",
-                                  (HERE / "../../docs/agent.md").read_text(), re.S)
+                                  (HERE / "../../../docs/agent.md").read_text(), re.S)
         (self.folder / "application.properties").write_text(properties)
         process = self.start(shutil.which("java") or "java", "-XX:TieredStopAtLevel=1", "-jar", JAR,
                              "--spring.application.name=web", "--server.address=127.0.0.1", f"--server.port={port}",

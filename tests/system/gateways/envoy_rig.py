@@ -6,7 +6,7 @@ from rig import PEERS, Process
 
 
 def manual_file(name: str) -> str:
-    [text] = re.findall(rf"<!-- file: {name} -->\n```yaml\n(.*?)```", (HERE / "../../docs/xds.md").read_text(), re.S)
+    [text] = re.findall(rf"<!-- file: {name} -->\n```yaml\n(.*?)```", (HERE / "../../../docs/xds.md").read_text(), re.S)
     return str(text)
 
 

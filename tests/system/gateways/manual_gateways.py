@@ -39,13 +39,13 @@ class ManualGateways(Rig):
 
     def configure(self, name: str, page: str = "gateways.md", folder: str = ".", before: str = "") -> int:
         """Writes the manual's file with this test's ports, and returns that of the gateway."""
-        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../docs" / page).read_text(), re.S)
+        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs" / page).read_text(), re.S)
         port = self.port()
         (self.folder / folder / name).write_text(before + self.localized(text, port))
         return port
 
     def command(self, verb: str, page: str) -> tuple[str, ...]:
-        text = (HERE / "../../docs" / page).read_text().replace("\\\n", "")
+        text = (HERE / "../../../docs" / page).read_text().replace("\\\n", "")
         [line] = re.findall(rf"^\$ conclave ({verb} .*) &$", text, re.M)
         return tuple(shlex.split(self.localized(line)))
 

@@ -15,7 +15,7 @@ rm -rf "$root"
 mkdir -p "$root/tmp"
 tar -C "$root" --strip-components=1 -xzf "$tarball"
 diff -r docs "$root/docs"
-diff -r packaging/hooks "$root/hooks"
+diff -r hooks "$root/hooks"
 test -x "$root/hooks/postgresql/on-leader"
 for program in conclaved conclave; do
   newest=$(objdump -T "$root/$program" | grep -o 'GLIBC_[0-9.]*' | sort -V | tail -n 1)

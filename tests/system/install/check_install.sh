@@ -8,11 +8,11 @@ set -euo pipefail
 build=$1
 source=$2
 ways=("${@:3}")
-work=$build/tests/install/work-${ways[0]}
+work=$build/tests/system/install/work-${ways[0]}
 rm -rf "$work"
 mkdir -p "$work"
-cp -r "$source/tests/install/locker" "$source/tests/install/embedder" "$work"
-"$source/tests/install/manual_example.sh" > "$work/locker/manual_example.h"
+cp -r "$source/tests/system/install/locker" "$source/tests/system/install/embedder" "$work"
+"$source/tests/system/install/manual_example.sh" > "$work/locker/manual_example.h"
 cmake --install "$build" --prefix "$work/prefix" > "$work/install.log"
 
 # If there is a ccache, each way reuses what the one before has compiled.

@@ -8,7 +8,7 @@ import time
 
 from rig import BIN, PEERS, Process, Rig
 
-PAGE = (pathlib.Path(__file__).resolve().parents[2] / "docs/other-languages.md").read_text()
+PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/other-languages.md").read_text()
 TTL_S = 10
 
 

@@ -37,7 +37,7 @@ class Sandbox:
             "PATH": os.pathsep.join([str(self.bin), found_in, os.environ["PATH"]]),
             "HOME": str(root / "home"),
             "LANG": "C.UTF-8",
-            "PYTHONPATH": str(STAND_INS.parents[2] / "python"),
+            "PYTHONPATH": str(STAND_INS.parents[3] / "python"),
             "PYTHONDONTWRITEBYTECODE": "1",
             "CONCLAVE_ENDPOINTS": self.localized("127.0.0.1:2379"),
             "CONCLAVE_LISTEN_CLIENT_URLS": self.localized("http://127.0.0.1:2379"),

@@ -1,5 +1,5 @@
 # Each alert fires for the sick instance, and none for the healthy one.
-rule_files: [../../packaging/monitoring/alerts.yml]
+rule_files: [../../../packaging/monitoring/alerts.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

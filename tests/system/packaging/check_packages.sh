@@ -4,7 +4,7 @@
 set -euo pipefail
 build=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
-work=$build/tests/packaging/work
+work=$build/tests/system/packaging/work
 if [ "$(id -u)" -ne 0 ] || ! hash debootstrap systemd-nspawn dh; then
   echo "skipped: this needs root, and the packages of scripts/setup.sh long"
   exit 77
@@ -23,9 +23,9 @@ fi
 root=$work/root
 rm -rf "$root"
 cp -a --one-file-system "$work/debian" "$root"
-"$here/../../packaging/package.sh" "$build" "$root/opt/first"
+"$here/../../../packaging/package.sh" "$build" "$root/opt/first"
 if hash lintian 2> /dev/null; then lintian --fail-on error "$root"/opt/first/*.deb; fi
-REVISION=2 "$here/../../packaging/package.sh" "$build" "$root/opt/second"
+REVISION=2 "$here/../../../packaging/package.sh" "$build" "$root/opt/second"
 cp "$here"/{in_container,move_in}.sh "$here/../install/locker/main.cc" "$root/opt"
 "$here/../install/manual_example.sh" > "$root/opt/manual_example.h"
 chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb etcd-server postgresql g++ cmake make'

@@ -7,7 +7,7 @@ import subprocess
 
 from rig import BIN, PEERS, Rig, get
 
-PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "packaging"
+PACKAGING = pathlib.Path(__file__).resolve().parents[3] / "packaging"
 
 
 class Files(Rig):

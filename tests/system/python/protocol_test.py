@@ -1,4 +1,4 @@
-"""`conclave pipe` keeps what bridges/pipe/README.md says."""
+"""`conclave pipe` keeps what tools/bridges/pipe/README.md says."""
 import base64
 import json
 import os

@@ -9,7 +9,7 @@ import uuid
 
 from rig import BIN, Process, Rig
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
+SOURCE = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(SOURCE / "python"))
 import conclave  # noqa: E402
 
@@ -27,7 +27,7 @@ class PythonRig(Rig):
         self.mark = uuid.uuid4().hex
         self.enterContext(unittest.mock.patch.dict(
             os.environ, CONCLAVE_ENDPOINTS=self.endpoints, PATH=f"{BIN}:{os.environ['PATH']}", TEST_MARK=self.mark,
-            PYTHONPATH=f"{SOURCE}/python:{SOURCE}/tests/python", PYTHONDONTWRITEBYTECODE="1"))
+            PYTHONPATH=f"{SOURCE}/python:{SOURCE}/tests/system/python", PYTHONDONTWRITEBYTECODE="1"))
         handler = logging.FileHandler(self.folder / "log")
         logging.getLogger("conclave").addHandler(handler)
         self.addCleanup(handler.close)
@@ -61,7 +61,7 @@ class PythonRig(Rig):
 
     def program(self, *words: object) -> Process:
         """Runs a function of holders.py."""
-        return self.start(PYTHON, SOURCE / "tests/python/holders.py", *words)
+        return self.start(PYTHON, SOURCE / "tests/system/python/holders.py", *words)
 
     def succeed(self, *processes: Process) -> None:
         for process in processes:

@@ -28,7 +28,7 @@ add_executable(permit_holder permit_holder.cc)
 target_link_libraries(permit_holder PRIVATE conclave_warnings conclave_client conclave_semaphore)
 set_target_properties(permit_holder PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 conclave_test(recipes_semaphore_test
-  SOURCES semaphore_test.cc ../support/semaphore_checker.cc
+  SOURCES semaphore_test.cc ../../support/semaphore_checker.cc
   LINKS conclave_client conclave_embedded conclave_semaphore conclave_test_model
   LABELS etcd)
 target_compile_definitions(recipes_semaphore_test PRIVATE

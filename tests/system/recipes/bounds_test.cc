@@ -18,7 +18,7 @@
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rollout.h"
 
-#include "tests/recipes/library_fixture.h"
+#include "tests/system/recipes/library_fixture.h"
 
 namespace conclave {
 namespace {

@@ -1,6 +1,6 @@
 // What all public calls have in common: the loop thread, the order of destruction, and timeouts.
 
-#include "tests/recipes/handles.h"
+#include "tests/system/recipes/handles.h"
 
 #include <algorithm>
 #include <atomic>

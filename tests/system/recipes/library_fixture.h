@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/recipes/handles.h"
+#include "tests/system/recipes/handles.h"
 
 namespace conclave::test {
 

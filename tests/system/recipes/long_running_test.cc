@@ -11,8 +11,8 @@
 #include "conclave/session/asio.h"
 
 #include "manual_service.h"  // the example of docs/library.md; see CMakeLists.txt
-#include "tests/recipes/library_fixture.h"
 #include "tests/support/signal_masks.h"
+#include "tests/system/recipes/library_fixture.h"
 
 namespace conclave {
 namespace {

@@ -14,8 +14,8 @@
 #include "conclave/registry/balancer.h"
 #include "conclave/registry/directory.h"
 
-#include "tests/recipes/shared_store.h"
 #include "tests/support/process.h"
+#include "tests/system/recipes/shared_store.h"
 
 namespace conclave {
 namespace {

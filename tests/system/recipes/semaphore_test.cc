@@ -19,10 +19,10 @@
 #include "conclave/client/client.h"
 #include "conclave/semaphore/entries.h"
 
-#include "tests/recipes/shared_store.h"
 #include "tests/support/forgetful_store.h"
 #include "tests/support/process.h"
 #include "tests/support/semaphore_checker.h"
+#include "tests/system/recipes/shared_store.h"
 
 namespace conclave {
 namespace {

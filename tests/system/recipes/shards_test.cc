@@ -11,8 +11,8 @@
 #include "conclave/client/client.h"
 #include "conclave/shards/shard_member.h"
 
-#include "tests/recipes/shared_store.h"
 #include "tests/support/process.h"
+#include "tests/system/recipes/shared_store.h"
 
 namespace conclave {
 namespace {

@@ -9,8 +9,8 @@
 #include "conclave/api/server_name.h"
 #include "conclave/client/raw.h"
 
-#include "tests/server/conclaved_fixture.h"
 #include "tests/support/issued_certificate.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "conclave/base/random.h"
 
-#include "tests/server/conclaved_fixture.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

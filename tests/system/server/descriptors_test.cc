@@ -7,8 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "tests/server/conclaved_fixture.h"
 #include "tests/support/http_connection.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -5,9 +5,9 @@
 #include <set>
 #include <sstream>
 
-#include "tests/server/conclaved_fixture.h"
 #include "tests/support/certificate.h"
 #include "tests/support/notify_socket.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -5,7 +5,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/raw.h"
 
-#include "tests/server/conclaved_fixture.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

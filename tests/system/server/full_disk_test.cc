@@ -8,7 +8,7 @@
 #include <sys/mount.h>
 #include <sys/resource.h>
 
-#include "tests/server/conclaved_fixture.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "conclave/base/text/utf8.h"
 
-#include "tests/server/conclaved_fixture.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

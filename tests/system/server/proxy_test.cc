@@ -1,8 +1,8 @@
 // conclaved as a proxy before a store of each kind: real processes, which are killed and restarted.
 #include <sstream>
 
-#include "tests/server/conclaved_fixture.h"
 #include "tests/support/etcd_cluster.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 
-#include "tests/server/conclaved_fixture.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <sstream>
 
-#include "tests/server/conclaved_fixture.h"
+#include "tests/system/server/conclaved_fixture.h"
 
 namespace conclave::test {
 namespace {

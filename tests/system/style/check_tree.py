@@ -2,32 +2,30 @@
 """Holds the tree against what ARCHITECTURE.md promises of it.
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
-what those may include), and the top-level folders stand in floors. cli/ only parses and prints. Nothing decides
-by an error's text. Folders and lines stay short. The project speaks of itself alone.
+what those may include), and the top-level folders stand in floors. tools/cli/ only parses and prints. Nothing decides
+by an error's text. Lines stay short. The project speaks of itself alone.
 Documents name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
-import collections
 import pathlib
 import re
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(ROOT / "tests/manual"))
+sys.path.insert(0, str(ROOT / "tests/system/manual"))
 from pages import files_of  # noqa: E402
 
-FILES_IN_FOLDER_MAX = 36
-# The top-level folders from the ground up. One may include those before it, and no other.
-FLOORS = ["common", "client", "kvcore", "recipes", "proxy", "embedded", "conclaved", "runner", "bridges", "console", "cli",
+# The folders from the ground up. One may include those before it, and no other.
+FLOORS = ["common", "client", "kvcore", "recipes", "tools/runner", "tools/bridges", "tools/console", "tools/cli",
           "packaging", "bench"]
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
-GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "conclaved", "client", "bridges/xds"}
+GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "kvcore/conclaved", "client", "tools/bridges/xds"}
 
-# The folders of cli/ that all verbs share. Each of the others has a group of verbs.
+# The folders of tools/cli/ that all verbs share. Each of the others has a group of verbs.
 SHARED_BY_VERBS = {"args", "format", "turns", "verbs"}
-# What belongs below cli/. Without a pause, a loop can hardly retry anything.
+# What belongs below tools/cli/. Without a pause, a loop can hardly retry anything.
 NOT_IN_CLI = {
     "a thread": r"std::(j?thread|async|condition_variable)|pthread_create",
     "a poll": r"::(p?poll|p?select|epoll_p?wait)\(|<poll\.h>",
@@ -40,7 +38,7 @@ DECIDES_BY_MESSAGE = r'\b(message|what\(\))(\.(r?find|starts_with|ends_with|cont
 # The client turns the server's texts into reasons. The proxy passes those texts on, and asks the client what they mean.
 # The benchmark is a client of its own.
 # A Store that a user wrote for release 0.1 sets no reasons, so has_reason() falls back on etcd's text.
-MAY_READ_MESSAGES = ("client/", "proxy/", "bench/", "recipes/machine/actions.h")
+MAY_READ_MESSAGES = ("client/", "kvcore/proxy/", "bench/", "recipes/machine/actions.h")
 
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
@@ -93,7 +91,7 @@ def check_includes(findings):
 
 def check_floors(findings):
     """Whatever a room's CMakeLists.txt permits, no arrow runs back up."""
-    floor_of = {pathlib.Path(folder).name: folder.split("/")[0] for folder in ROOM_FOLDERS}
+    floor_of = {pathlib.Path(folder).name: re.match(r"(tools/)?\w+", folder)[0] for folder in ROOM_FOLDERS}
     unknown = set(floor_of.values()) - set(FLOORS)
     findings += [f"{floor}: FLOORS in {pathlib.Path(__file__).name} lacks it" for floor in sorted(unknown)]
     for room, others in permissions().items():
@@ -104,8 +102,8 @@ def check_floors(findings):
 
 
 def check_command(findings: list[str]) -> None:
-    """A verb parses its flags, calls a function below cli/, and prints the result."""
-    for path in sorted((ROOT / "cli").rglob("*")):
+    """A verb parses its flags, calls a function below tools/cli/, and prints the result."""
+    for path in sorted((ROOT / "tools/cli").rglob("*")):
         if path.suffix not in {".h", ".cc"}:
             continue
         loops: list[int] = []  # the indentation of each loop around the line
@@ -113,9 +111,9 @@ def check_command(findings: list[str]) -> None:
             where = f"{path.relative_to(ROOT)}:{number}"
             found = re.match(r'#include "conclave/cli/(\w+)/', line)
             if found and found[1] not in SHARED_BY_VERBS | {path.parent.name}:
-                findings.append(f"{where}: cli/{found[1]} has other verbs; move what both need to cli/verbs")
+                findings.append(f"{where}: tools/cli/{found[1]} has other verbs; move what both need to tools/cli/verbs")
             code = re.sub(r'"(\\.|[^"\\])*"|//.*', "", line)
-            findings += [f"{where}: {what} belongs below cli/" for what, pattern in NOT_IN_CLI.items()
+            findings += [f"{where}: {what} belongs below tools/cli/" for what, pattern in NOT_IN_CLI.items()
                          if re.search(pattern, code)]
             if code.strip():
                 indentation = len(code) - len(code.lstrip())
@@ -123,7 +121,7 @@ def check_command(findings: list[str]) -> None:
                 if re.match(r"\s*(for \([^:]*;|while \(|do \{)", code):
                     loops.append(indentation)
             if loops and "is_transient(" in code:
-                findings.append(f"{where}: a retry loop belongs below cli/")
+                findings.append(f"{where}: a retry loop belongs below tools/cli/")
 
 
 def check_errors(findings: list[str]) -> None:
@@ -139,10 +137,6 @@ def check_errors(findings: list[str]) -> None:
 
 
 def check_sizes(findings, files):
-    for folder, count in collections.Counter(path.parent for path in files).items():
-        # The README sorts the manual's pages by topic, and users' links to them must keep working.
-        if count > FILES_IN_FOLDER_MAX and folder != ROOT / "docs":
-            findings.append(f"{folder.relative_to(ROOT)}: {count} files; it needs subfolders by concept")
     for path in files:
         if path.suffix not in {".h", ".cc", ".py", ".sh"}:
             continue

@@ -9,7 +9,7 @@ import sys
 import tempfile
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 # Fails for a file that is missing, or has the word.
 LINTER = '#!/bin/sh\nfor f; do case $f in -*) ;; *) grep -q finding "$f"; [ $? = 1 ] || exit 1;; esac; done\n'
 
@@ -73,13 +73,13 @@ class NewFiles(unittest.TestCase):
         self.assertEqual(run.returncode, 0, run.stderr)
 
     def test_the_tree_is_checked_before_git_add(self) -> None:
-        for name in ["tests/style/check_tree.py", "tests/manual/pages.py"]:
+        for name in ["tests/system/style/check_tree.py", "tests/system/manual/pages.py"]:
             self.write(name, (ROOT / name).read_text())
         self.write("CMakeLists.txt", "project(conclave VERSION 1.0.0)\nconclave_add_rooms(common/base)\n")
         self.write("CHANGELOG.md", "## 1.0.0\n")
         self.write("python/conclave/__init__.py", '__version__ = "1.0.0"\n')
         self.write("common/base/up.h", '#include <conclave/cli/a.h>\n#include "../../cli/a.h"\n' + "x" * 101)
-        found = self.call(sys.executable, "tests/style/check_tree.py").stdout
+        found = self.call(sys.executable, "tests/system/style/check_tree.py").stdout
         for finding in ["up.h:1:", "up.h:2:", "101 columns"]:
             self.assertIn(finding, found)
 

@@ -11,7 +11,7 @@
 
 #include "conclave/catalog/agent/routes.h"
 
-#include "tests/recipes_sim/model_disk.h"
+#include "tests/sim/recipes/model_disk.h"
 
 namespace conclave::catalog {
 namespace {

@@ -4,7 +4,7 @@ conclave_test(server_flags_test
   LINKS conclave_conclaved)
 
 # The program with a pretend node in the real one's place.
-add_executable(pretend_conclaved ${CMAKE_SOURCE_DIR}/conclaved/main.cc pretend_node.cc)
+add_executable(pretend_conclaved ${CMAKE_SOURCE_DIR}/kvcore/conclaved/main.cc pretend_node.cc)
 target_include_directories(pretend_conclaved PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(pretend_conclaved PRIVATE conclave_warnings conclave_conclaved)
 set_target_properties(pretend_conclaved PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -15,9 +15,9 @@
 #include <unistd.h>
 
 #include "conclave/base/os/stop.h"
-#include "conclave/election/candidate/candidate_machine.h"
-#include "conclave/election/host/running_mark.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/candidate/candidate_machine.h"
+#include "conclave/election/failover/host/running_mark.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/election/summary.h"
 #include "conclave/session/store_calls.h"
 

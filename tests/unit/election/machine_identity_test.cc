@@ -1,4 +1,4 @@
-#include "conclave/election/host/machine_identity.h"
+#include "conclave/election/failover/host/machine_identity.h"
 
 #include <string>
 #include <vector>

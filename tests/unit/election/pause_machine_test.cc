@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/commands/pause.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/commands/pause.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {

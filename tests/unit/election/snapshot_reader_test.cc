@@ -1,4 +1,4 @@
-#include "conclave/election/stored/snapshot_reader.h"
+#include "conclave/election/failover/stored/snapshot_reader.h"
 
 #include <string>
 #include <utility>

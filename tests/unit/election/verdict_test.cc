@@ -1,7 +1,7 @@
 // Who leads next, and why, as a table. Each row describes an election just after a's term has
 // ended, and gives the verdict of the candidate b.
 
-#include "conclave/election/rules/verdict.h"
+#include "conclave/election/failover/rules/verdict.h"
 
 #include <algorithm>
 #include <chrono>
@@ -12,7 +12,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 namespace {

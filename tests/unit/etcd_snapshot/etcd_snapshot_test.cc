@@ -1,6 +1,6 @@
-// The samples are snapshots that etcd 3.4 and 3.7 have saved. tests/cli/moving_test.py has
+// The samples are snapshots that etcd 3.4 and 3.7 have saved. tests/system/cli/moving_test.py has
 // etcd itself judge what is written here.
-#include "tests/fuzz/etcd_snapshot.h"
+#include "tests/unit/fuzz/etcd_snapshot.h"
 
 #include <algorithm>
 #include <map>
@@ -20,7 +20,7 @@
 #include "conclave/etcd_snapshot/records.h"
 #include "conclave/etcd_snapshot/stored.pb.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::etcd_snapshot {
 namespace {

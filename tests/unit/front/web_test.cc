@@ -1,4 +1,4 @@
-// What a port answers to clients without gRPC. tests/server/http_test.cc has the calls themselves.
+// What a port answers to clients without gRPC. tests/system/server/http_test.cc has the calls themselves.
 
 #include "tests/unit/front/front_fixture.h"
 #include "tests/unit/front/raw_client.h"

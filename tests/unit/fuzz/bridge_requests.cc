@@ -7,7 +7,7 @@
 #include "conclave/http/request_reader.h"
 #include "conclave/http/server.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -12,7 +12,7 @@
 #include "conclave/front/http/http1_session.h"
 #include "conclave/front/http/router.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -1,10 +1,10 @@
-#include "tests/fuzz/etcd_snapshot.h"
+#include "tests/unit/fuzz/etcd_snapshot.h"
 
 #include "conclave/auth/accounts.h"
 #include "conclave/etcd_snapshot/export.h"
 #include "conclave/etcd_snapshot/import.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::fuzz {
 

@@ -8,7 +8,7 @@
 
 #include "conclave/base/check.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
   static const conclave::fuzz::Parser* const parser = [] {

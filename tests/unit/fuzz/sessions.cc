@@ -7,7 +7,7 @@
 #include "conclave/front/http/http1_session.h"
 #include "conclave/front/http/http2_session.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -10,7 +10,7 @@
 #include "conclave/front/json/json_request.h"
 #include "conclave/front/json/json_values.h"
 
-#include "tests/fuzz/parsers.h"
+#include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::fuzz {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/linearizability/etcd_history_generator.h"
+#include "tests/unit/linearizability/etcd_history_generator.h"
 
 #include <functional>
 #include <map>

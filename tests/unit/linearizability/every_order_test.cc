@@ -5,8 +5,8 @@
 
 #include "conclave/base/random.h"
 
-#include "tests/linearizability/etcd_history_generator.h"
 #include "tests/support/linearizability/register_models.h"
+#include "tests/unit/linearizability/etcd_history_generator.h"
 
 // Compares the search with the definition: on small histories, tries every possible order.
 

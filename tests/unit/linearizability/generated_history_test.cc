@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/linearizability/etcd_history_generator.h"
+#include "tests/unit/linearizability/etcd_history_generator.h"
 
 namespace conclave::linearizability {
 namespace {

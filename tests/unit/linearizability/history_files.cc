@@ -1,4 +1,4 @@
-#include "tests/linearizability/history_files.h"
+#include "tests/unit/linearizability/history_files.h"
 
 #include <cstdio>
 #include <fstream>

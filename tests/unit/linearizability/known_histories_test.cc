@@ -9,7 +9,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/linearizability/history_files.h"
+#include "tests/unit/linearizability/history_files.h"
 
 namespace conclave::linearizability {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/scenarios/format.h"
+#include "tests/unit/raft_scenarios/format.h"
 
 #include <set>
 

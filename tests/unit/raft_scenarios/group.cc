@@ -1,11 +1,11 @@
-#include "tests/scenarios/group.h"
+#include "tests/unit/raft_scenarios/group.h"
 
 #include <algorithm>
 #include <regex>
 #include <stdexcept>
 
-#include "tests/scenarios/format.h"
-#include "tests/scenarios/pure_cases.h"
+#include "tests/unit/raft_scenarios/format.h"
+#include "tests/unit/raft_scenarios/pure_cases.h"
 
 namespace conclave::scenarios {
 namespace {

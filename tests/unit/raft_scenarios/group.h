@@ -9,7 +9,7 @@
 
 #include "conclave/raft/node.h"
 
-#include "tests/scenarios/scenario.h"
+#include "tests/unit/raft_scenarios/scenario.h"
 
 namespace conclave::scenarios {
 

@@ -1,4 +1,4 @@
-#include "tests/scenarios/pure_cases.h"
+#include "tests/unit/raft_scenarios/pure_cases.h"
 
 #include <algorithm>
 #include <sstream>

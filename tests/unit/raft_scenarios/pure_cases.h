@@ -6,7 +6,7 @@
 
 #include "conclave/raft/config.h"
 
-#include "tests/scenarios/scenario.h"
+#include "tests/unit/raft_scenarios/scenario.h"
 
 namespace conclave::scenarios {
 

@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/scenarios/group.h"
-#include "tests/scenarios/pure_cases.h"
-#include "tests/scenarios/scenario.h"
+#include "tests/unit/raft_scenarios/group.h"
+#include "tests/unit/raft_scenarios/pure_cases.h"
+#include "tests/unit/raft_scenarios/scenario.h"
 
 namespace conclave::scenarios {
 namespace {

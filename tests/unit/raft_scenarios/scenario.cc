@@ -1,4 +1,4 @@
-#include "tests/scenarios/scenario.h"
+#include "tests/unit/raft_scenarios/scenario.h"
 
 #include <fstream>
 #include <sstream>

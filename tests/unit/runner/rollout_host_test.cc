@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
-#include "tests/recipes_sim/model_disk.h"
+#include "tests/sim/recipes/model_disk.h"
 
 namespace conclave::runner {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "conclave/session/turn/key_removal.h"
 
-#include "tests/rollout_sim/direct_commit.h"
+#include "tests/sim/rollout/direct_commit.h"
 #include "tests/support/simulated/model_store.h"
 
 namespace conclave::semaphore {

@@ -66,7 +66,7 @@ constexpr std::string_view kPipeDetails =
     "is a terminal, SIGINT, SIGTERM and SIGHUP are ignored, because the parent may still be "
     "working under its locks.\n"
     "\n"
-    "bridges/pipe/README.md in Conclave's source describes the protocol.";
+    "tools/bridges/pipe/README.md in Conclave's source describes the protocol.";
 
 constexpr Verb kPipeRows[] = {
     {.name = "pipe",

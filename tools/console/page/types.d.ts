@@ -1,4 +1,4 @@
-// What console/serving sends, for `tsc --checkJs`. Times are milliseconds since 1970; 0: none.
+// What tools/console/serving sends, for `tsc --checkJs`. Times are milliseconds since 1970; 0: none.
 
 interface Route { view: string; name: string; filter: string; chosen: string; limit: string }
 interface Frame {

@@ -9,7 +9,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/draining/drains.h"
+#include "conclave/rollout/drains.h"
 
 namespace conclave::console {
 namespace {

@@ -8,7 +8,7 @@
 #include "conclave/console/reading/left_drains.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
-#include "conclave/rollout/reporting/kept_services.h"
+#include "conclave/rollout/kept_services.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {

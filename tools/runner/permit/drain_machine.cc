@@ -5,7 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
-#include "conclave/election/rules/drain.h"
+#include "conclave/election/failover/rules/drain.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/runner/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"

@@ -12,7 +12,7 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
-#include "conclave/rollout/draining/drains.h"
+#include "conclave/rollout/drains.h"
 #include "conclave/rollout/entries.h"
 #include "conclave/runner/permit/drain_survey.h"
 

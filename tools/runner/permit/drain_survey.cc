@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/session/key_part.h"
 

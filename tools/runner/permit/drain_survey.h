@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/draining/drains.h"
+#include "conclave/rollout/drains.h"
 
 namespace conclave::runner {
 

@@ -1,5 +1,5 @@
-// Carries messages between the candidate's machine (recipes/election/candidate), which decides who
-// leads, and whatever serves a term: the hook guardian (runner/hooks), or else the supervisor.
+// Carries messages between the candidate's machine (recipes/election/failover/candidate), which decides who
+// leads, and whatever serves a term: the hook guardian (tools/runner/hooks), or else the supervisor.
 
 #include "conclave/runner/policies/election.h"
 
@@ -19,9 +19,9 @@
 
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
-#include "conclave/election/candidate/candidate_core.h"
-#include "conclave/election/host/running_mark.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/candidate/candidate_core.h"
+#include "conclave/election/failover/host/running_mark.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"

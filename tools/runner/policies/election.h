@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_context.h"
 #include "conclave/election/election.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
 #include "conclave/runner/health/check_options.h"
 #include "conclave/runner/hooks/guarded_hooks.h"
 #include "conclave/runner/hooks/hook_file.h"

@@ -12,10 +12,10 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/election/candidate/role.h"
-#include "conclave/election/failsafe/message.h"
-#include "conclave/election/stored/entries.h"
-#include "conclave/election/stored/snapshot_reader.h"
+#include "conclave/election/failover/candidate/role.h"
+#include "conclave/election/failover/failsafe/message.h"
+#include "conclave/election/failover/stored/entries.h"
+#include "conclave/election/failover/stored/snapshot_reader.h"
 #include "conclave/session/turn/claim_machine.h"
 #include "conclave/session/turn/turn_config.h"
 

@@ -1,8 +1,8 @@
-#include "conclave/election/candidate/candidate_core.h"
+#include "conclave/election/failover/candidate/candidate_core.h"
 
 #include <utility>
 
-#include "conclave/election/leftovers.h"
+#include "conclave/election/failover/leftovers.h"
 #include "conclave/session/turn/turn_machine.h"
 
 namespace conclave::election {

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "conclave/base/random.h"
-#include "conclave/election/candidate/candidate_machine.h"
-#include "conclave/election/failsafe/link.h"
+#include "conclave/election/failover/candidate/candidate_machine.h"
+#include "conclave/election/failover/failsafe/link.h"
 #include "conclave/machine/driver.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/claim.h"

@@ -1,4 +1,4 @@
-#include "conclave/election/candidate/candidate_machine.h"
+#include "conclave/election/failover/candidate/candidate_machine.h"
 
 #include <algorithm>
 #include <chrono>
@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 

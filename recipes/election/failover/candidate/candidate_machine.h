@@ -4,15 +4,15 @@
 #include <optional>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/candidate_memory.h"
-#include "conclave/election/candidate/candidate_pause.h"
-#include "conclave/election/candidate/candidate_place.h"
-#include "conclave/election/candidate/candidate_position.h"
-#include "conclave/election/candidate/candidate_role.h"
-#include "conclave/election/candidate/candidate_session.h"
-#include "conclave/election/failsafe/candidate_failsafe.h"
-#include "conclave/election/rules/verdict.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_memory.h"
+#include "conclave/election/failover/candidate/candidate_pause.h"
+#include "conclave/election/failover/candidate/candidate_place.h"
+#include "conclave/election/failover/candidate/candidate_position.h"
+#include "conclave/election/failover/candidate/candidate_role.h"
+#include "conclave/election/failover/candidate/candidate_session.h"
+#include "conclave/election/failover/failsafe/candidate_failsafe.h"
+#include "conclave/election/failover/rules/verdict.h"
 
 namespace conclave::election {
 

@@ -1,11 +1,11 @@
-#include "conclave/election/candidate/candidate_memory.h"
+#include "conclave/election/failover/candidate/candidate_memory.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 #include <vector>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "conclave/base/backoff.h"
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/stored/memory.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/stored/memory.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::election {

@@ -1,11 +1,11 @@
-#include "conclave/election/candidate/candidate_pause.h"
+#include "conclave/election/failover/candidate/candidate_pause.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "conclave/base/digest.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

@@ -5,12 +5,12 @@
 #include <string>
 
 #include "conclave/base/backoff.h"
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/candidate_memory.h"
-#include "conclave/election/candidate/candidate_place.h"
-#include "conclave/election/candidate/candidate_position.h"
-#include "conclave/election/candidate/candidate_role.h"
-#include "conclave/election/candidate/candidate_session.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_memory.h"
+#include "conclave/election/failover/candidate/candidate_place.h"
+#include "conclave/election/failover/candidate/candidate_position.h"
+#include "conclave/election/failover/candidate/candidate_role.h"
+#include "conclave/election/failover/candidate/candidate_session.h"
 
 namespace conclave::election {
 

@@ -1,4 +1,4 @@
-#include "conclave/election/candidate/candidate_place.h"
+#include "conclave/election/failover/candidate/candidate_place.h"
 
 #include <algorithm>
 #include <chrono>
@@ -6,9 +6,9 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/election/planted_bugs.h"
-#include "conclave/election/rules/drain.h"
-#include "conclave/election/rules/succession.h"
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/drain.h"
+#include "conclave/election/failover/rules/succession.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {

@@ -7,12 +7,12 @@
 #include <string_view>
 
 #include "conclave/base/backoff.h"
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/candidate_memory.h"
-#include "conclave/election/candidate/candidate_position.h"
-#include "conclave/election/candidate/candidate_role.h"
-#include "conclave/election/candidate/candidate_session.h"
-#include "conclave/election/rules/verdict.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_memory.h"
+#include "conclave/election/failover/candidate/candidate_position.h"
+#include "conclave/election/failover/candidate/candidate_role.h"
+#include "conclave/election/failover/candidate/candidate_session.h"
+#include "conclave/election/failover/rules/verdict.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::election {

@@ -1,13 +1,13 @@
-#include "conclave/election/candidate/candidate_position.h"
+#include "conclave/election/failover/candidate/candidate_position.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "conclave/election/planted_bugs.h"
-#include "conclave/election/rules/holders.h"
-#include "conclave/election/rules/succession.h"
-#include "conclave/election/rules/verdict.h"
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/holders.h"
+#include "conclave/election/failover/rules/succession.h"
+#include "conclave/election/failover/rules/verdict.h"
 
 namespace conclave::election {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/candidate_memory.h"
-#include "conclave/election/candidate/candidate_role.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_memory.h"
+#include "conclave/election/failover/candidate/candidate_role.h"
 
 namespace conclave::election {
 

@@ -1,9 +1,9 @@
-#include "conclave/election/candidate/candidate_role.h"
+#include "conclave/election/failover/candidate/candidate_role.h"
 
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

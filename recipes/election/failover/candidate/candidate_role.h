@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "conclave/base/backoff.h"
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/following.h"
-#include "conclave/election/rules/succession.h"
-#include "conclave/election/service/notes.h"
-#include "conclave/election/service/preparation.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/following.h"
+#include "conclave/election/failover/candidate/preparation.h"
+#include "conclave/election/failover/rules/succession.h"
+#include "conclave/election/failover/stored/notes.h"
 
 namespace conclave::election {
 

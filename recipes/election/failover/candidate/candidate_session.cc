@@ -1,8 +1,8 @@
-#include "conclave/election/candidate/candidate_session.h"
+#include "conclave/election/failover/candidate/candidate_session.h"
 
 #include <utility>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/entry_writer.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/entry_writer.h"
 
 namespace conclave::election {
 

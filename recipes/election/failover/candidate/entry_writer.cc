@@ -1,4 +1,4 @@
-#include "conclave/election/candidate/entry_writer.h"
+#include "conclave/election/failover/candidate/entry_writer.h"
 
 #include <utility>
 

@@ -7,7 +7,7 @@
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/election/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/fence.h"
 

@@ -1,4 +1,4 @@
-#include "conclave/election/candidate/following.h"
+#include "conclave/election/failover/candidate/following.h"
 
 #include <utility>
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "conclave/election/candidate/role.h"
+#include "conclave/election/failover/candidate/role.h"
 
 namespace conclave::election {
 

@@ -1,11 +1,11 @@
-#include "conclave/election/commands/hand_over.h"
+#include "conclave/election/failover/commands/hand_over.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "conclave/election/rules/drain.h"
-#include "conclave/election/rules/succession.h"
+#include "conclave/election/failover/rules/drain.h"
+#include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
 namespace {

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "conclave/election/commands/operator_machine.h"
 #include "conclave/election/election.h"
+#include "conclave/election/failover/commands/operator_machine.h"
 
 namespace conclave::election {
 

@@ -10,7 +10,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/election/stored/snapshot_reader.h"
+#include "conclave/election/failover/stored/snapshot_reader.h"
 #include "conclave/machine/operation.h"
 
 namespace conclave::election {

@@ -1,10 +1,10 @@
-#include "conclave/election/commands/pause.h"
+#include "conclave/election/failover/commands/pause.h"
 
 #include <utility>
 
-#include "conclave/election/planted_bugs.h"
-#include "conclave/election/rules/succession.h"
-#include "conclave/election/rules/verdict.h"
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/succession.h"
+#include "conclave/election/failover/rules/verdict.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {

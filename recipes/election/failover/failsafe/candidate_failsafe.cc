@@ -1,4 +1,4 @@
-#include "conclave/election/failsafe/candidate_failsafe.h"
+#include "conclave/election/failover/failsafe/candidate_failsafe.h"
 
 #include <algorithm>
 #include <chrono>

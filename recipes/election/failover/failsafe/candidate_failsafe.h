@@ -4,12 +4,12 @@
 #include <optional>
 #include <string_view>
 
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/candidate/candidate_memory.h"
-#include "conclave/election/candidate/candidate_place.h"
-#include "conclave/election/candidate/candidate_role.h"
-#include "conclave/election/failsafe/promise_keeper.h"
-#include "conclave/election/failsafe/promise_seeker.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_memory.h"
+#include "conclave/election/failover/candidate/candidate_place.h"
+#include "conclave/election/failover/candidate/candidate_role.h"
+#include "conclave/election/failover/failsafe/promise_keeper.h"
+#include "conclave/election/failover/failsafe/promise_seeker.h"
 
 namespace conclave::election {
 

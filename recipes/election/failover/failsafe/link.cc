@@ -1,4 +1,4 @@
-#include "conclave/election/failsafe/link.h"
+#include "conclave/election/failover/failsafe/link.h"
 
 #include <array>
 #include <atomic>

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "conclave/base/result.h"
-#include "conclave/election/failsafe/message.h"
+#include "conclave/election/failover/failsafe/message.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::election {

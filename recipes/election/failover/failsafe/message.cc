@@ -1,4 +1,4 @@
-#include "conclave/election/failsafe/message.h"
+#include "conclave/election/failover/failsafe/message.h"
 
 #include <array>
 
@@ -9,7 +9,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/text/base64.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

@@ -1,8 +1,8 @@
-#include "conclave/election/failsafe/promise_keeper.h"
+#include "conclave/election/failover/failsafe/promise_keeper.h"
 
 #include <algorithm>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

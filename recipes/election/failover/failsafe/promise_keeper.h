@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "conclave/base/clock.h"
-#include "conclave/election/failsafe/message.h"
-#include "conclave/election/failsafe/roster.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/failsafe/message.h"
+#include "conclave/election/failover/failsafe/roster.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 

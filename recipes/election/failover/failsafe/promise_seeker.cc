@@ -1,9 +1,9 @@
-#include "conclave/election/failsafe/promise_seeker.h"
+#include "conclave/election/failover/failsafe/promise_seeker.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/election/failsafe/roster.h"
+#include "conclave/election/failover/failsafe/roster.h"
 
 #include <algorithm>
 #include <chrono>

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/election/stored/memory.h"
+#include "conclave/election/failover/stored/memory.h"
 
 namespace conclave::election {
 

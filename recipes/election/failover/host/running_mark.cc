@@ -1,4 +1,4 @@
-#include "conclave/election/host/running_mark.h"
+#include "conclave/election/failover/host/running_mark.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "conclave/base/digest.h"
-#include "conclave/election/candidate/candidate_context.h"
-#include "conclave/election/host/machine_identity.h"
+#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/host/machine_identity.h"
 
 namespace conclave::election {
 namespace {

@@ -1,7 +1,7 @@
-#include "conclave/election/rules/drain.h"
+#include "conclave/election/failover/rules/drain.h"
 
-#include "conclave/election/planted_bugs.h"
-#include "conclave/election/rules/succession.h"
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
 namespace {

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 

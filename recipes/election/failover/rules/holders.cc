@@ -1,10 +1,10 @@
-#include "conclave/election/rules/holders.h"
+#include "conclave/election/failover/rules/holders.h"
 
 #include <algorithm>
 #include <ranges>
 
 #include "conclave/base/check.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

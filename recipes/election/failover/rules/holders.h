@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 

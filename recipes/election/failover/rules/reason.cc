@@ -1,4 +1,4 @@
-#include "conclave/election/rules/reason.h"
+#include "conclave/election/failover/rules/reason.h"
 
 #include <algorithm>
 

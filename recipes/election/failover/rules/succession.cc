@@ -1,10 +1,10 @@
-#include "conclave/election/rules/succession.h"
+#include "conclave/election/failover/rules/succession.h"
 
 #include <algorithm>
 #include <limits>
 #include <utility>
 
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {

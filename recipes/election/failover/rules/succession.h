@@ -9,7 +9,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 

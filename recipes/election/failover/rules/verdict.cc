@@ -3,16 +3,16 @@
 // chooses, and should it pass the turn to another? `Ranking` in succession.h says which of two
 // candidates is the better one.
 
-#include "conclave/election/rules/verdict.h"
+#include "conclave/election/failover/rules/verdict.h"
 
 #include <algorithm>
 #include <vector>
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
-#include "conclave/election/planted_bugs.h"
-#include "conclave/election/rules/holders.h"
-#include "conclave/election/rules/succession.h"
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/holders.h"
+#include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 
 #include "conclave/base/clock.h"
-#include "conclave/election/failsafe/promise_keeper.h"
-#include "conclave/election/rules/reason.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/failsafe/promise_keeper.h"
+#include "conclave/election/failover/rules/reason.h"
+#include "conclave/election/failover/stored/entries.h"
 
 namespace conclave::election {
 

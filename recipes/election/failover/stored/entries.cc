@@ -1,4 +1,4 @@
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 
 #include <algorithm>
 #include <map>
@@ -7,7 +7,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/turn/turn_key.h"
 

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/election/failsafe/roster.h"
-#include "conclave/election/rules/reason.h"
-#include "conclave/election/service/notes.h"
-#include "conclave/election/stored/memory.h"
+#include "conclave/election/failover/failsafe/roster.h"
+#include "conclave/election/failover/rules/reason.h"
+#include "conclave/election/failover/stored/memory.h"
+#include "conclave/election/failover/stored/notes.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/queue.h"
 #include "conclave/store/types.h"

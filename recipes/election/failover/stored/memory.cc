@@ -1,4 +1,4 @@
-#include "conclave/election/stored/memory.h"
+#include "conclave/election/failover/stored/memory.h"
 
 #include <algorithm>
 #include <limits>
@@ -7,7 +7,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
-#include "conclave/election/planted_bugs.h"
+#include "conclave/election/failover/planted_bugs.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/turn_key.h"
 

@@ -10,7 +10,7 @@
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/election/stored/entries.h"
+#include "conclave/election/failover/stored/entries.h"
 #include "conclave/machine/actions.h"
 #include "conclave/store/store.h"
 

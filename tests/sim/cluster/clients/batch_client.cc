@@ -1,4 +1,4 @@
-#include "tests/sim/clients/batch_client.h"
+#include "tests/sim/cluster/clients/batch_client.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "tests/sim/clients/election_clients.h"
+#include "tests/sim/cluster/clients/election_clients.h"
 
 #include <algorithm>
 #include <stop_token>

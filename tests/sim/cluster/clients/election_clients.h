@@ -10,8 +10,8 @@
 #include "conclave/election/observer_core.h"
 #include "conclave/session/turn/turn.h"
 
-#include "tests/sim/clients/user_process.h"
-#include "tests/sim/turn_checker.h"
+#include "tests/sim/cluster/clients/user_process.h"
+#include "tests/sim/cluster/turn_checker.h"
 
 namespace conclave::sim {
 

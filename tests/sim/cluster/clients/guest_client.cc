@@ -1,4 +1,4 @@
-#include "tests/sim/clients/guest_client.h"
+#include "tests/sim/cluster/clients/guest_client.h"
 
 #include <utility>
 

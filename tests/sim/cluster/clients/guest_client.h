@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

@@ -1,4 +1,4 @@
-#include "tests/sim/clients/kv_clients.h"
+#include "tests/sim/cluster/clients/kv_clients.h"
 
 #include <utility>
 

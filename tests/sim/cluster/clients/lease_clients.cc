@@ -1,4 +1,4 @@
-#include "tests/sim/clients/lease_clients.h"
+#include "tests/sim/cluster/clients/lease_clients.h"
 
 #include <algorithm>
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/cluster.h"
-#include "tests/sim/lease_deadlines.h"
+#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/lease_deadlines.h"
 
 namespace conclave::sim {
 

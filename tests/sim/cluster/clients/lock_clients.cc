@@ -1,4 +1,4 @@
-#include "tests/sim/clients/lock_clients.h"
+#include "tests/sim/cluster/clients/lock_clients.h"
 
 #include <utility>
 

@@ -5,8 +5,8 @@
 
 #include "conclave/session/turn/turn.h"
 
-#include "tests/sim/clients/user_process.h"
-#include "tests/sim/turn_checker.h"
+#include "tests/sim/cluster/clients/user_process.h"
+#include "tests/sim/cluster/turn_checker.h"
 
 namespace conclave::sim {
 

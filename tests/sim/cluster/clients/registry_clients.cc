@@ -1,4 +1,4 @@
-#include "tests/sim/clients/registry_clients.h"
+#include "tests/sim/cluster/clients/registry_clients.h"
 
 #include <map>
 #include <utility>

@@ -8,7 +8,7 @@
 #include "conclave/registry/following/directory_core.h"
 #include "conclave/registry/registry_core.h"
 
-#include "tests/sim/clients/user_process.h"
+#include "tests/sim/cluster/clients/user_process.h"
 
 namespace conclave::sim {
 

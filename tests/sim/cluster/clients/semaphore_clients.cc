@@ -1,4 +1,4 @@
-#include "tests/sim/clients/semaphore_clients.h"
+#include "tests/sim/cluster/clients/semaphore_clients.h"
 
 #include <utility>
 #include <vector>

@@ -6,7 +6,7 @@
 
 #include "conclave/semaphore/permit_machine.h"
 
-#include "tests/sim/clients/user_process.h"
+#include "tests/sim/cluster/clients/user_process.h"
 #include "tests/support/semaphore_checker.h"
 
 namespace conclave::sim {

@@ -1,4 +1,4 @@
-#include "tests/sim/clients/shard_clients.h"
+#include "tests/sim/cluster/clients/shard_clients.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "tests/sim/clients/turn_call_client.h"
+#include "tests/sim/cluster/clients/turn_call_client.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "tests/sim/clients/user_process.h"
+#include "tests/sim/cluster/clients/user_process.h"
 
 #include <algorithm>
 #include <utility>

@@ -7,8 +7,8 @@
 #include "conclave/client/core/core.h"
 #include "conclave/session/session_core.h"
 
-#include "tests/sim/channel.h"
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/channel.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

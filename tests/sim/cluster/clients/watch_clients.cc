@@ -1,4 +1,4 @@
-#include "tests/sim/clients/watch_clients.h"
+#include "tests/sim/cluster/clients/watch_clients.h"
 
 #include <algorithm>
 #include <utility>

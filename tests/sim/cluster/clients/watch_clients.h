@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 
 namespace conclave::sim {
 

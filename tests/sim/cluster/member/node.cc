@@ -1,8 +1,8 @@
-#include "tests/sim/member/node.h"
+#include "tests/sim/cluster/member/node.h"
 
 #include <algorithm>
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/cluster/cluster.h"
 #include "tests/support/pretend_to_hash.h"
 
 namespace conclave::sim {

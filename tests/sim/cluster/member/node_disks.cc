@@ -1,7 +1,7 @@
 // The threads of log and store, as jobs on virtual time.
 #include <algorithm>
 
-#include "tests/sim/member/node.h"
+#include "tests/sim/cluster/member/node.h"
 
 namespace conclave::sim {
 

@@ -1,6 +1,6 @@
 // The end of a process that was told to stop, as in the server's core thread.
-#include "tests/sim/cluster.h"
-#include "tests/sim/member/node.h"
+#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/member/node.h"
 
 namespace conclave::sim {
 

@@ -1,7 +1,7 @@
 // What befalls a member in the middle of an entry that takes several slices.
 #include <utility>
 
-#include "tests/sim/member/node.h"
+#include "tests/sim/cluster/member/node.h"
 
 namespace conclave::sim {
 

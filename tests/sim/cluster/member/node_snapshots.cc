@@ -1,7 +1,7 @@
 // Snapshots between members, as slow streams that can break.
 #include <utility>
 
-#include "tests/sim/member/node.h"
+#include "tests/sim/cluster/member/node.h"
 
 namespace conclave::sim {
 

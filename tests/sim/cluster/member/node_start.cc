@@ -5,7 +5,7 @@
 #include "conclave/replica/membership/start_kind.h"
 #include "conclave/wal/recovery.h"
 
-#include "tests/sim/member/node.h"
+#include "tests/sim/cluster/member/node.h"
 
 namespace conclave::sim {
 

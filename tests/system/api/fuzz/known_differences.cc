@@ -1,4 +1,4 @@
-#include "tests/api/fuzz/known_differences.h"
+#include "tests/system/api/fuzz/known_differences.h"
 
 namespace conclave::test {
 

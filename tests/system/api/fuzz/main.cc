@@ -10,8 +10,8 @@
 
 #include <boost/program_options.hpp>
 
-#include "tests/api/fuzz/known_differences.h"
-#include "tests/api/fuzz/round.h"
+#include "tests/system/api/fuzz/known_differences.h"
+#include "tests/system/api/fuzz/round.h"
 
 namespace conclave::test {
 namespace {

@@ -1,12 +1,12 @@
-#include "tests/api/fuzz/round.h"
+#include "tests/system/api/fuzz/round.h"
 
 #include <algorithm>
 #include <cstdio>
 #include <thread>
 #include <type_traits>
 
-#include "tests/api/fuzz/known_differences.h"
-#include "tests/api/render.h"
+#include "tests/system/api/fuzz/known_differences.h"
+#include "tests/system/api/render.h"
 
 namespace conclave::test {
 namespace {

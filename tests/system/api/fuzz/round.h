@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/api/fuzz/steps.h"
-#include "tests/api/peer.h"
+#include "tests/system/api/fuzz/steps.h"
+#include "tests/system/api/peer.h"
 
 namespace conclave::test {
 

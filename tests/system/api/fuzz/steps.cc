@@ -1,9 +1,9 @@
-#include "tests/api/fuzz/steps.h"
+#include "tests/system/api/fuzz/steps.h"
 
 #include <array>
 #include <string_view>
 
-#include "tests/api/fuzz/known_differences.h"
+#include "tests/system/api/fuzz/known_differences.h"
 
 namespace conclave::test {
 namespace {
