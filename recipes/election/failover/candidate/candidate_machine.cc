@@ -69,7 +69,9 @@ void CandidateMachine::advance(Moment moment) {
   place_.set_carrying(carries_term());
   // The key of a lost session keeps the others back until the service has been demoted, unless
   // their promises do.
-  if (role_.has_stopped() || failsafe_.needs_no_lease() || CONCLAVE_PLANTED(revokes_undemoted)) {
+  bool may_revoke = role_.has_stopped() || failsafe_.needs_no_lease();
+  if (CONCLAVE_PLANTED(revokes_undemoted)) may_revoke = true;
+  if (may_revoke) {
     session_.end_former_sessions(now);
   }
   shorten_outage(now);
@@ -101,12 +103,14 @@ void CandidateMachine::advance(Moment moment) {
 void CandidateMachine::shorten_outage(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.remembers || snapshot == nullptr || !memory_.is_current()) return;
-  const bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
-                          role_.reason() != Reason::demotion_fails;
-  if (is_demoted || CONCLAVE_PLANTED(revokes_predecessor_undemoted)) {
+  bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
+                    role_.reason() != Reason::demotion_fails;
+  if (CONCLAVE_PLANTED(revokes_predecessor_undemoted)) is_demoted = true;
+  if (is_demoted) {
     session_.end_sessions_of_predecessors(now, *snapshot);
   }
-  if (now < place_.may_enter_at() && !CONCLAVE_PLANTED(waits_although_all_report) &&
+  if (CONCLAVE_PLANTED(waits_although_all_report)) return;
+  if (now < place_.may_enter_at() &&
       has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
     place_.end_requeue_delay();
   }
@@ -250,9 +254,9 @@ void CandidateMachine::prepare_hand_over() {
 // Only while a hand-over is requested.
 bool CandidateMachine::awaits_preparation() const {
   const Snapshot& snapshot = *context_.reader.snapshot();
+  if (CONCLAVE_PLANTED(hands_over_unprepared)) return false;
   return context_.config.has_prepare_hook && !snapshot.pending_request()->force &&
-         !role_.preparation().has_succeeded(snapshot.request_revision) &&
-         !CONCLAVE_PLANTED(hands_over_unprepared);
+         !role_.preparation().has_succeeded(snapshot.request_revision);
 }
 
 void CandidateMachine::note_stop() {
@@ -305,8 +309,9 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   const Term* own = memory_.view().find(memory_.own_term());
   if (own != nullptr && own->is_disputed) return StopReason::lost;
   if (context_.is_out_of_time(failsafe_.with_promises(moment))) return StopReason::out_of_time;
-  if (!role_.is_healthy() && !CONCLAVE_PLANTED(unhealthy_leader_stays))
-    return StopReason::unhealthy;
+  bool is_unhealthy = !role_.is_healthy();
+  if (CONCLAVE_PLANTED(unhealthy_leader_stays)) is_unhealthy = false;
+  if (is_unhealthy) return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
   if (role_.state() == RoleState::leading && !carries_term() && place_.is_asked() &&
       !awaits_preparation()) {
@@ -329,9 +334,8 @@ SnapshotReader::Interest CandidateMachine::interest() const {
 }
 
 PublishedRole CandidateMachine::published_role() const {
-  const bool leads =
-      role_.state() == RoleState::leading ||
-      (role_.state() == RoleState::promoting && CONCLAVE_PLANTED(announces_unpromoted));
+  bool leads = role_.state() == RoleState::leading;
+  if (CONCLAVE_PLANTED(announces_unpromoted) && role_.state() == RoleState::promoting) leads = true;
   if (leads && place_.state() == PlaceState::holding) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
   }
@@ -343,7 +347,7 @@ PublishedRole CandidateMachine::published_role() const {
   const Memory& view = memory_.view();
   const bool has_followed_before = context_.config.remembers && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&
-                                   has_followed(view, position_.entry());
+                                   has_followed_last_term(view, position_.entry());
   const bool serves =
       (role_.is_following() || has_followed_before) && role_.may_lead() && goes_on();
   if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};

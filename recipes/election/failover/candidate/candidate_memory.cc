@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/data_loss.h"
 
 namespace conclave::election {
 namespace {
@@ -29,13 +30,16 @@ void CandidateMemory::update(session::Moment moment) {
   Memory view = snapshot->memory;
   went_back_ = context_.config.remembers && view.merge(view_);
   if (const Rank& max_lag = context_.config.max_lag) {
-    view.find_disputes(snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
+    find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
   }
   // A short term may reach the store only after the next has begun, and must not count as later.
   // Under a maximum lag, a head that has yet to be promoted chooses again instead.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
-  if (head != nullptr && !head->has_ended() && snapshot->memory.find(head->id) == nullptr &&
-      (head->promoted || !context_.config.max_lag) && !CONCLAVE_PLANTED(late_term_comes_last)) {
+  bool is_head_latest = head != nullptr && !head->has_ended() &&
+                        snapshot->memory.find(head->id) == nullptr &&
+                        (head->promoted || !context_.config.max_lag);
+  if (CONCLAVE_PLANTED(late_term_comes_last)) is_head_latest = false;
+  if (is_head_latest) {
     view.make_latest(*head);
   }
   std::map<std::string, Entry> records = snapshot->records;
@@ -86,7 +90,8 @@ void CandidateMemory::inherit_term(std::int64_t now_ms) {
   }
   own_term_ = last->id;
   is_inherited_ = true;
-  if (demotion_ != Demotion::done && !CONCLAVE_PLANTED(forgets_predecessors_term)) {
+  if (CONCLAVE_PLANTED(forgets_predecessors_term)) return;
+  if (demotion_ != Demotion::done) {
     demotion_ = Demotion::owed;
   }
 }
@@ -192,8 +197,8 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
   for (const auto& [candidate, record] : records_) {
-    const bool is_last_leader =
-        last != nullptr && last->candidate == candidate && !CONCLAVE_PLANTED(prunes_last_leader);
+    bool is_last_leader = last != nullptr && last->candidate == candidate;
+    if (CONCLAVE_PLANTED(prunes_last_leader)) is_last_leader = false;
     if (!is_last_leader && snapshot.entry_of(candidate) == nullptr) absent.push_back(&record);
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
@@ -201,7 +206,8 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
     // The service of an absent holder may still acknowledge writes, so only an operator forgets it.
     const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
-    const bool is_surplus = i >= kRecordsMax && !CONCLAVE_PLANTED(keeps_all_records);
+    bool is_surplus = i >= kRecordsMax;
+    if (CONCLAVE_PLANTED(keeps_all_records)) is_surplus = false;
     if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
   }
 }

@@ -175,9 +175,9 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
     clean_up();
     if (!role_.has_stopped()) return false;
   }
-  const bool needs_guard = takes_back && config.has_guardian && config.cleans_up &&
-                           memory_.owes_demotion() && role_.state() == CandidateRole::State::idle &&
-                           !CONCLAVE_PLANTED(resumes_unguarded);
+  bool needs_guard = takes_back && config.has_guardian && config.cleans_up &&
+                     memory_.owes_demotion() && role_.state() == CandidateRole::State::idle;
+  if (CONCLAVE_PLANTED(resumes_unguarded)) needs_guard = false;
   if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});

@@ -7,6 +7,7 @@
 #include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/data_loss.h"
 #include "conclave/election/failover/rules/drain.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/session/turn/turn_key.h"
@@ -254,8 +255,8 @@ bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
 bool CandidatePlace::is_lag_guarded() const {
   const Snapshot* snapshot = snapshot_as_head();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
-  return context_.config.max_lag && (request == nullptr || !request->force) &&
-         !CONCLAVE_PLANTED(hands_over_at_once);
+  if (CONCLAVE_PLANTED(hands_over_at_once)) return false;
+  return context_.config.max_lag && (request == nullptr || !request->force);
 }
 
 void CandidatePlace::catch_up(Instant now) {
@@ -268,12 +269,7 @@ void CandidatePlace::catch_up(Instant now) {
   if (snapshot == nullptr) return leave();
   if (is_asked()) {
     const std::optional<Entry>& successor = snapshot->find(snapshot->pending_request()->to)->entry;
-    const Rank reached = !successor || successor->is_outdated || successor->is_unread ? Rank()
-                         : successor->candidate.empty() ? successor->rank
-                                                        : successor->position;
-    const Rank needed = position_.final_position();
-    if (!is_lag_guarded() ||
-        (needed && reached >= needed && has_followed(memory_.view(), successor.value()))) {
+    if (!is_lag_guarded() || has_caught_up(memory_.view(), successor, position_.final_position())) {
       state_ = State::handing_over;
       caught_up_request_ = snapshot->request_revision;
       give_by_ = context_.ending ? now + kGivingTimeout : Instant::max();
@@ -336,7 +332,7 @@ void CandidatePlace::on_read_refused(Instant now) {
 
 void CandidatePlace::on_demotion_failed() {
   last_term_ = role_.stop_reason();
-  if (last_term_ == StopReason::hand_over && CONCLAVE_PLANTED(hands_over_undemoted)) {
+  if (CONCLAVE_PLANTED(hands_over_undemoted) && last_term_ == StopReason::hand_over) {
     state_ = State::handing_over;
   }
 }
@@ -427,8 +423,9 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Memory& view = memory_.view();
   // The stored entry counts, because its rank is the one that is compared.
   const Place* own = snapshot->find(key_);
-  const bool may_ask = state_ == State::waiting && !view.pause && own != nullptr && own->entry &&
-                       (has_followed(view, *own->entry) || CONCLAVE_PLANTED(preempts_out_of_sync));
+  const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
+  bool may_ask = waits && has_followed_last_term(view, own->entry.value());
+  if (CONCLAVE_PLANTED(preempts_out_of_sync)) may_ask = waits;
   const std::optional<Signal> request =
       preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
   context_.wake_at(preemption.timer());
@@ -451,7 +448,7 @@ void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<Txn
       // The ordinary order is better than no leader.
       if (is_giving() && !is_store_full_) leave();
     }
-    if (state_ == State::passing && CONCLAVE_PLANTED(leads_after_unanswered_pass)) {
+    if (CONCLAVE_PLANTED(leads_after_unanswered_pass) && state_ == State::passing) {
       state_ = State::resuming;
       ready_ = {.key = key_};
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/data_loss.h"
 #include "conclave/election/failover/rules/holders.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/election/failover/rules/verdict.h"
@@ -52,7 +53,8 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
 
 void CandidatePosition::on_following(TermId term, bool succeeded) {
   facts_.follow_fails = !succeeded;
-  if (succeeded || CONCLAVE_PLANTED(failed_follower_is_in_sync)) {
+  if (CONCLAVE_PLANTED(failed_follower_is_in_sync)) succeeded = true;
+  if (succeeded) {
     facts_.synced = term;
     highest_.reset();
     if (!facts_.upstreams.empty()) facts_.upstreams = {facts_.upstreams.back()};
@@ -81,7 +83,8 @@ bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& l
   const auto record = snapshot.records.find(context_.candidate);
   // An attempt that has begun goes on, also if somebody deletes the record.
   const std::optional<Order>& order = role_.following().order();
-  return (order && order->key == leader.kv.key) || CONCLAVE_PLANTED(follows_unrecorded) ||
+  if (CONCLAVE_PLANTED(follows_unrecorded)) return true;
+  return (order && order->key == leader.kv.key) ||
          (record != snapshot.records.end() && !record->second.is_detached &&
           std::ranges::count(record->second.upstreams, upstream) != 0);
 }
@@ -138,11 +141,12 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
 // again when it comes back. Each happens once in a vacancy, so that the wait has an end.
 void CandidatePosition::note_silence() {
   const TermId ended = memory_.view().vacant_after();
-  if (ended == 0 || CONCLAVE_PLANTED(unread_leads_at_once)) return;
+  if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
+  if (ended == 0) return;
   if (facts_.is_unread && std::exchange(silent_after_, ended) != ended) first_ttl_ends_.reset();
   // For an unhealthy service, the first TTL begins only when its check passes again.
-  const bool comes_back = silent_after_ == ended && (!facts_.is_unread || !role_.may_lead()) &&
-                          !CONCLAVE_PLANTED(thawed_leads_at_once);
+  bool comes_back = silent_after_ == ended && (!facts_.is_unread || !role_.may_lead());
+  if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
 }
 
@@ -222,8 +226,10 @@ void CandidatePosition::note_terms() {
   // A promotion may discard data. A reading during the demotion does show what the leader has had.
   if (!own->promoted || (is_outdated() && role_.state() == CandidateRole::State::leading)) return;
   // A service may count anew from a promotion on, also from the one at the end of a pause.
-  if (std::exchange(is_just_promoted_, false) && facts_.position < facts_.led_position &&
-      !CONCLAVE_PLANTED(keeps_position_over_promotion)) {
+  bool counts_anew =
+      std::exchange(is_just_promoted_, false) && facts_.position < facts_.led_position;
+  if (CONCLAVE_PLANTED(keeps_position_over_promotion)) counts_anew = false;
+  if (counts_anew) {
     facts_.led_position = facts_.position;
     facts_.has_renumbered = true;
   }
@@ -277,9 +283,9 @@ void CandidatePosition::ask_for_position(Instant now) {
 
 bool CandidatePosition::is_outdated() const {
   const CandidateConfig& config = context_.config;
+  if (CONCLAVE_PLANTED(trusts_position_before_hook)) return false;
   return config.remembers && config.changing &&
-         (role_.runs_hook() || answered_serial_ < after_hook_serial_) &&
-         !CONCLAVE_PLANTED(trusts_position_before_hook);
+         (role_.runs_hook() || answered_serial_ < after_hook_serial_);
 }
 
 Rank CandidatePosition::final_position() const {
@@ -288,22 +294,18 @@ Rank CandidatePosition::final_position() const {
 }
 
 bool CandidatePosition::is_behind() const {
-  const Rank leaders = memory_.view().leader_position();
-  if (!context_.config.max_lag || !leaders || !facts_.position || CONCLAVE_PLANTED(ignores_max_lag))
-    return false;
-  return lag_of(*facts_.position, *leaders) > context_.config.max_lag;
+  return exceeds_max_lag(memory_.view(), facts_.position, context_.config.max_lag);
 }
 
 bool CandidatePosition::lacks_data() const {
   if (is_behind()) return true;
   if (!final_position() || !is_monotonic()) return false;
-  if (!context_.config.max_lag && CONCLAVE_PLANTED(resumes_emptied_leader)) return false;
-  const Entry own = entry();
-  if (own.has_lost_data() && own.copies != 0) return true;
-  if (keeper_of_lost_data(memory_.view(), memory_.records(), own) != nullptr) return true;
-  // A number that has never changed may be a fixed priority, and then says nothing about data.
-  const bool is_position = context_.config.max_lag || trend_ != Trend::constant;
-  return is_position && position() < best_follower_ && !CONCLAVE_PLANTED(resumes_behind_follower);
+  return paused_leader_lacks_data(memory_.view(), memory_.records(),
+                                  {.entry = entry(),
+                                   .position = position(),
+                                   .best_follower = best_follower_,
+                                   .has_max_lag = context_.config.max_lag.has_value(),
+                                   .position_moves = trend_ != Trend::constant});
 }
 
 }  // namespace conclave::election

@@ -40,10 +40,14 @@ void CandidateRole::lift_penalty_if_due(Instant now) {
 }
 
 Reason CandidateRole::reason() const {
-  if (leftover_ == Leftover::inherited && !CONCLAVE_PLANTED(ignores_inherited_demotion)) {
+  bool owes_demotion = leftover_ == Leftover::inherited;
+  if (CONCLAVE_PLANTED(ignores_inherited_demotion)) owes_demotion = false;
+  if (owes_demotion) {
     return Reason::demotion_fails;
   }
-  if (state_ == State::demotion_failed && !CONCLAVE_PLANTED(campaigns_undemoted)) {
+  bool has_failed = state_ == State::demotion_failed;
+  if (CONCLAVE_PLANTED(campaigns_undemoted)) has_failed = false;
+  if (has_failed) {
     return Reason::demotion_fails;
   }
   if (is_cleaning_up()) return Reason::demotes_leftover;
@@ -143,8 +147,8 @@ void CandidateRole::pause() {
 void CandidateRole::demote(Instant now, StopReason reason) {
   CONCLAVE_CHECK(state_ != State::idle, "only a service with a term or a demotion is stopped");
   if (state_ == State::promoting || state_ == State::leading) {
-    const bool is_announced = state_ == State::leading && !context_.config.as_leader.key.empty() &&
-                              !CONCLAVE_PLANTED(demotes_announced);
+    bool is_announced = state_ == State::leading && !context_.config.as_leader.key.empty();
+    if (CONCLAVE_PLANTED(demotes_announced)) is_announced = false;
     state_ = State::withdrawing;
     stop_reason_ = reason;
     withdraw_by_ = is_announced ? now + kWithdrawalTimeout : now;

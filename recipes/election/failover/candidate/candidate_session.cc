@@ -48,7 +48,8 @@ void CandidateSession::end_former_sessions(Instant now) {
   // A cluster that comes back gives each lease a whole TTL again, and all would wait for that.
   if (!std::exchange(has_tried_revoking_, true) || is_connected()) {
     for (const LeaseId lease : lost_leases_) context_.revoke(now, lease);
-    if (is_connected() || CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
+    if (CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
+    if (is_connected()) lost_leases_.clear();
   }
   if (is_rolled_back()) {
     context_.actions.emplace_back(
@@ -58,7 +59,8 @@ void CandidateSession::end_former_sessions(Instant now) {
 
 void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot) {
   const CandidateConfig& config = context_.config;
-  if (!config.is_gone || !is_connected() || CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
+  if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
+  if (!config.is_gone || !is_connected()) return;
   std::vector<const Entry*> earlier = snapshot.running();
   // A predecessor that cannot pause has had no service that this process could demote. It may have
   // run a command, and only its lease says when that has ended.

@@ -220,7 +220,7 @@ bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<En
   const bool is_guarded = leader && leader->max_lag;
   const Rank position = successor && successor->changing ? successor->rank : Rank();
   std::string doubt;
-  if (successor && !has_followed(memory_, *successor)) {
+  if (successor && !has_followed_last_term(memory_, *successor)) {
     doubt = " is not in sync with the leader";
   } else if (is_guarded && !(successor && (successor->max_lag || position))) {
     doubt = " reports no position";

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/data_loss.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/election/failover/rules/verdict.h"
 #include "conclave/session/turn/turn_key.h"
@@ -24,28 +25,6 @@ std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
     }
   }
   return {};
-}
-
-// The others copy whoever leads after the pause. So the pause must not end while the best candidate
-// that could lead has lost data which another one still has. Empty: it can end.
-std::string why_data_would_be_lost(const Snapshot& snapshot) {
-  const Entry* best = nullptr;
-  for (const Entry* entry : snapshot.running()) {
-    const bool can_lead =
-        (entry->is_fit() || entry->reason == Reason::paused) && !entry->never_leads;
-    if (!can_lead || entry->is_unread || !is_in_sync(snapshot.memory, *entry)) continue;
-    if (best == nullptr || entry->position > best->position) best = entry;
-  }
-  const Entry* keeper =
-      best != nullptr ? keeper_of_lost_data(snapshot.memory, snapshot.records, *best) : nullptr;
-  if (keeper == nullptr || CONCLAVE_PLANTED(resumes_without_data)) return {};
-  const Entry* running = snapshot.entry_of(keeper->candidate);
-  const Reason reason = running == nullptr  ? Reason::not_running
-                        : running->is_fit() ? Reason::no_position
-                                            : running->reason;
-  return best->process.label + " has lost data in the pause, and " + keeper->process.label +
-         ", which has them, cannot lead: " + sentence_of(reason) +
-         "; bring it back, or accept the loss and resume with --force";
 }
 
 }  // namespace
@@ -115,7 +94,9 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
     if (!pause->resuming) write(clocks, snapshot, pause->with_resuming(true));
     return;
   }
-  if (is_promoted && !config_.force && !CONCLAVE_PLANTED(resumes_without_leader)) {
+  bool needs_leader = is_promoted && !config_.force;
+  if (CONCLAVE_PLANTED(resumes_without_leader)) needs_leader = false;
+  if (needs_leader) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
     return end(Error{Errc::refused,
                      "the leader " + term->leader + " has no process on " + term->host +

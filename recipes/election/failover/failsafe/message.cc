@@ -42,8 +42,9 @@ std::optional<FailsafeMessage> FailsafeMessage::open(std::string_view bytes,
   if (bytes.size() != kBytes) return std::nullopt;
   const std::string_view body = bytes.substr(0, kBytes - kHmacBytes);
   const std::string_view hmac = bytes.substr(body.size());
-  if (::CRYPTO_memcmp(hmac_of(body, secret).data(), hmac.data(), kHmacBytes) != 0 &&
-      !CONCLAVE_PLANTED(trusts_any_message)) {
+  bool is_forged = ::CRYPTO_memcmp(hmac_of(body, secret).data(), hmac.data(), kHmacBytes) != 0;
+  if (CONCLAVE_PLANTED(trusts_any_message)) is_forged = false;
+  if (is_forged) {
     return std::nullopt;
   }
   ByteReader reader(body);

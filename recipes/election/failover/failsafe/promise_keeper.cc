@@ -40,8 +40,10 @@ bool has_listed_process(const Snapshot& snapshot, const Roster& roster) {
 
 void PromiseKeeper::observe(const Snapshot& snapshot, const Memory& memory) {
   const TermId stored = snapshot.roster ? snapshot.roster->term : 0;
-  if (roster_ && !roster_->peers.empty() && roster_->term != stored &&
-      may_be_in_office(memory, roster_->term) && !CONCLAVE_PLANTED(forgets_lost_roster)) {
+  bool is_roster_lost = roster_ && !roster_->peers.empty() && roster_->term != stored &&
+                        may_be_in_office(memory, roster_->term);
+  if (CONCLAVE_PLANTED(forgets_lost_roster)) is_roster_lost = false;
+  if (is_roster_lost) {
     lost_term_ = roster_->term;
   }
   if (lost_term_ == stored || !may_be_in_office(memory, lost_term_)) lost_term_ = 0;
@@ -56,14 +58,16 @@ std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view byte
   std::optional<FailsafeMessage> message = FailsafeMessage::open(bytes, roster_->secret);
   if (!message || !message->is_question() || message->run != self_.run) return std::nullopt;
   const bool is_known_leader = std::exchange(asking_roster_, roster_->id()) == roster_->id();
-  if (is_known_leader && message->asked_at <= last_asked_at_ &&
-      !CONCLAVE_PLANTED(answers_old_question)) {
+  bool is_old = is_known_leader && message->asked_at <= last_asked_at_;
+  if (CONCLAVE_PLANTED(answers_old_question)) is_old = false;
+  if (is_old) {
     return std::nullopt;
   }
   last_asked_at_ = message->asked_at;
-  const bool promises = message->kind == Kind::request &&
-                        (!reaches_cluster || CONCLAVE_PLANTED(promises_with_cluster)) &&
-                        (!has_seen_end() || CONCLAVE_PLANTED(promises_after_term));
+  bool has_ended = has_seen_end();
+  if (CONCLAVE_PLANTED(promises_with_cluster)) reaches_cluster = false;
+  if (CONCLAVE_PLANTED(promises_after_term)) has_ended = false;
+  const bool promises = message->kind == Kind::request && !reaches_cluster && !has_ended;
   if (promises) {
     promised_term_ = roster_->term;
     promised_until_ = now + roster_->ttl;
@@ -77,8 +81,10 @@ Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
   using Kind = Clearance::Kind;
   // While that term has the turn, the queue keeps everybody else from leading.
   const auto has_lost_turn = [&](TermId term) { return term != 0 && !has_turn(snapshot, term); };
-  if (now < promised_until_ && has_lost_turn(promised_term_) &&
-      !is_out_of_office(memory, promised_term_) && !CONCLAVE_PLANTED(breaks_promise)) {
+  bool is_bound = now < promised_until_ && has_lost_turn(promised_term_) &&
+                  !is_out_of_office(memory, promised_term_);
+  if (CONCLAVE_PLANTED(breaks_promise)) is_bound = false;
+  if (is_bound) {
     return {Kind::promised, promised_until_};
   }
   if (has_lost_turn(lost_term_)) return {Kind::unlisted};
@@ -106,7 +112,8 @@ Instant PromiseKeeper::release_at() const {
 
 // An earlier process of the leader may likewise have been given promises just before it ended.
 Instant PromiseKeeper::predecessor_promised_until() const {
-  if (!roster_ || CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
+  if (CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
+  if (!roster_) return {};
   return started_at_ + roster_->ttl;
 }
 

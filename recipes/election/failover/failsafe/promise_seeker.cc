@@ -74,7 +74,9 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
 std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until) {
   if (stored_ == wanted_) return std::nullopt;
   // A candidate that the new roster lists has promised nothing, and leads when the lease ends.
-  if (renewed_until < promised_until_ && !CONCLAVE_PLANTED(lists_beyond_lease)) return std::nullopt;
+  bool outlasts_lease = renewed_until < promised_until_;
+  if (CONCLAVE_PLANTED(lists_beyond_lease)) outlasts_lease = false;
+  if (outlasts_lease) return std::nullopt;
   if (!CONCLAVE_PLANTED(asks_stored_roster_only)) {
     add_contacts(observed_at_, wanted_.peers);
     may_record_nobody_ = may_record_nobody_ || wanted_.peers.empty();
@@ -100,7 +102,8 @@ void PromiseSeeker::on_answer(Instant now, std::string_view bytes) {
   const std::optional<FailsafeMessage> answer = FailsafeMessage::open(bytes, wanted_.secret);
   if (!answer || answer->is_question() || !contacts_.contains(answer->run)) return;
   Contact& contact = contacts_.at(answer->run);
-  const Instant asked_at = CONCLAVE_PLANTED(promise_from_receipt) ? now : answer->asked_at;
+  Instant asked_at = answer->asked_at;
+  if (CONCLAVE_PLANTED(promise_from_receipt)) asked_at = now;
   contact.heard_at = std::max(contact.heard_at, asked_at);
   if (answer->kind != FailsafeMessage::Kind::promise || !is_on()) return;
   contact.promised_at = std::max(contact.promised_at, asked_at);

@@ -12,7 +12,7 @@ using DrainKind = DrainVerdict::Kind;
 bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
   if (entry.is_drained || entry.reason != Reason::none) return false;
   if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;
-  return entry.current_rank() && has_followed(memory, entry) && !entry.follow_runs &&
+  return entry.current_rank() && has_followed_last_term(memory, entry) && !entry.follow_runs &&
          (!leader.max_lag || entry.changing);
 }
 
@@ -35,7 +35,7 @@ bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entr
   if (entry.follow_runs || entry.is_new || entry.reason == Reason::behind) return true;
   if (!entry.is_fit()) return false;
   const bool is_entering = entry.reason == Reason::none && snapshot.place_of(entry.key) == nullptr;
-  return is_entering || entry.is_outdated || !has_followed(memory, entry);
+  return is_entering || entry.is_outdated || !has_followed_last_term(memory, entry);
 }
 
 std::string why_cancelled(const Signal& request) {
@@ -61,21 +61,24 @@ const Drain* drain_of_head(const Snapshot& snapshot) {
 
 DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory) {
   const Drain* drain = drain_of_head(snapshot);
-  if (drain == nullptr || CONCLAVE_PLANTED(leader_ignores_drain)) return {};
+  if (CONCLAVE_PLANTED(leader_ignores_drain)) return {};
+  if (drain == nullptr) return {};
   const Entry& leader = *entry_of_head(snapshot);
   if (memory.pause) return {DrainKind::stay, "the election is paused"};
   if (!leader.yields_to_drain) {
     return {DrainKind::stay, "its candidate lacks --stay, or is of an earlier release"};
   }
   const std::optional<Signal>& request = snapshot.request;
-  if (request && request->for_drain == drain->revision && !request->outcome.empty() &&
-      !CONCLAVE_PLANTED(drain_retries_hand_over)) {
-    return {DrainKind::failed, "its hand-over is cancelled: " + why_cancelled(*request)};
+  bool is_cancelled = request && request->for_drain == drain->revision && !request->outcome.empty();
+  if (CONCLAVE_PLANTED(drain_retries_hand_over)) is_cancelled = false;
+  if (is_cancelled) {
+    return {DrainKind::failed, "its hand-over is cancelled: " + why_cancelled(request.value())};
   }
   if (snapshot.pending_request() != nullptr) return {DrainKind::wait, "a hand-over is under way"};
   if (!snapshot.ready) return {DrainKind::wait, "its role is changing"};
-  if (snapshot.ready->despite_drain == drain->revision &&
-      !CONCLAVE_PLANTED(drain_overrules_operator)) {
+  bool is_overruled = snapshot.ready->despite_drain == drain->revision;
+  if (CONCLAVE_PLANTED(drain_overrules_operator)) is_overruled = false;
+  if (is_overruled) {
     return {DrainKind::stay, "an operator has chosen it during the drain"};
   }
   if (const Place* successor = successor_for_drain(snapshot, memory, leader)) {

@@ -36,12 +36,13 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     deciding_ = &term;
     leaders_.insert(term.candidate);
     promoted_leaders_.insert(term.candidate);
-    terms_in_sync_.insert(term.id);
+    terms_of_history_.insert(term.id);
     // An operator who has forced a leader has given up whatever that leader lacked.
     const bool was_forced = !term.chosen_at;
     const bool may_have_acknowledged =
         term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
-    if (was_forced || may_have_acknowledged || CONCLAVE_PLANTED(last_term_always_decides)) break;
+    if (CONCLAVE_PLANTED(last_term_always_decides)) break;
+    if (was_forced || may_have_acknowledged) break;
   }
   if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
 }
@@ -54,7 +55,7 @@ void Holders::add_earlier_terms_of_same_leader() {
     if (&term >= deciding_ || !term.promoted) continue;
     if (term.candidate != later->candidate || !later->chosen_at) return;
     if (later->chosen_at < term.position) return;
-    terms_in_sync_.insert(term.id);
+    terms_of_history_.insert(term.id);
     later = &term;
   }
 }
@@ -72,8 +73,8 @@ bool Holders::includes(const Entry& entry) const {
   return deciding_ != nullptr && is_holder_of(leaders_, entry);
 }
 
-bool Holders::is_in_sync(const Entry& entry) const {
-  return deciding_ == nullptr || !entry.must_follow || terms_in_sync_.contains(entry.synced) ||
+bool Holders::shares_history(const Entry& entry) const {
+  return deciding_ == nullptr || !entry.must_follow || terms_of_history_.contains(entry.synced) ||
          promoted_leaders_.contains(entry.candidate);
 }
 
@@ -89,9 +90,9 @@ bool Holders::has_reported(const Entry& entry) const {
 
 bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   if (!has_reported(holder)) return true;
-  const bool is_synced = is_in_sync(holder);
+  const bool is_comparable = shares_history(holder);
   // A candidate that has never had a position is still making its first copy.
-  if (holder.is_unread) return holder.position || is_synced;
+  if (holder.is_unread) return holder.position || is_comparable;
   // What was written in an unnoticed term is another history, whatever this candidate's position.
   for (const Term* term : unnoticed_) {
     const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
@@ -102,12 +103,11 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   // The leader has had every write that it acknowledged, whatever has become of the other copies.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
   // A follow hook may discard what the service had from earlier terms.
-  const bool is_being_rebuilt =
-      !is_synced && !holder.upstreams.empty() && holder.upstreams.back() == deciding_->candidate;
-  if (holder.has_lost_data() && !is_being_rebuilt && !CONCLAVE_PLANTED(counts_lost_copy)) {
-    return !has_all;
-  }
-  return holder.position > own.position && (is_synced || !has_all);
+  const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
+                                holder.upstreams.back() == deciding_->candidate;
+  const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
+  if (CONCLAVE_PLANTED(counts_lost_copy)) return is_ahead;
+  return holder.has_lost_data() && !is_being_rebuilt ? !has_all : is_ahead;
 }
 
 std::vector<std::string> Holders::doubts_about(const Entry& own) const {
@@ -124,7 +124,7 @@ std::vector<std::string> Holders::doubts_about(const Entry& own) const {
 
 bool Holders::is_current(const Entry* running) const {
   return running != nullptr && running->copies != 0 && !running->is_unread &&
-         !running->has_lost_data() && is_in_sync(*running);
+         !running->has_lost_data() && shares_history(*running);
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {
@@ -137,7 +137,7 @@ bool Holders::has_successor(const Snapshot& snapshot) const {
     const Entry* running = snapshot.entry_of(candidate);
     if (is_current(running)) {
       can_lead = can_lead || running->is_fit();
-    } else if (running == nullptr || running->copies == 0 || is_in_sync(record)) {
+    } else if (running == nullptr || running->copies == 0 || shares_history(record)) {
       ++silent;
     }
   }
@@ -146,7 +146,7 @@ bool Holders::has_successor(const Snapshot& snapshot) const {
 
 std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& absent) const {
   // Otherwise its position may be that of an abandoned history.
-  const bool is_comparable = is_in_sync(absent);
+  const bool is_comparable = shares_history(absent);
   return std::ranges::count_if(records_, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);
     return is_current(running) && (!is_comparable || running->position >= absent.position);

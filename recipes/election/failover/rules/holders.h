@@ -33,7 +33,7 @@ class Holders {
   bool includes(const Entry& entry) const;
   // Whether the candidate has led or finished following since the deciding term began. It then has
   // the writes of all earlier terms, and its position can be compared with the holders'.
-  bool is_in_sync(const Entry& entry) const;
+  bool shares_history(const Entry& entry) const;
   // Whether the candidate has detached from the last leader, and has then tried to read its
   // position.
   bool has_reported(const Entry& entry) const;
@@ -60,7 +60,7 @@ class Holders {
   const Term* deciding_ = nullptr;
   std::set<std::string> leaders_;           // of the deciding term and all later ones
   std::set<std::string> promoted_leaders_;  // those of them whose promotion is recorded
-  std::set<TermId> terms_in_sync_;
+  std::set<TermId> terms_of_history_;
   // Later terms whose promotion may have succeeded unnoticed, with enough replicas still attached.
   std::vector<const Term*> unnoticed_;
 };

@@ -13,7 +13,8 @@ namespace {
 constexpr std::ptrdiff_t kDisplacedAtOnceMax = 100;
 
 bool is_native(const Place& place) {
-  return place.entry.has_value() || CONCLAVE_PLANTED(displaces_foreigners);
+  if (CONCLAVE_PLANTED(displaces_foreigners)) return true;
+  return place.entry.has_value();
 }
 
 Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& successor) {
@@ -38,7 +39,7 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   return nullptr;
 }
 
-bool has_followed(const Memory& memory, const Entry& entry) {
+bool has_followed_last_term(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
   if (!entry.must_follow || last == nullptr || entry.synced == last->id) return true;
   // A leader that was elected again without a demotion has kept its followers.
@@ -53,7 +54,8 @@ bool has_followed(const Memory& memory, const Entry& entry) {
 }
 
 bool is_in_sync(const Memory& memory, const Entry& entry) {
-  if (has_followed(memory, entry) || CONCLAVE_PLANTED(everybody_is_in_sync)) return true;
+  if (CONCLAVE_PLANTED(everybody_is_in_sync)) return true;
+  if (has_followed_last_term(memory, entry)) return true;
   const Term* last = memory.last_promoted();
   if (last->has_ended() || entry.failed == last->id) return false;
   const Term* before = memory.last_promoted(1);
@@ -62,12 +64,14 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
 }
 
 Ranking Ranking::of(const Memory& memory, const Entry& entry) {
-  const bool is_drained = entry.is_drained && !CONCLAVE_PLANTED(ranks_ignore_drain);
+  bool is_drained = entry.is_drained;
+  if (CONCLAVE_PLANTED(ranks_ignore_drain)) is_drained = false;
   Rank rank = entry.current_rank();
   // A fixed priority says nothing about the data, so a drain counts for more.
   if (is_drained && rank && !entry.changing) rank = std::numeric_limits<std::int64_t>::min();
-  return {is_in_sync(memory, entry), rank, !is_drained,
-          !entry.follow_runs || CONCLAVE_PLANTED(ignores_running_follow_hook)};
+  Ranking ranking{is_in_sync(memory, entry), rank, !is_drained, !entry.follow_runs};
+  if (CONCLAVE_PLANTED(ignores_running_follow_hook)) ranking.is_idle = true;
+  return ranking;
 }
 
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
@@ -86,8 +90,8 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
 const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory) {
   Snapshot in_service = snapshot;
   std::erase_if(in_service.queue, [&snapshot](const Place& place) {
-    return place.entry && place.entry->is_drained && !snapshot.is_head(place.kv.key) &&
-           !CONCLAVE_PLANTED(ranks_ignore_drain);
+    if (CONCLAVE_PLANTED(ranks_ignore_drain)) return false;
+    return place.entry && place.entry->is_drained && !snapshot.is_head(place.kv.key);
   });
   const Place* best = better_than(in_service, memory, kAnyRanking);
   if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
@@ -126,9 +130,10 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   ask_at_ = Instant::max();
   const Place* own = snapshot.find(key);
   const Place* leader = snapshot.acting_leader();
+  bool is_outdated = own != nullptr && own->entry && own->entry->is_outdated;
+  if (CONCLAVE_PLANTED(preempts_out_of_sync)) is_outdated = false;
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
-      !snapshot.ready || leader->entry->is_outdated || own->entry->is_drained ||
-      (own->entry->is_outdated && !CONCLAVE_PLANTED(preempts_out_of_sync))) {
+      !snapshot.ready || leader->entry->is_outdated || own->entry->is_drained || is_outdated) {
     higher_since_.reset();
     return std::nullopt;
   }
@@ -148,13 +153,15 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   higher_since_ = higher_since;
 
   if (barred_ || obstacle_before(snapshot, key) != nullptr) return std::nullopt;
-  if (snapshot.ready->by_operator && !CONCLAVE_PLANTED(preempts_operators_choice)) {
-    return std::nullopt;
-  }
+  bool is_operators_choice = snapshot.ready->by_operator;
+  if (CONCLAVE_PLANTED(preempts_operators_choice)) is_operators_choice = false;
+  if (is_operators_choice) return std::nullopt;
   if (snapshot.request && snapshot.request->outcome != kRequestRefused) return std::nullopt;
   const bool changing = own->entry->changing || leader->entry->changing;
   const std::int64_t round = (was_calm_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
-  if (round > kRoundsMax && !CONCLAVE_PLANTED(preempts_without_end)) return std::nullopt;
+  bool is_exhausted = round > kRoundsMax;
+  if (CONCLAVE_PLANTED(preempts_without_end)) is_exhausted = false;
+  if (is_exhausted) return std::nullopt;
   const Instant due = higher_since + std::max(penalty_, changing ? patience_ : Duration(0));
   if (now >= due) return Signal{.round = round};
   ask_at_ = due;

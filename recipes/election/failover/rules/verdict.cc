@@ -41,7 +41,8 @@ bool is_last_leader(const Memory& memory, const Entry& entry) {
 
 bool is_forced(const Situation& at) {
   const Signal* invitation = at.snapshot->invitation_for(at.own.key);
-  return invitation != nullptr && invitation->force && !CONCLAVE_PLANTED(ignores_force);
+  if (CONCLAVE_PLANTED(ignores_force)) return false;
+  return invitation != nullptr && invitation->force;
 }
 
 // Under --copies, a candidate leads only if it must have every acknowledged write.
@@ -52,7 +53,8 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   if (given && given->has_caught_up && at.snapshot->is_head(at.queue_key)) return std::nullopt;
   if (!holders.has_reported(at.own)) return stay_out(Reason::detaching);
   const std::vector<std::string> doubts = holders.doubts_about(at.own);
-  const std::int64_t allowed = at.own.copies - (CONCLAVE_PLANTED(needs_one_report_less) ? 0 : 1);
+  std::int64_t allowed = at.own.copies - 1;
+  if (CONCLAVE_PLANTED(needs_one_report_less)) ++allowed;
   if (std::ssize(doubts) <= allowed) return std::nullopt;
   return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, joined(doubts, " and ")};
 }
@@ -67,11 +69,12 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
     holders.emplace(at.memory, at.records, at.own.copies);
   }
   // Under --copies, a candidate need not have followed a leader that has acknowledged nothing.
-  if (holders ? !holders->is_in_sync(at.own) : !is_in_sync(at.memory, at.own)) {
+  if (holders ? !holders->shares_history(at.own) : !is_in_sync(at.memory, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
   // With the turn, a candidate whose reading hangs would keep everybody else from leading.
-  const bool hangs = at.is_reading_overdue && !CONCLAVE_PLANTED(hung_reading_keeps_turn);
+  bool hangs = at.is_reading_overdue;
+  if (CONCLAVE_PLANTED(hung_reading_keeps_turn)) hangs = false;
   if (at.own.is_unread || hangs) return stay_out(Reason::no_position);
   if (at.is_behind) return stay_out(Reason::behind);
   return holders ? objection_by_copies(at, *holders) : std::nullopt;
@@ -147,9 +150,9 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
   // Under --copies, the reports have shown that no absent candidate has more acknowledged writes.
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
+  if (CONCLAVE_PLANTED(trusts_empty_store)) return std::nullopt;
   // A new election looks like one whose store was wiped, until a running candidate writes back.
-  if (at.own.max_lag && at.memory.last_promoted() == nullptr &&
-      !CONCLAVE_PLANTED(trusts_empty_store)) {
+  if (at.own.max_lag && at.memory.last_promoted() == nullptr) {
     return stay_out(Reason::store_may_be_wiped);
   }
   return std::nullopt;
@@ -166,9 +169,9 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   // A service that is promoted already gains nothing from losing its term, so this comes late.
   if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
-  if (at.own.never_leads && !CONCLAVE_PLANTED(never_lead_leads)) {
-    return stay_out(Reason::never_leads);
-  }
+  bool never_leads = at.own.never_leads;
+  if (CONCLAVE_PLANTED(never_lead_leads)) never_leads = false;
+  if (never_leads) return stay_out(Reason::never_leads);
   if (is_held_by_pause(*at.snapshot, at.memory, at.queue_key)) return stay_out(Reason::paused);
   if (at.clearance.kind == Clearance::Kind::unlisted && !is_forced(at)) {
     return stay_out(Reason::not_on_roster);
@@ -195,7 +198,8 @@ const Entry* rival_with_outdated_position(const Situation& at) {
 
 // Whether `other` has yet to read its position after the last term, and that position matters.
 bool owes_position(const Situation& at, const Entry& other) {
-  if (!at.own.max_lag || !other.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
+  if (CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
+  if (!at.own.max_lag || !other.max_lag) return false;
   const TermId ended = at.memory.vacant_after();
   if (ended == 0 || other.read_after == ended) return false;
   // The others' lag is measured from the last leader's final position, even if it stays away.
@@ -227,11 +231,12 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
     });
     if (other.is_unread || !misses_replica) return Reason::none;
   } else if (other.read_after != ended || other.is_unread) {
-    return CONCLAVE_PLANTED(passes_over_unread) ? Reason::none : Reason::position_awaited;
+    if (CONCLAVE_PLANTED(passes_over_unread)) return Reason::none;
+    return Reason::position_awaited;
   }
   const bool is_ahead = other.reason == Reason::unhealthy && other.position > at.own.position;
-  return is_ahead && !CONCLAVE_PLANTED(passes_over_unhealthy) ? Reason::recovery_awaited
-                                                              : Reason::none;
+  if (CONCLAVE_PLANTED(passes_over_unhealthy)) return Reason::none;
+  return is_ahead ? Reason::recovery_awaited : Reason::none;
 }
 
 // Returns `none` if the choice need not wait for `other`.
@@ -251,7 +256,8 @@ std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
   if (at.own.max_lag || at.own.read_after == at.memory.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
   const bool is_awaited = at.answered_at + kSuspiciousSilence < at.has_turn_since;
-  if (!is_awaited || at.now >= until || CONCLAVE_PLANTED(promotes_frozen)) return std::nullopt;
+  if (CONCLAVE_PLANTED(promotes_frozen)) return std::nullopt;
+  if (!is_awaited || at.now >= until) return std::nullopt;
   return wait_for(Reason::own_position_stale, nullptr, until);
 }
 
@@ -307,12 +313,13 @@ const Place* returning_leader(const Snapshot& snapshot) {
 
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory,
                       const std::string& queue_key) {
-  return memory.pause && (snapshot.acting_leader() == nullptr || snapshot.is_head(queue_key)) &&
-         !CONCLAVE_PLANTED(promotes_in_pause);
+  if (CONCLAVE_PLANTED(promotes_in_pause)) return false;
+  return memory.pause && (snapshot.acting_leader() == nullptr || snapshot.is_head(queue_key));
 }
 
 bool has_fresh_position(const Memory& memory, const Entry& entry) {
-  if (!entry.max_lag || CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
+  if (CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
+  if (!entry.max_lag) return true;
   const TermId ended = memory.vacant_after();
   return !entry.is_outdated && (ended == 0 || entry.read_after == ended);
 }
@@ -328,17 +335,6 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
   });
 }
 
-const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
-                                 const Entry& entry) {
-  if (!entry.has_lost_data()) return nullptr;
-  const Entry* best = &entry;
-  for (const auto& [candidate, record] : records) {
-    if (candidate == entry.candidate || !is_in_sync(memory, record)) continue;
-    if (record.position > best->position) best = &record;
-  }
-  return best != &entry ? best : nullptr;
-}
-
 // 3. Should the first in the queue pass the turn to another?
 
 // A turn that was given is kept, so that changing ranks cannot pass it round for ever. But release
@@ -347,7 +343,8 @@ const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, con
   if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);
   const Place* better = better_than(snapshot, memory, ranking);
-  if (better == nullptr || !snapshot.given || CONCLAVE_PLANTED(passes_given_turn)) return better;
+  if (CONCLAVE_PLANTED(passes_given_turn)) return better;
+  if (better == nullptr || !snapshot.given) return better;
   const bool yields =
       !snapshot.given->by_operator && !ranking.in_sync && is_in_sync(memory, better->entry.value());
   return yields ? better : nullptr;

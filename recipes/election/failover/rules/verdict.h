@@ -81,10 +81,6 @@ bool has_fresh_position(const Memory& memory, const Entry& entry);
 // No former leader can then be at work, even if the store was wiped.
 bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
                             const std::map<std::string, Entry>& records);
-// If the service of `entry` has lost data, returns the candidate that has most of them. Null: it
-// has lost nothing, or nobody has more.
-const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
-                                 const Entry& entry);
 // The candidate to which the first in the queue, whose entry is `own`, passes the turn. Null: none.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 

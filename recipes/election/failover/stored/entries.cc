@@ -333,7 +333,8 @@ const Signal* Snapshot::pending_request() const {
 
 const Place* Snapshot::acting_leader() const {
   if (queue.empty()) return nullptr;
-  const bool acts = ready || !queue.front().entry || CONCLAVE_PLANTED(follows_unpromoted);
+  bool acts = ready || !queue.front().entry;
+  if (CONCLAVE_PLANTED(follows_unpromoted)) acts = true;
   return acts ? &queue.front() : nullptr;
 }
 

@@ -150,7 +150,7 @@ TermId Memory::vacant_after() const {
 
 bool Memory::merge(const Memory& known) {
   const bool went_back = serial < known.serial;
-  if (went_back && CONCLAVE_PLANTED(trusts_wiped_store)) return false;
+  if (CONCLAVE_PLANTED(trusts_wiped_store) && went_back) return false;
   if (went_back) {
     serial = known.serial;
     pause = known.pause;
@@ -178,25 +178,6 @@ bool Memory::merge(const Memory& known) {
     }
   }
   return went_back;
-}
-
-void Memory::find_disputes(const Memory& stored, std::int64_t max_lag) {
-  const auto is_stored = [&](const Term& term) { return stored.find(term.id) != nullptr; };
-  const auto lost = std::find_if(terms.rbegin(), terms.rend(), [&](const Term& term) {
-    return term.promoted && term.position && !is_stored(term);
-  });
-  if (lost == terms.rend() || CONCLAVE_PLANTED(stale_leader_stays)) return;
-  // A full list lacks its oldest terms because it was trimmed.
-  if (stored.terms.size() >= kTermsMax && std::none_of(lost, terms.rend(), is_stored)) return;
-  bool is_behind = false;
-  for (auto term = lost.base(); term != terms.end(); ++term) {
-    if (term->has_ended() && !term->promoted) continue;
-    if (!term->chosen_at) return;
-    is_behind =
-        is_behind || lag_of(term->chosen_at.value_or(0), lost->position.value_or(0)) > max_lag;
-    if (!is_behind) return;
-    term->is_disputed = true;
-  }
 }
 
 void Memory::make_latest(const Term& term) {

@@ -87,9 +87,6 @@ struct Memory {
 
   // Adds what a candidate has `known` before it read this. Returns whether the store has gone back.
   bool merge(const Memory& known);
-  // After merge() has added terms that `stored` lacks, marks the later ones as disputed if the
-  // first of those began more than `max_lag` behind.
-  void find_disputes(const Memory& stored, std::int64_t max_lag);
   // Moves one of `terms` to the end.
   void make_latest(const Term& term);
   // Drops old terms, but none that a rule still needs.

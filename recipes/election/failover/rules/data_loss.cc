@@ -1,0 +1,94 @@
+#include "conclave/election/failover/rules/data_loss.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/succession.h"
+
+namespace conclave::election {
+namespace {
+
+// If the service of `entry` has lost data, returns the candidate that has most of them. Null: it
+// has lost nothing, or nobody has more.
+const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
+                                 const Entry& entry) {
+  if (!entry.has_lost_data()) return nullptr;
+  const Entry* best = &entry;
+  for (const auto& [candidate, record] : records) {
+    if (candidate == entry.candidate || !is_in_sync(memory, record)) continue;
+    if (record.position > best->position) best = &record;
+  }
+  return best != &entry ? best : nullptr;
+}
+
+}  // namespace
+
+bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag) {
+  if (CONCLAVE_PLANTED(ignores_max_lag)) return false;
+  const Rank leaders = memory.leader_position();
+  return max_lag && leaders && position && lag_of(*position, *leaders) > *max_lag;
+}
+
+bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
+                   const Rank& final_position) {
+  if (!final_position || !successor || successor->is_outdated || successor->is_unread) return false;
+  const Rank reached = successor->candidate.empty() ? successor->rank : successor->position;
+  return reached >= final_position && has_followed_last_term(memory, *successor);
+}
+
+bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
+                              const PausedLeader& leader) {
+  if (CONCLAVE_PLANTED(resumes_emptied_leader) && !leader.has_max_lag) return false;
+  if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
+  if (keeper_of_lost_data(memory, records, leader.entry) != nullptr) return true;
+  if (CONCLAVE_PLANTED(resumes_behind_follower)) return false;
+  // A number that has never changed may be a fixed priority, and then says nothing about data.
+  const bool is_position = leader.has_max_lag || leader.position_moves;
+  return is_position && leader.position < leader.best_follower;
+}
+
+std::string why_data_would_be_lost(const Snapshot& snapshot) {
+  if (CONCLAVE_PLANTED(resumes_without_data)) return {};
+  const Entry* best = nullptr;
+  for (const Entry* entry : snapshot.running()) {
+    const bool can_lead =
+        (entry->is_fit() || entry->reason == Reason::paused) && !entry->never_leads;
+    if (!can_lead || entry->is_unread || !is_in_sync(snapshot.memory, *entry)) continue;
+    if (best == nullptr || entry->position > best->position) best = entry;
+  }
+  const Entry* keeper =
+      best != nullptr ? keeper_of_lost_data(snapshot.memory, snapshot.records, *best) : nullptr;
+  if (keeper == nullptr) return {};
+  const Entry* running = snapshot.entry_of(keeper->candidate);
+  const Reason reason = running == nullptr  ? Reason::not_running
+                        : running->is_fit() ? Reason::no_position
+                                            : running->reason;
+  return best->process.label + " has lost data in the pause, and " + keeper->process.label +
+         ", which has them, cannot lead: " + sentence_of(reason) +
+         "; bring it back, or accept the loss and resume with --force";
+}
+
+void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {
+  if (CONCLAVE_PLANTED(stale_leader_stays)) return;
+  std::vector<Term>& terms = merged.terms;
+  const auto is_stored = [&](const Term& term) { return stored.find(term.id) != nullptr; };
+  const auto lost = std::find_if(terms.rbegin(), terms.rend(), [&](const Term& term) {
+    return term.promoted && term.position && !is_stored(term);
+  });
+  if (lost == terms.rend()) return;
+  // A full list lacks its oldest terms because it was trimmed.
+  if (stored.terms.size() >= Memory::kTermsMax && std::none_of(lost, terms.rend(), is_stored))
+    return;
+  bool is_behind = false;
+  for (auto term = lost.base(); term != terms.end(); ++term) {
+    if (term->has_ended() && !term->promoted) continue;
+    if (!term->chosen_at) return;
+    is_behind =
+        is_behind || lag_of(term->chosen_at.value_or(0), lost->position.value_or(0)) > max_lag;
+    if (!is_behind) return;
+    term->is_disputed = true;
+  }
+}
+
+}  // namespace conclave::election
