@@ -4,8 +4,8 @@ conclave_room(master_slave
   DEPENDS base play)
 
 conclave_program(master_slave
-  SOURCES main.cc director.cc director_shows.cc master.cc resource.cc slave.cc
-          redis_director.cc redis_director_shows.cc redis_writer.cc
+  SOURCES main.cc director.cc master.cc resource.cc slave.cc
+          redis_director.cc redis_writer.cc
   LINKS conclave_master_slave conclave_play conclave_election conclave_session conclave_client
         conclave_base)
 target_compile_definitions(master_slave PRIVATE CONCLAVE_REDIS_HOOKS="${PROJECT_SOURCE_DIR}/hooks/redis")

@@ -1,5 +1,6 @@
-// Carries messages between the candidate's machine (recipes/election/failover/candidate), which decides who
-// leads, and whatever serves a term: the hook guardian (tools/runner/hooks), or else the supervisor.
+// Carries messages between the candidate's machine (recipes/election/failover/candidate), which
+// decides who leads, and whatever serves a term: the hook guardian (tools/runner/hooks), or else
+// the supervisor.
 
 #include "conclave/runner/policies/election.h"
 
