@@ -1,0 +1,18 @@
+cmake_minimum_required(VERSION 3.25)
+project(conclave_examples LANGUAGES CXX)
+find_package(Conclave 0.5 REQUIRED)
+
+add_executable(lock lock.cc)
+target_link_libraries(lock PRIVATE Conclave::lock)
+
+add_executable(election election.cc)
+target_link_libraries(election PRIVATE Conclave::election)
+
+add_executable(semaphore semaphore.cc)
+target_link_libraries(semaphore PRIVATE Conclave::semaphore)
+
+add_executable(service service.cc)
+target_link_libraries(service PRIVATE Conclave::registry)
+
+add_executable(service_client service_client.cc)
+target_link_libraries(service_client PRIVATE Conclave::registry)

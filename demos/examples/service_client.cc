@@ -1,0 +1,35 @@
+// Spreads four requests over the instances of the service "web", which service.cc registers.
+
+#include <iostream>
+#include <string>
+
+#include <conclave/client/client.h>
+#include <conclave/registry/balancer.h>
+#include <conclave/registry/directory.h>
+
+conclave::Result<void> send_requests(const std::string& endpoint) {
+  auto client = conclave::Client::connect({.endpoints = {endpoint}});
+  if (!client) return client.error();
+  // A directory follows the service in the background, so a pick does not ask the cluster.
+  auto directory = conclave::Directory::open(*client, {.service = "web"});
+  if (!directory) return directory.error();
+
+  conclave::Balancer balancer({.policy = conclave::BalancePolicy::round_robin});
+  for (int request = 1; request <= 4; ++request) {
+    const conclave::Pick backend = balancer.pick(directory->view()->service("web"));
+    if (!backend) return conclave::Error{conclave::Errc::not_found, "no instance of web is up"};
+    std::cout << "request " << request << " goes to " << backend->address << "\n";
+  }
+  return {};
+}
+
+int main(int argc, char** argv) {
+  if (argc != 2) {
+    std::cerr << "usage: service_client ENDPOINT\n";
+    return 2;
+  }
+  std::cout << std::unitbuf;
+  const auto done = send_requests(argv[1]);
+  if (!done) std::cerr << done.error().message << "\n";
+  return done ? 0 : 1;
+}
