@@ -1,11 +1,21 @@
 cmake_minimum_required(VERSION 3.25)
-project(conclave VERSION 0.4.0 LANGUAGES CXX)
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+  # Only a default, which has to be set before project() sets -O3. CONCLAVE_CHECK stays on in every build.
+  set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG" CACHE STRING "Flags used by the CXX compiler during RELEASE builds.")
+endif()
+project(conclave VERSION 0.5.0 LANGUAGES CXX)
 
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"
   ${PROJECT_IS_TOP_LEVEL})
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 set(CONCLAVE_HAS_TESTS OFF)
+# Another project's BUILD_SHARED_LIBS does not count, because that project would not install our libraries.
+option(CONCLAVE_SHARED "build the client and the recipes as shared libraries" OFF)
+if(PROJECT_IS_TOP_LEVEL AND BUILD_SHARED_LIBS)
+  set(CONCLAVE_SHARED ON)
+endif()
+set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock election semaphore registry rollout once shards)
 if(PROJECT_IS_TOP_LEVEL)
   option(BUILD_TESTING "tests, benchmarks and demos, all of which need the server" ON)
   include(ConclaveSettings)
@@ -86,7 +96,7 @@ if(CONCLAVE_HAS_TESTS)
   conclave_add_rooms(packaging/reference)
   add_subdirectory(tests)
 endif()
-if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID MATCHES "^(GNU|Clang)$" AND NOT CONCLAVE_SANITIZE STREQUAL "fuzzer"
    AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS AND NOT CMAKE_CONFIGURATION_TYPES)
   include(ConclavePrecompiledHeaders)
   conclave_precompile_headers(${PROJECT_SOURCE_DIR})

@@ -46,8 +46,9 @@ class RawStream {
   std::shared_ptr<State> state_;
 };
 
-// Sends and returns serialized messages of conclave/api, by full method name
-// ("/etcdserverpb.KV/Range"): for programs that print or pass on whole replies.
+// Sends and returns serialized messages of etcd's API, by full method name
+// ("/etcdserverpb.KV/Range"): for programs that print or pass on whole replies. Generate the
+// messages from etcd's own .proto files; they do not collide with the library's.
 //
 // Failover, authentication, errors, threads, blocking and lifetime are those of Client. `kind` says
 // whether a call may be sent again when the store may have carried it out already.

@@ -48,7 +48,7 @@ function(conclave_link_archives program target)
       endif()
     endif()
   endforeach()
-  if(CONCLAVE_COMMAND_ARCHIVES AND is_complete AND NOT CONCLAVE_STANDALONE AND NOT CONCLAVE_SANITIZE)
+  if(CONCLAVE_COMMAND_ARCHIVES AND is_complete AND NOT CONCLAVE_STANDALONE AND NOT CONCLAVE_SHARED AND NOT CONCLAVE_SANITIZE)
     # The shared libraries still follow, but nothing needs them any more.
     target_link_options(${program} PRIVATE LINKER:--as-needed)
     target_link_libraries(${program} PRIVATE -Wl,--start-group ${archives} -Wl,--end-group)

@@ -5,28 +5,40 @@ include(CMakePackageConfigHelpers)
 function(conclave_install_rooms part)
   foreach(room IN LISTS ARGN)
     set_target_properties(conclave_${room} PROPERTIES EXPORT_NAME ${room})
-    install(TARGETS conclave_${room} EXPORT Conclave${part} ARCHIVE DESTINATION lib/conclave COMPONENT library)
+    install(TARGETS conclave_${room} EXPORT Conclave${part}
+            ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR}/conclave COMPONENT library LIBRARY COMPONENT library)
   endforeach()
-  install(EXPORT Conclave${part} NAMESPACE Conclave:: DESTINATION lib/cmake/Conclave COMPONENT library)
+  install(EXPORT Conclave${part} NAMESPACE Conclave:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/Conclave COMPONENT library)
 endfunction()
 
-set(client_rooms base api store client machine session lock election semaphore registry rollout once shards)
+set(client_rooms ${CONCLAVE_CLIENT_ROOMS})
 conclave_install_rooms(Client ${client_rooms})
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
                          etcd_snapshot node server embedded)
-  install(TARGETS conclaved conclave RUNTIME DESTINATION bin COMPONENT programs)
-  install(DIRECTORY ${PROJECT_SOURCE_DIR}/hooks DESTINATION share/conclave USE_SOURCE_PERMISSIONS COMPONENT programs)
+  install(TARGETS conclaved conclave RUNTIME COMPONENT programs)
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/hooks DESTINATION ${CMAKE_INSTALL_DATADIR}/conclave
+          USE_SOURCE_PERMISSIONS COMPONENT programs)
 endif()
 
 # What was written against a release builds with every later one.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
-install(FILES ${PROJECT_SOURCE_DIR}/cmake/ConclaveConfig.cmake ${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake
-        DESTINATION lib/cmake/Conclave COMPONENT library)
+install(FILES ${PROJECT_SOURCE_DIR}/cmake/ConclaveConfig.cmake ${PROJECT_SOURCE_DIR}/cmake/ConclaveFind.cmake
+              ${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/Conclave COMPONENT library)
 
 # The linker wants each archive before those that it needs.
 list(REVERSE client_rooms)
 list(TRANSFORM client_rooms PREPEND -lconclave_)
 list(JOIN client_rooms " " client_archives)
+set(library_folder ${CMAKE_INSTALL_FULL_LIBDIR})
+if(NOT CONCLAVE_SHARED)
+  string(APPEND library_folder /conclave)
+endif()
+# The file has only relative paths, so that an install can be moved.
+file(RELATIVE_PATH pc_prefix ${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig ${CMAKE_INSTALL_PREFIX}/)
+string(REGEX REPLACE "/$" "" pc_prefix ${pc_prefix})
+file(RELATIVE_PATH pc_libraries ${CMAKE_INSTALL_PREFIX}/ ${library_folder})
+file(RELATIVE_PATH pc_headers ${CMAKE_INSTALL_PREFIX}/ ${CMAKE_INSTALL_FULL_INCLUDEDIR})
 configure_file(${PROJECT_SOURCE_DIR}/cmake/conclave.pc.in ${PROJECT_BINARY_DIR}/conclave.pc @ONLY)
-install(FILES ${PROJECT_BINARY_DIR}/conclave.pc DESTINATION lib/pkgconfig COMPONENT library)
+install(FILES ${PROJECT_BINARY_DIR}/conclave.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT library)

@@ -29,12 +29,15 @@ function(conclave_add_precompiled_header name level)
   endif()
   list(TRANSFORM headers REPLACE "(.+)" "<\\1>")
   target_precompile_headers(${name} PRIVATE ${headers})
+  # Otherwise clang refuses a header that comes from ccache.
+  target_compile_options(${name} PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
 
   # ccache reads this checksum for each source, instead of the header's 140 MB.
   set(folder ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${name}.dir)
-  add_custom_command(OUTPUT ${folder}/cmake_pch.hxx.gch.sum DEPENDS ${name} ${folder}/cmake_pch.hxx.gch
-    COMMAND ${CMAKE_COMMAND} -E md5sum cmake_pch.hxx.gch > cmake_pch.hxx.gch.sum WORKING_DIRECTORY ${folder})
-  add_custom_target(${name}_checksum DEPENDS ${folder}/cmake_pch.hxx.gch.sum)
+  set(file cmake_pch.hxx${CMAKE_PCH_EXTENSION})
+  add_custom_command(OUTPUT ${folder}/${file}.sum DEPENDS ${name} ${folder}/${file}
+    COMMAND ${CMAKE_COMMAND} -E md5sum ${file} > ${file}.sum WORKING_DIRECTORY ${folder})
+  add_custom_target(${name}_checksum DEPENDS ${folder}/${file}.sum)
 endfunction()
 
 # conclave_precompile_headers(folder): for all targets in and below the folder, which must be complete by then.
@@ -42,7 +45,7 @@ function(conclave_precompile_headers folder)
   get_property(targets DIRECTORY ${folder} PROPERTY BUILDSYSTEM_TARGETS)
   foreach(target IN LISTS targets)
     get_target_property(type ${target} TYPE)
-    if(NOT type MATCHES "^(STATIC_LIBRARY|EXECUTABLE)$" AND NOT target MATCHES "^planted_")
+    if(NOT type MATCHES "^(STATIC_LIBRARY|SHARED_LIBRARY|EXECUTABLE)$" AND NOT target MATCHES "^planted_")
       continue()
     endif()
     get_target_property(level ${target} CONCLAVE_OPTIMIZATION)

@@ -1,14 +1,25 @@
 # What a build of Conclave itself chooses. Within another project that project has chosen.
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-if(NOT CMAKE_BUILD_TYPE)
-  set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug or RelWithDebInfo" FORCE)
+include(GNUInstallDirs)
+# A level of optimization that a packager has chosen holds for every source.
+if(NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")
+  if(NOT CMAKE_BUILD_TYPE)
+    set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug or RelWithDebInfo" FORCE)
+  endif()
+  if(CONCLAVE_SANITIZE OR (CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_FLAGS_RELEASE STREQUAL "-O2 -DNDEBUG"))
+    set(CONCLAVE_CHOOSES_OPTIMIZATION ON)
+  endif()
 endif()
-# Release keeps no assert(), but CONCLAVE_CHECK stays on in every build. For a debugger, build RelWithDebInfo.
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
 # gcc collects its garbage from 128 MB on, which takes a tenth of its time and saves little memory.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
-set(CONCLAVE_WARNINGS -Wall -Wextra -Werror)
+# clang refuses a precompiled header unless all sources agree on this flag, which some packages add.
+add_compile_options($<$<CXX_COMPILER_ID:Clang>:-pthread>)
+set(CONCLAVE_WARNINGS -Wall -Wextra)
+option(CONCLAVE_WERROR "make warnings errors, as the preset ci does" OFF)
+if(CONCLAVE_WERROR)
+  list(APPEND CONCLAVE_WARNINGS -Werror)
+endif()
 
 set(CONCLAVE_PEERS_DIR ${PROJECT_BINARY_DIR}/peers/usr/bin CACHE PATH
     "where etcd and etcdctl lie, which tests and benchmarks compare with")
@@ -35,11 +46,16 @@ if(CONCLAVE_SANITIZE)
 endif()
 
 find_program(CCACHE_PROGRAM ccache)
-if(CCACHE_PROGRAM)
+if(CCACHE_PROGRAM AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
   # So that another clone need not compile again what this one has. Without the sloppiness, ccache passes over every
   # source that uses a precompiled header. In depend mode, a miss does not run the preprocessor a second time.
   # The compiler takes much memory, which it gets faster in large pages.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env GLIBC_TUNABLES=glibc.malloc.hugetlb=1
     CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
     CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true ${CCACHE_PROGRAM})
+endif()
+
+if(CONCLAVE_SHARED AND NOT DEFINED CMAKE_INSTALL_RPATH)
+  file(RELATIVE_PATH libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
+  set(CMAKE_INSTALL_RPATH $ORIGIN $ORIGIN/${libraries})
 endif()

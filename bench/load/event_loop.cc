@@ -6,6 +6,7 @@
 #include <csignal>
 
 #include <sys/epoll.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "conclave/base/check.h"
@@ -97,7 +98,8 @@ void EventLoop::wait_until(TimePoint deadline) {
   timeout.tv_nsec = left.count() % 1'000'000'000;
   std::array<epoll_event, 256> events;
   const int count =
-      epoll_pwait2(epoll_, events.data(), static_cast<int>(events.size()), &timeout, nullptr);
+      static_cast<int>(::syscall(__NR_epoll_pwait2, epoll_, events.data(),
+                                 static_cast<int>(events.size()), &timeout, nullptr, 0));
   CONCLAVE_CHECK(count >= 0 || errno == EINTR, "epoll cannot wait");
   for (int i = 0; i < count; ++i) {
     static_cast<Pollable*>(events[i].data.ptr)->on_ready(events[i].events);

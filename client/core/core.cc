@@ -45,7 +45,7 @@ void call(StoreCore& core, std::string_view method, const Request& request, Call
                        if (!bytes) return done(bytes.error());
                        // An arena saves three of the five allocations for each key.
                        google::protobuf::Arena arena;
-                       Reply& reply = *google::protobuf::Arena::CreateMessage<Reply>(&arena);
+                       Reply& reply = *Reply::default_instance().New(&arena);
                        if (reply.ParseFromString(*bytes)) {
                          core.note_answer(reply.header().cluster_id());
                          return done(convert(reply));

@@ -16,6 +16,7 @@
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/process_settings.h"
+#include "conclave/client/grpc/tls_curves.h"
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/client/grpc/txn_stream.h"
 
@@ -311,6 +312,7 @@ class GrpcChannel final : public Channel {
     call->context().set_deadline(
         std::chrono::system_clock::now() +
         std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
+    const OwnConnectionScope scope;
     call->start(stub_, std::string(method), request);
   }
 
@@ -328,6 +330,7 @@ class GrpcChannel final : public Channel {
     if (method.starts_with("/etcdserverpb.Watch/") || method.ends_with("/LeaseKeepAlive")) {
       call->context().AddMetadata("hasleader", "true");
     }
+    const OwnConnectionScope scope;
     call->start(stub_, std::string(method));
     return std::make_unique<GrpcStream>(std::move(call));
   }
@@ -417,7 +420,6 @@ struct GrpcChannelFactory::Impl {
   // For a new connection: made of the files as they are now.
   const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
     if (files.refresh() || !tls) {
-      allow_larger_curves();
       const TlsTexts& texts = files.texts();
       tls = grpc::SslCredentials({.pem_root_certs = texts.authorities,
                                   .pem_private_key = texts.key,
@@ -446,6 +448,8 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
   const bool tls = parsed->scheme == Endpoint::Scheme::https ||
                    (parsed->scheme == Endpoint::Scheme::none && has_files);
   const grpc::ChannelArguments arguments = arguments_for(*parsed, tls, impl_->options);
+  const std::string& server_name = impl_->options.tls.server_name;
+  if (tls) allow_larger_curves(server_name.empty() ? parsed->host : server_name);
   // Once the files were usable, the client goes on with what it has read of them.
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(

@@ -2,17 +2,17 @@
 # without the stubs, which are for tests.
 set(API_OUT ${PROJECT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${API_OUT})
-find_program(PROTOC_GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
 
 set(API_PROTOS kv rpc permission auth health lock election)
 foreach(proto IN LISTS API_PROTOS)
   set(stem ${API_OUT}/conclave/api/${proto})
   add_custom_command(
     OUTPUT ${stem}.pb.cc ${stem}.pb.h ${stem}.grpc.pb.cc ${stem}.grpc.pb.h
-    COMMAND protobuf::protoc --cpp_out=${API_OUT} --grpc_out=${API_OUT}
+    COMMAND ${CONCLAVE_PROTOC} --cpp_out=${API_OUT} --grpc_out=${API_OUT}
             --plugin=protoc-gen-grpc=${PROTOC_GRPC_PLUGIN} -I ${CONCLAVE_INCLUDE_DIR}
             conclave/api/${proto}.proto
-    DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${proto}.proto ${CMAKE_CURRENT_SOURCE_DIR}/kv.proto
+    COMMAND ${CMAKE_COMMAND} -DSTEM=${stem} -P ${CMAKE_CURRENT_SOURCE_DIR}/wire_names.cmake
+    DEPENDS wire_names.cmake ${CMAKE_CURRENT_SOURCE_DIR}/${proto}.proto ${CMAKE_CURRENT_SOURCE_DIR}/kv.proto
             ${CMAKE_CURRENT_SOURCE_DIR}/rpc.proto ${CMAKE_CURRENT_SOURCE_DIR}/permission.proto
     COMMENT "protoc ${proto}.proto")
   list(APPEND API_MESSAGE_SOURCES ${stem}.pb.cc ${stem}.pb.h)
@@ -24,10 +24,12 @@ add_custom_target(conclave_api_sources DEPENDS ${API_MESSAGE_SOURCES})
 set_source_files_properties(server_name.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_room(api
-  SOURCES ${API_MESSAGE_SOURCES} calls.cc errors.cc server_name.cc txn_kind.cc watch_message.cc
+  SOURCES ${API_MESSAGE_SOURCES} calls.cc errors.cc server_name.cc txn_kind.cc watch_message.cc wire_names.cc
   DEPENDS base
   LIBRARIES protobuf::libprotobuf)
 add_dependencies(conclave_api conclave_api_sources)
+# Protobuf, gRPC and OpenSSL keep pointers into this code, so dlclose() must not unload a plugin that has it.
+target_link_options(conclave_api PUBLIC LINKER:-z,nodelete)
 target_include_directories(conclave_api SYSTEM PUBLIC $<BUILD_INTERFACE:${API_OUT}>)
 
 # These two files declare no service.

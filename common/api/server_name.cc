@@ -23,7 +23,7 @@ std::vector<std::string> fields_of(const etcdserverpb::StatusResponse& status, i
     const auto& field = fields.field(i);
     if (field.number() != number) continue;
     if (field.type() == google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) {
-      found.push_back(field.length_delimited());
+      found.emplace_back(field.length_delimited());
     }
   }
   return found;

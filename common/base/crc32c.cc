@@ -5,6 +5,9 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__AARCH64EL__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 namespace conclave {
@@ -44,6 +47,17 @@ __attribute__((target("sse4.2"))) std::uint32_t by_instruction(std::string_view 
   for (const char byte : bytes) narrow = _mm_crc32_u8(narrow, static_cast<unsigned char>(byte));
   return narrow;
 }
+#elif defined(__AARCH64EL__)
+__attribute__((target("+crc"))) std::uint32_t by_instruction(std::string_view bytes,
+                                                             std::uint32_t crc) {
+  for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, bytes.data(), 8);
+    crc = __crc32cd(crc, word);
+  }
+  for (const char byte : bytes) crc = __crc32cb(crc, static_cast<unsigned char>(byte));
+  return crc;
+}
 #endif
 
 }  // namespace
@@ -51,6 +65,9 @@ __attribute__((target("sse4.2"))) std::uint32_t by_instruction(std::string_view 
 std::uint32_t crc32c(std::string_view bytes, std::uint32_t seed) {
 #if defined(__x86_64__)
   static const bool has_instruction = __builtin_cpu_supports("sse4.2");
+  if (has_instruction) return ~by_instruction(bytes, ~seed);
+#elif defined(__AARCH64EL__)
+  static const bool has_instruction = (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
   if (has_instruction) return ~by_instruction(bytes, ~seed);
 #endif
   return ~by_table(bytes, ~seed);

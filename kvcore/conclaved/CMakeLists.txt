@@ -4,9 +4,13 @@ conclave_room(conclaved
           flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
           log.cc service_manager.cc
   DEPENDS base client front proxy tls transport
-  LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json
-            cpp-jwt::cpp-jwt)
+  LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp::yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json)
+target_include_directories(conclave_conclaved SYSTEM PUBLIC ${CONCLAVE_JWT_INCLUDE_DIR})
 target_compile_definitions(conclave_conclaved PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")
+if(gRPC_VERSION VERSION_GREATER_EQUAL 1.65)
+  target_compile_definitions(conclave_conclaved PRIVATE CONCLAVE_GRPC_LOGS_TO_ABSEIL)
+  target_link_libraries(conclave_conclaved PRIVATE absl::log_globals absl::log_initialize absl::log_sink_registry)
+endif()
 
 conclave_program(conclaved SOURCES main.cc LINKS conclave_conclaved conclave_node)
 conclave_optimize_lightly(conclave_conclaved conclaved)

@@ -15,6 +15,11 @@
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#ifdef CONCLAVE_GRPC_LOGS_TO_ABSEIL
+#include <absl/log/globals.h>
+#include <absl/log/initialize.h>
+#include <absl/log/log_sink_registry.h>
+#endif
 
 #include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/utf8.h"
@@ -66,12 +71,37 @@ std::string timestamp_now() {
 
 std::atomic<Log*> grpc_log{nullptr};
 
+#ifdef CONCLAVE_GRPC_LOGS_TO_ABSEIL
+// It gets protobuf's lines too.
+class AbseilSink final : public absl::LogSink {
+  void Send(const absl::LogEntry& entry) override {
+    if (Log* log = grpc_log.load(std::memory_order_acquire)) {
+      log->debug("grpc", {{"severity", absl::LogSeverityName(entry.log_severity())},
+                          {"said", std::string(entry.text_message())}});
+    }
+  }
+};
+
+void redirect_grpc_log(bool redirects) {
+  [[maybe_unused]] static const bool is_added = [] {
+    absl::InitializeLog();
+    absl::AddLogSink(new AbseilSink);
+    return true;
+  }();
+  absl::SetStderrThreshold(redirects ? absl::LogSeverity::kFatal : absl::LogSeverity::kError);
+}
+#else
 void on_grpc_log(gpr_log_func_args* args) {
   if (Log* log = grpc_log.load(std::memory_order_acquire)) {
     log->debug("grpc",
                {{"severity", gpr_log_severity_string(args->severity)}, {"said", args->message}});
   }
 }
+
+void redirect_grpc_log(bool redirects) {
+  gpr_set_log_function(redirects ? on_grpc_log : nullptr);
+}
+#endif
 
 // Later releases of protobuf have no such handler.
 #if GOOGLE_PROTOBUF_VERSION < 4022000
@@ -182,7 +212,7 @@ void Log::write(LogLevel level, std::string_view message, Fields fields) {
 
 void take_grpc_log(Log* log) {
   grpc_log.store(log, std::memory_order_release);
-  gpr_set_log_function(log != nullptr ? on_grpc_log : nullptr);
+  redirect_grpc_log(log != nullptr);
   take_protobuf_log(log != nullptr);
 }
 

@@ -370,6 +370,10 @@ int serve(Config config, int signal_fd) {
 }  // namespace
 }  // namespace conclave::server
 
+// The dynamic linker runs this before the constructors of any library.
+[[gnu::section(".preinit_array"),
+  gnu::used]] static void (*const before_libraries)() = conclave::occupy_standard_descriptors;
+
 int main(int argc, char** argv, char** envp) {
   using namespace conclave::server;  // NOLINT: the program's own names
   conclave::serve_as_first_process();

@@ -3,7 +3,7 @@ set(ETCD_SNAPSHOT_OUT ${PROJECT_BINARY_DIR}/generated/conclave/etcd_snapshot)
 file(MAKE_DIRECTORY ${ETCD_SNAPSHOT_OUT})
 add_custom_command(
   OUTPUT ${ETCD_SNAPSHOT_OUT}/stored.pb.cc ${ETCD_SNAPSHOT_OUT}/stored.pb.h
-  COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR}/generated -I ${CONCLAVE_INCLUDE_DIR}
+  COMMAND ${CONCLAVE_PROTOC} --cpp_out=${PROJECT_BINARY_DIR}/generated -I ${CONCLAVE_INCLUDE_DIR}
           conclave/etcd_snapshot/stored.proto
   DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/stored.proto ${PROJECT_SOURCE_DIR}/common/api/permission.proto
   COMMENT "protoc stored.proto")

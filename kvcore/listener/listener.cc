@@ -3,10 +3,14 @@
 #include <future>
 #include <string>
 #include <thread>
+#include <type_traits>
 #include <utility>
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
+#if __has_include(<grpc/credentials.h>)
+#include <grpc/credentials.h>
+#endif
 
 #include "conclave/base/check.h"
 #include "conclave/tls/certificates.h"
@@ -17,35 +21,29 @@ namespace {
 
 constexpr std::chrono::milliseconds kCloseTime{500};
 
-// Server credentials that reload the certificate files when they change, so that rotation needs no
-// restart. gRPC's own C++ credentials load them only once.
-class TlsCredentials final : public grpc::ServerCredentials {
+// Reloads the certificate files when they change, so that rotation needs no restart. gRPC's own C++
+// credentials load them only once.
+class CertificateFetcher {
  public:
-  explicit TlsCredentials(std::shared_ptr<tls::Certificates> certificates)
-      : certificates_(std::move(certificates)) {
+  explicit CertificateFetcher(std::shared_ptr<tls::Certificates> certificates)
+      : certificates_(std::move(certificates)) {}
+  CertificateFetcher(const CertificateFetcher&) = delete;
+  CertificateFetcher& operator=(const CertificateFetcher&) = delete;
+
+  // The caller owns the result, which must not outlive this object.
+  grpc_server_credentials* make_credentials() {
     const auto ask = certificates_->files().require_client_certificate
                          ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
                          : GRPC_SSL_DONT_REQUEST_CLIENT_CERTIFICATE;
-    credentials_ = grpc_ssl_server_credentials_create_with_options(
+    return grpc_ssl_server_credentials_create_with_options(
         grpc_ssl_server_credentials_create_options_using_config_fetcher(ask, &fetch, this));
-  }
-  ~TlsCredentials() override { grpc_server_credentials_release(credentials_); }
-  TlsCredentials(const TlsCredentials&) = delete;
-  TlsCredentials& operator=(const TlsCredentials&) = delete;
-
-  void SetAuthMetadataProcessor(const std::shared_ptr<grpc::AuthMetadataProcessor>&) override {
-    CONCLAVE_CHECK(false, "auth metadata processors are not supported");
   }
 
  private:
-  int AddPortToServer(const std::string& address, grpc_server* server) override {
-    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
-  }
-
   // gRPC calls this before each handshake and when the port is added, never concurrently.
   static grpc_ssl_certificate_config_reload_status fetch(
       void* self, grpc_ssl_server_certificate_config** config) {
-    return static_cast<TlsCredentials*>(self)->fetch(config);
+    return static_cast<CertificateFetcher*>(self)->fetch(config);
   }
   grpc_ssl_certificate_config_reload_status fetch(grpc_ssl_server_certificate_config** config) {
     std::shared_ptr<const tls::Pem> pem = certificates_->current();
@@ -75,7 +73,33 @@ class TlsCredentials final : public grpc::ServerCredentials {
 
   const std::shared_ptr<tls::Certificates> certificates_;
   std::shared_ptr<const tls::Pem> loaded_;
-  grpc_server_credentials* credentials_ = nullptr;
+};
+
+// In a current gRPC, the base class owns the credentials and adds the port.
+template <class Base, bool = std::is_abstract_v<Base>>
+class TlsCredentials final : CertificateFetcher, public Base {
+ public:
+  explicit TlsCredentials(std::shared_ptr<tls::Certificates> certificates)
+      : CertificateFetcher(std::move(certificates)), Base(make_credentials()) {}
+};
+
+// In an older gRPC, the base class is only an interface.
+template <class Base>
+class TlsCredentials<Base, true> final : CertificateFetcher, public Base {
+ public:
+  using CertificateFetcher::CertificateFetcher;
+  ~TlsCredentials() override { grpc_server_credentials_release(credentials_); }
+
+  void SetAuthMetadataProcessor(const std::shared_ptr<grpc::AuthMetadataProcessor>&) override {
+    CONCLAVE_CHECK(false, "auth metadata processors are not supported");
+  }
+
+ private:
+  int AddPortToServer(const std::string& address, grpc_server* server) override {
+    return grpc_server_add_http2_port(server, address.c_str(), credentials_);
+  }
+
+  grpc_server_credentials* const credentials_ = make_credentials();
 };
 
 Result<std::shared_ptr<grpc::ServerCredentials>> credentials_for(const Url& url,
@@ -84,7 +108,7 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials_for(const Url& url,
   auto certificates = tls::Certificates::read(files);
   if (!certificates) return std::move(certificates).error();
   return std::shared_ptr<grpc::ServerCredentials>(
-      std::make_shared<TlsCredentials>(*std::move(certificates)));
+      std::make_shared<TlsCredentials<grpc::ServerCredentials>>(*std::move(certificates)));
 }
 
 }  // namespace

@@ -4,7 +4,7 @@ add_custom_command(
   OUTPUT ${REPLICA_OUT}/proposal.pb.cc ${REPLICA_OUT}/proposal.pb.h
          ${REPLICA_OUT}/peer.pb.cc ${REPLICA_OUT}/peer.pb.h
          ${REPLICA_OUT}/snapshot.pb.cc ${REPLICA_OUT}/snapshot.pb.h
-  COMMAND protobuf::protoc --cpp_out=${PROJECT_BINARY_DIR}/generated -I ${CONCLAVE_INCLUDE_DIR}
+  COMMAND ${CONCLAVE_PROTOC} --cpp_out=${PROJECT_BINARY_DIR}/generated -I ${CONCLAVE_INCLUDE_DIR}
           conclave/replica/proposal.proto conclave/replica/peer.proto
           conclave/replica/snapshot.proto
   DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/proposal.proto ${CMAKE_CURRENT_SOURCE_DIR}/peer.proto

@@ -1,11 +1,10 @@
 set(TRANSPORT_OUT ${PROJECT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${TRANSPORT_OUT})
-find_program(PROTOC_GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
 
 set(peer ${TRANSPORT_OUT}/conclave/transport/peer)
 add_custom_command(
   OUTPUT ${peer}.pb.cc ${peer}.pb.h ${peer}.grpc.pb.cc ${peer}.grpc.pb.h
-  COMMAND protobuf::protoc --cpp_out=${TRANSPORT_OUT} --grpc_out=${TRANSPORT_OUT}
+  COMMAND ${CONCLAVE_PROTOC} --cpp_out=${TRANSPORT_OUT} --grpc_out=${TRANSPORT_OUT}
           --plugin=protoc-gen-grpc=${PROTOC_GRPC_PLUGIN} -I ${CONCLAVE_INCLUDE_DIR}
           conclave/transport/peer.proto
   DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/peer.proto

@@ -99,6 +99,9 @@ class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
   const Result<tls::ClientRules> rules_;
 };
 
+// A current gRPC deprecates the static provider, but Debian's has no other.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 std::shared_ptr<grpc::ChannelCredentials> credentials_of(const tls::Files& files,
                                                          const tls::Pem& pem) {
   Result<tls::ClientRules> rules = tls::ClientRules::make(files, pem);
@@ -122,6 +125,7 @@ std::shared_ptr<grpc::ChannelCredentials> credentials_of(const tls::Files& files
   }
   return grpc_tls::TlsCredentials(options);
 }
+#pragma GCC diagnostic pop
 
 }  // namespace
 

@@ -237,7 +237,7 @@ class PretendHandler : public front::RequestHandler {
     std::optional<api::Refusal> refusal;
     {
       const std::lock_guard lock(mutex_);
-      last_[request.GetTypeName()] = request.ShortDebugString();
+      last_[std::string(request.GetTypeName())] = request.ShortDebugString();
       response->mutable_header()->set_revision(++requests_);
       refusal = refusal_;
       if (holding_) held_.push_back(std::exchange(done, nullptr));

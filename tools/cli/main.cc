@@ -33,6 +33,10 @@ std::span<char> command_line(int argc, char** argv) {
 
 }  // namespace
 
+// The dynamic linker runs this before the constructors of any library.
+[[gnu::section(".preinit_array"),
+  gnu::used]] static void (*const before_libraries)() = conclave::occupy_standard_descriptors;
+
 int main(int argc, char** argv) {
   using namespace conclave::cli;  // NOLINT: the command's own main
   conclave::serve_as_first_process();

@@ -26,10 +26,6 @@ void reap_and_exit_with(pid_t child) {
   }
 }
 
-// Run by the dynamic linker before any library's own constructors.
-[[gnu::section(".preinit_array"),
-  gnu::used]] void (*const before_libraries)() = occupy_standard_descriptors;
-
 }  // namespace
 
 void occupy_standard_descriptors() {

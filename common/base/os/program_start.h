@@ -7,8 +7,8 @@ namespace conclave {
 // Reading and writing there fails as on a closed descriptor, and a program that is executed finds
 // them closed.
 //
-// Every program that calls serve_as_first_process() also does this by itself before its libraries
-// are initialized, because gRPC opens its first descriptor then.
+// gRPC opens its first descriptor while it is initialized. So our programs name this function in
+// their section .preinit_array, which runs before that. A library must not have such a section.
 void occupy_standard_descriptors();
 
 // Makes the program work as the first process (pid 1) of a container. The kernel gives pid 1 all

@@ -10,6 +10,7 @@
 #include <google/protobuf/descriptor.h>
 
 #include "conclave/api/txn_stream.h"
+#include "conclave/api/wire_names.h"
 #include "conclave/base/check.h"
 #include "conclave/front/calls/streams.h"
 #include "conclave/front/calls/unary_call.h"
@@ -46,8 +47,7 @@ MethodName name_of(std::string_view path) {
 }
 
 std::string_view type_of(const MethodName& method) {
-  const auto* found = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
-      method.service + "." + method.name);
+  const auto* found = api::find_method(method.service + "." + method.name);
   CONCLAVE_CHECK(found != nullptr, "a path without a method");
   if (found->client_streaming()) return "bidi_stream";
   return found->server_streaming() ? "server_stream" : "unary";

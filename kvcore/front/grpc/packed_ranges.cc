@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <typeinfo>
 #include <utility>
 
 #include <google/protobuf/io/coded_stream.h>
@@ -10,6 +11,7 @@
 
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/grpc/grpc_frame.h"
+#include "conclave/front/grpc/unknown_fields.h"
 #include "conclave/front/grpc/wire_field.h"
 #include "conclave/front/memory/request_cost.h"
 
@@ -20,11 +22,16 @@ using etcdserverpb::DeleteRangeResponse;
 using etcdserverpb::RangeResponse;
 using etcdserverpb::ResponseOp;
 using etcdserverpb::TxnResponse;
-using google::protobuf::DynamicCastToGenerated;
 using google::protobuf::Message;
 
 constexpr int kPackedField = google::protobuf::FieldDescriptor::kMaxNumber;
 constexpr std::size_t kPieceBytes = 256 << 10;
+
+// Null if the message has another type.
+template <class Generated>
+Generated* message_as(Message* message) {
+  return typeid(*message) == typeid(Generated) ? static_cast<Generated*>(message) : nullptr;
+}
 
 google::protobuf::UnknownFieldSet& packed_of(Message& range) {
   return *range.GetReflection()->MutableUnknownFields(&range);
@@ -45,10 +52,10 @@ struct Records {
 };
 
 Records records_of(Message& message) {
-  if (auto* range = DynamicCastToGenerated<RangeResponse>(&message)) {
+  if (auto* range = message_as<RangeResponse>(&message)) {
     return {range->mutable_kvs(), RangeResponse::kKvsFieldNumber};
   }
-  if (auto* erased = DynamicCastToGenerated<DeleteRangeResponse>(&message)) {
+  if (auto* erased = message_as<DeleteRangeResponse>(&message)) {
     return {erased->mutable_prev_kvs(), DeleteRangeResponse::kPrevKvsFieldNumber};
   }
   return {};
@@ -65,7 +72,7 @@ void visit_ranges(Message& response, void (*visit)(Message&, const Records&)) {
   if (const Records records = records_of(response); records.list != nullptr) {
     return visit(response, records);
   }
-  auto* txn = DynamicCastToGenerated<TxnResponse>(&response);
+  auto* txn = message_as<TxnResponse>(&response);
   if (txn == nullptr) return;
   for (ResponseOp& each : *txn->mutable_responses()) {
     if (Message* part = part_of(each, each.response_case())) visit_ranges(*part, visit);
@@ -89,7 +96,7 @@ void pack_records(Message& range, const Records& records) {
     const std::size_t bytes = record.ByteSizeLong();
     size += 1 + google::protobuf::io::CodedOutputStream::VarintSize64(bytes) + bytes;
   }
-  std::string& piece = *packed_of(range).AddLengthDelimited(kPackedField);
+  std::string piece;
   piece.reserve(size);
   for (const mvccpb::KeyValue& record : *records.list) {
     const auto bytes = static_cast<std::size_t>(record.GetCachedSize());
@@ -98,6 +105,7 @@ void pack_records(Message& range, const Records& records) {
     record.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(piece.data()) +
                                            (piece.size() - bytes));
   }
+  add_packed_records(range, std::move(piece));
   clear_records(range, records);
 }
 
@@ -118,8 +126,8 @@ class PieceWriter {
     if (const Records records = records_of(message); records.list != nullptr) {
       return add_range(message, records);
     }
-    if (auto* txn = DynamicCastToGenerated<TxnResponse>(&message)) return add_txn(*txn);
-    if (auto* op = DynamicCastToGenerated<ResponseOp>(&message)) {
+    if (auto* txn = message_as<TxnResponse>(&message)) return add_txn(*txn);
+    if (auto* op = message_as<ResponseOp>(&message)) {
       const int kind = op->response_case();
       if (Message* part = part_of(*op, kind)) return add_field(kind, *part);
     }
@@ -144,7 +152,7 @@ class PieceWriter {
     for (int i = 0; i < packed.field_count(); ++i) {
       google::protobuf::UnknownField& field = *packed.mutable_field(i);
       if (field.number() == kPackedField && field.type() == field.TYPE_LENGTH_DELIMITED) {
-        size += add(std::move(*field.mutable_length_delimited()));
+        size += add(take_unknown_field(field));
       }
     }
     packed.DeleteByNumber(kPackedField);
@@ -169,33 +177,34 @@ class PieceWriter {
 
 // The part of `message` that this field holds, if there may be ranges in it.
 Message* part_with_ranges(Message& message, int number) {
-  if (auto* txn = DynamicCastToGenerated<TxnResponse>(&message)) {
+  if (auto* txn = message_as<TxnResponse>(&message)) {
     return number == TxnResponse::kResponsesFieldNumber ? txn->add_responses() : nullptr;
   }
-  auto* op = DynamicCastToGenerated<ResponseOp>(&message);
+  auto* op = message_as<ResponseOp>(&message);
   return op != nullptr ? part_of(*op, number) : nullptr;
 }
 
 bool merge_packed(std::string_view bytes, Message& message, int depth) {
   const Records records = records_of(message);
-  std::string* piece = nullptr;
+  std::string piece;
   while (!bytes.empty()) {
     const std::optional<WireField> field = first_field(bytes);
     if (!field || !field->is_within(bytes) || depth > kNestingMax) return false;
     const std::string_view whole = bytes.substr(0, field->size());
     bytes.remove_prefix(whole.size());
     if (records.list != nullptr && field->number == records.number) {
-      if (piece == nullptr || piece->size() + whole.size() > kPieceBytes) {
-        piece = packed_of(message).AddLengthDelimited(kPackedField);
-        piece->reserve(std::min(kPieceBytes, whole.size() + bytes.size()));
+      if (piece.empty() || piece.size() + whole.size() > kPieceBytes) {
+        if (!piece.empty()) add_packed_records(message, std::exchange(piece, {}));
+        piece.reserve(std::min(kPieceBytes, whole.size() + bytes.size()));
       }
-      piece->append(whole);
+      piece.append(whole);
     } else if (Message* part = part_with_ranges(message, field->number)) {
       if (!merge_packed(field->body(whole), *part, depth + 1)) return false;
     } else if (!message.MergeFromString(std::string(whole))) {
       return false;
     }
   }
+  if (!piece.empty()) add_packed_records(message, std::move(piece));
   return true;
 }
 
@@ -206,7 +215,7 @@ void pack_ranges(Message& response) {
 }
 
 void add_packed_records(Message& range, std::string fields) {
-  *packed_of(range).AddLengthDelimited(kPackedField) = std::move(fields);
+  add_unknown_field(packed_of(range), kPackedField, std::move(fields));
 }
 
 void free_ranges(Message& response) {

@@ -83,6 +83,12 @@ class Http1Session::Parser final : public http::basic_parser<true> {
       head_.add(lower_cased(view(name)), view(value));
     }
   }
+  // Only a current Beast has this method, so it cannot be marked as an override.
+#ifdef __clang__
+#pragma clang diagnostic ignored "-Winconsistent-missing-override"
+#endif
+  void on_trailer_field_impl(http::field, boost::beast::string_view, boost::beast::string_view,
+                             ErrorCode&) {}
   void on_header_impl(ErrorCode& error) override {
     if (version_ == kVersion11 && !has_host_) {
       error = http::error::bad_field;

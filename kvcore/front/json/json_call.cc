@@ -173,7 +173,8 @@ JsonCall::Requests JsonCall::read_requests(std::string_view text, bool is_last) 
     bool is_lenient = false;
     const Result<std::string> message =
         message_of_json(json, *method_.input_type(), calls_->limits.fields_max, &is_lenient);
-    if (is_lenient && calls_->hooks.on_lenient_json) calls_->hooks.on_lenient_json(method_.name());
+    if (is_lenient && calls_->hooks.on_lenient_json)
+      calls_->hooks.on_lenient_json(std::string(method_.name()));
     if (message) {
       read.frames.append(frame_head(message->size())).append(*message);
     } else {

@@ -13,6 +13,7 @@
 #include "conclave/base/check.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/numbers.h"
+#include "conclave/front/grpc/unknown_fields.h"
 #include "conclave/front/json/lenient_json.h"
 
 namespace conclave::front {
@@ -287,7 +288,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     return count_value();
   }
   bool add_bytes(std::string bytes) {
-    *levels_.back().values.AddLengthDelimited(levels_.back().field->number()) = std::move(bytes);
+    add_unknown_field(levels_.back().values, levels_.back().field->number(), std::move(bytes));
     return count_value();
   }
   bool count_value() {
@@ -295,7 +296,8 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     if (level.field->is_repeated() && level.open_lists == 0) is_lenient_ = true;
     const auto* choice = level.field->containing_oneof();
     if (choice != nullptr && !is_first(level.chosen, choice->index())) {
-      return fail("the field \"" + level.field->name() + "\" excludes one that is given before it");
+      return fail("the field \"" + std::string(level.field->name()) +
+                  "\" excludes one that is given before it");
     }
     return ++fields_ <= fields_max_ ||
            fail("the request has more than " + std::to_string(fields_max_) +
@@ -305,11 +307,11 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   bool wrong_value() {
     if (levels_.empty()) return fail("the request is not a JSON object");
     const FieldDescriptor& field = *levels_.back().field;
-    std::string wanted = field.type_name();
+    std::string wanted(field.type_name());
     if (field.type() == FieldDescriptor::TYPE_BYTES) wanted = "base64";
     if (field.type() == FieldDescriptor::TYPE_MESSAGE) wanted = "{...}";
     if (field.type() == FieldDescriptor::TYPE_ENUM) wanted = field.enum_type()->name();
-    return fail("invalid value for the field \"" + field.name() + "\": expected " +
+    return fail("invalid value for the field \"" + std::string(field.name()) + "\": expected " +
                 (field.is_repeated() ? "a list of " : "") + wanted);
   }
   bool fail(std::string why) {

@@ -110,7 +110,7 @@ void JsonResponses::begin_member(const google::protobuf::FieldDescriptor& field)
   if (last != nullptr && last != &field && last->is_repeated()) text_ += ']';
   if (last != nullptr) text_ += ',';
   if (last == &field && field.is_repeated()) return;
-  text_ += '"' + field.name() + (field.is_repeated() ? "\":[" : "\":");
+  text_ += '"' + std::string(field.name()) + (field.is_repeated() ? "\":[" : "\":");
 }
 
 void JsonResponses::end_level() {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/api/version.h"
+#include "conclave/api/wire_names.h"
 #include "conclave/base/check.h"
 #include "conclave/front/json/json_call.h"
 #include "conclave/front/pages/health_page.h"
@@ -76,8 +77,7 @@ constexpr JsonPath kJsonPaths[] = {
 const google::protobuf::MethodDescriptor* method_of(std::string_view name) {
   const auto found = std::ranges::find(kJsonPaths, name, &JsonPath::name);
   if (found == std::end(kJsonPaths)) return nullptr;
-  const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
-      std::string(found->package) + found->method);
+  const auto* method = api::find_method(std::string(found->package) + found->method);
   CONCLAVE_CHECK(method != nullptr, "a path in JSON without a method");
   return method;
 }
@@ -165,7 +165,7 @@ std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& cal
   // Web pages of any origin may send this request, and the browser would add its user's
   // certificate. So, as in etcd, only a token tells who the user is.
   calls->certificate_name.clear();
-  const std::string path = "/" + method->service()->full_name() + "/" + method->name();
+  const std::string path = api::path_of(*method);
   return std::make_shared<JsonCall>(head, readers, calls, calls_.open(calls, head, path), *method,
                                     workers());
 }

@@ -36,7 +36,7 @@ Result<const raft::Entry*> Backlog::prepare_next() {
 bool Backlog::parse(const raft::Entry& entry) {
   if (parsed_.use_count() != 1) parsed_ = std::make_shared<Parsed>();
   auto& arena = parsed_->arena.emplace(parsed_->block.data(), parsed_->block.size());
-  parsed_->proposal = google::protobuf::Arena::CreateMessage<Proposal>(&arena);
+  parsed_->proposal = Proposal::default_instance().New(&arena);
   return parse_proposal(entry.payload, *parsed_->proposal);
 }
 

@@ -205,15 +205,16 @@ int ftruncate(int fd, off_t size) noexcept {
 }
 
 int rename(const char* from, const char* to) noexcept {
-  return recorded([&] { return static_cast<int>(::syscall(SYS_rename, from, to)); },
-                  [&](int) {
-                    if (!is_watched(from)) return;
-                    record({.kind = Kind::rename, .path = from, .to = to, .bytes = {}});
-                  });
+  return recorded(
+      [&] { return static_cast<int>(::syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0)); },
+      [&](int) {
+        if (!is_watched(from)) return;
+        record({.kind = Kind::rename, .path = from, .to = to, .bytes = {}});
+      });
 }
 
 int unlink(const char* path) noexcept {
-  return recorded([&] { return static_cast<int>(::syscall(SYS_unlink, path)); },
+  return recorded([&] { return static_cast<int>(::syscall(SYS_unlinkat, AT_FDCWD, path, 0)); },
                   [&](int) { record_remove(path); });
 }
 

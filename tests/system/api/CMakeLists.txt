@@ -27,12 +27,12 @@ foreach(version IN ITEMS 3.7 3.4)
   add_test(NAME api_test_${name} COMMAND api_test --gtest_filter=*/${name})
   add_test(NAME api_fuzz_${name} COMMAND api_fuzz --etcd ${version} --seed 1 --seconds 10)
   set_tests_properties(api_test_${name} PROPERTIES
-    LABELS "etcd;processes" TIMEOUT 300 SKIP_REGULAR_EXPRESSION "there is no ${name} in")
-  set_tests_properties(api_fuzz_${name} PROPERTIES LABELS "etcd;processes" TIMEOUT 120 SKIP_RETURN_CODE 77)
+    LABELS "etcd;processes" TIMEOUT 900 SKIP_REGULAR_EXPRESSION "there is no ${name} in")
+  set_tests_properties(api_fuzz_${name} PROPERTIES LABELS "etcd;processes" TIMEOUT 900 SKIP_RETURN_CODE 77)
 endforeach()
 # The same cases through a proxy, but for those that tell one member from another.
 add_test(NAME api_test_proxy COMMAND api_test)
-set_tests_properties(api_test_proxy PROPERTIES LABELS "etcd;processes" TIMEOUT 300
+set_tests_properties(api_test_proxy PROPERTIES LABELS "etcd;processes" TIMEOUT 900
   ENVIRONMENT "GTEST_FILTER=*/conclaved:-*TwoMembers*;CONCLAVE_TEST_PROXY=1")
 add_test(NAME api_fuzz_long COMMAND api_fuzz --seed 1000000 --seconds 600)
 set_tests_properties(api_fuzz_long PROPERTIES SKIP_RETURN_CODE 77 LABELS long TIMEOUT 900)

@@ -10,6 +10,7 @@
 #include <google/protobuf/text_format.h>
 
 #include "conclave/api/auth.pb.h"
+#include "conclave/api/wire_names.h"
 
 #include "tests/system/api/api_fixture.h"
 
@@ -30,8 +31,8 @@ class AccountsTest : public ApiTest {
   // the refusal, or "ok" and the response without its header.
   std::string ask(const std::string& user, const std::string& method, const std::string& request) {
     const std::string name = "etcdserverpb." + method;
-    const auto* found = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
-        "etcdserverpb." + std::string(method).replace(method.find('/'), 1, "."));
+    const auto* found =
+        api::find_method("etcdserverpb." + std::string(method).replace(method.find('/'), 1, "."));
     if (found == nullptr) return "there is no method " + method;
     const auto message = make(found->input_type());
     EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(request, message.get())) << request;

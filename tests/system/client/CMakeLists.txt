@@ -5,6 +5,8 @@ conclave_test(client_etcd_test
   LINKS conclave_client
   LABELS etcd
   TIMEOUT 300)
-target_compile_definitions(client_etcd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+target_compile_definitions(client_etcd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}"
+  CONCLAVED="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/conclaved")
+add_dependencies(client_etcd_test conclaved)
 
 conclave_test(client_goaway_test SOURCES goaway_test.cc LINKS conclave_client)

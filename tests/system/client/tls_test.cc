@@ -1,6 +1,10 @@
 #include <filesystem>
 #include <fstream>
 
+#include <grpcpp/grpcpp.h>
+
+#include "conclave/base/os/file.h"
+
 #include "tests/system/client/etcd_fixture.h"
 
 namespace conclave {
@@ -40,8 +44,9 @@ class Tls : public EtcdFixture {
   }
 
   void make_certificate(const std::string& name, const std::string& authority) {
-    std::ofstream(file("extensions")) << "subjectAltName=IP:127.0.0.1,DNS:store.example\n"
-                                         "extendedKeyUsage=serverAuth,clientAuth\n";
+    std::ofstream(file("extensions"))
+        << "subjectAltName=IP:127.0.0.1,DNS:store.example,DNS:localhost\n"
+           "extendedKeyUsage=serverAuth,clientAuth\n";
     openssl({"req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:" + curve_, "-nodes", "-subj",
              "/CN=" + name, "-keyout", file(name + ".key"), "-out", file(name + ".csr")});
     openssl({"x509", "-req", "-days", "2", "-in", file(name + ".csr"), "-CA",
@@ -60,7 +65,7 @@ class Tls12WithP384 : public Tls {
   Tls12WithP384() {
     // etcd 3.4 cannot be limited to TLS 1.2.
     binary_ = CONCLAVE_PEERS_DIR "/etcd-3.7";
-    if (!std::filesystem::exists(binary_)) binary_.clear();
+    if (!std::filesystem::exists(binary_)) binary_ = CONCLAVED;
     flags_ = {"--tls-max-version", "TLS1.2"};
     curve_ = "secp384r1";
   }
@@ -68,6 +73,30 @@ class Tls12WithP384 : public Tls {
 
 TEST_F(Tls12WithP384, BothSidesMayHaveSuchAKey) {
   unwrap(client().put("k", "v"));
+}
+
+TEST_F(Tls12WithP384, TheEndpointMayBeAName) {
+  ClientOptions options = client().options();
+  options.endpoints = {"localhost" + options.endpoints[0].substr(options.endpoints[0].rfind(':'))};
+  unwrap(unwrap(Client::connect(options)).put("k", "v"));
+}
+
+TEST_F(Tls12WithP384, TheApplicationsOwnConnectionsKeepTheirCurve) {
+  if (!grpc::Version().starts_with("1.5")) GTEST_SKIP() << "this gRPC offers all curves by itself";
+  unwrap(client().put("k", "v"));
+  const std::string endpoint = client().options().endpoints[0];
+  const auto own =
+      grpc::CreateChannel("127.0.0.1" + endpoint.substr(endpoint.rfind(':')),
+                          grpc::SslCredentials({unwrap(read_file(file("ca.pem"))),
+                                                unwrap(read_file(file("client.key"))),
+                                                unwrap(read_file(file("client.pem")))}));
+  grpc_connectivity_state state = own->GetState(true);
+  while (state < GRPC_CHANNEL_READY) {
+    ASSERT_TRUE(
+        own->WaitForStateChange(state, std::chrono::system_clock::now() + std::chrono::minutes(1)));
+    state = own->GetState(true);
+  }
+  EXPECT_EQ(state, GRPC_CHANNEL_TRANSIENT_FAILURE);
 }
 
 TEST_F(Tls, BothSidesProveWhoTheyAre) {

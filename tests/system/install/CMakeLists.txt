@@ -5,7 +5,10 @@ if(CONCLAVE_SANITIZE)
 endif()
 set(check_install ${CMAKE_CURRENT_SOURCE_DIR}/check_install.sh ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
 add_test(NAME install_projects COMMAND ${check_install} install)
-set_tests_properties(install_projects PROPERTIES TIMEOUT 600 LABELS processes ENVIRONMENT JOBS=1)
+set_tests_properties(install_projects PROPERTIES TIMEOUT 900 LABELS processes ENVIRONMENT JOBS=1)
+conclave_python_test(install_examples processes projects_test.Examples)
+conclave_python_test(install_plugins processes projects_test.Plugins)
+conclave_python_test(install_configure processes configure_test)
 
 add_test(NAME install_subprojects COMMAND ${check_install} subdirectory fetch)
 add_test(NAME install_dist

@@ -41,7 +41,8 @@ for way in "${ways[@]}"; do
   # A project that only locks must build without the packages of a server.
   make_project locker "locker-$way" -DCONCLAVE_FROM=$way -DCMAKE_PREFIX_PATH="$work/prefix" \
     -DCONCLAVE_TREE="$source" -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON \
-    -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON -DPKG_CONFIG_EXECUTABLE="$work/pkg-config-without-lmdb"
+    -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON -DPKG_CONFIG_EXECUTABLE="$work/pkg-config-without-lmdb" \
+    -DCONCLAVE_LMDB_LIBRARY=OFF
   if objdump -p "$work/locker-$way/locker" | grep -E 'NEEDED.*(lmdb|boost|spdlog|jemalloc)'; then
     echo "a program that only locks needs what a server does" >&2
     exit 1
@@ -53,14 +54,15 @@ for way in "${ways[@]}"; do
   fi
 done
 mkdir "$work/locker-pkg-config"
-read -ra flags <<< "$(PKG_CONFIG_PATH=$work/prefix/lib/pkgconfig pkg-config --cflags --libs conclave)"
-c++ -std=c++20 "$work/locker/main.cc" "${flags[@]}" -o "$work/locker-pkg-config/locker"
+libraries=$work/prefix/$(sed -n 's/^CMAKE_INSTALL_LIBDIR:PATH=//p' "$build/CMakeCache.txt")
+read -ra flags <<< "$(PKG_CONFIG_PATH=$libraries/pkgconfig pkg-config --cflags --libs conclave)"
+"${CXX:-c++}" -std=c++20 "$work/locker/main.cc" "${flags[@]}" -Wl,-rpath,"$libraries" -o "$work/locker-pkg-config/locker"
 "$work/embedder-install/embedder" "$work/data" "$work"/locker-*/locker
 
 cp -r "$source/tests/releases/0.1/program" "$source/tests/releases/0.1/early_programs" "$work"
 make_project program program-install -DCMAKE_PREFIX_PATH="$work/prefix"
 "$work/program-install/program" "$work/program-data"
-for release in 0.2 0.3; do
+for release in 0.2 0.3 0.4; do
   cp -r "$source/tests/releases/$release/program" "$work/program-$release"
   make_project "program-$release" "program-$release-install" -DCMAKE_PREFIX_PATH="$work/prefix"
   "$work/program-$release-install/program" "$work/program-$release-data"

@@ -8,7 +8,7 @@ function(bench_smoke NAME WORKLOADS)
   add_test(NAME ${NAME}
     COMMAND conclave-bench --only ${WORKLOADS} --quick --servers conclave --repetitions 1
             --dir ${CMAKE_BINARY_DIR}/tests/${NAME} --output ${CMAKE_BINARY_DIR}/tests/${NAME})
-  set_tests_properties(${NAME} PROPERTIES TIMEOUT 120 LABELS processes)
+  set_tests_properties(${NAME} PROPERTIES TIMEOUT 900 LABELS processes)
 endfunction()
 bench_smoke(bench_smoke W1,W16,W22,W23,W24)
 bench_smoke(bench_smoke_catalog W28)

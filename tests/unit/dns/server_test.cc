@@ -9,6 +9,8 @@
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
+#include "tests/support/ipv6.h"
+
 namespace conclave::dns {
 namespace {
 
@@ -18,7 +20,9 @@ class DnsServerTest : public ::testing::TestWithParam<const char*> {
  protected:
   void SetUp() override {
     auto server = DnsServer::listen({GetParam(), 0});
-    if (!server) GTEST_SKIP() << server.error().message;
+    if (*GetParam() == ':' && !test::has_ipv6_loopback())
+      GTEST_SKIP() << "this machine has no IPv6";
+    ASSERT_TRUE(server) << server.error().message;
     port_ = server->port();
     thread_ = std::thread([this, server = *std::move(server)]() mutable {
       server.serve(

@@ -232,9 +232,9 @@ TEST(PackedRangesTest, PackedResponsesReadTheSame) {
   fill_in_steps(plain, [] {});
   const std::string expected = plain.SerializeAsString();
   google::protobuf::Arena arena;
-  auto& made = *google::protobuf::Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
+  auto& made = *etcdserverpb::TxnResponse::default_instance().New(&arena);
   fill_in_steps(made, [&] { pack_ranges(made); });
-  auto& relayed = *google::protobuf::Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
+  auto& relayed = *etcdserverpb::TxnResponse::default_instance().New(&arena);
   ASSERT_TRUE(decode_response(expected, relayed));
   EXPECT_LT(arena.SpaceAllocated(), 100'000U) << "the records are no objects";
   EXPECT_EQ(header_in(expected).revision(), 7);

@@ -104,7 +104,7 @@ TEST_F(TxnStreamServer, ALongRequestIsRefusedWithTheLimit) {
   stream_->Write(request);
   EXPECT_EQ(stream_->Finish().error_message(),
             "a transaction of more than 16384 bytes needs a call of its own");
-  EXPECT_EQ(handler_.last("etcdserverpb.TxnRequest"), "");
+  EXPECT_EQ(handler_.last("conclave.etcdserverpb.TxnRequest"), "");
 }
 
 TEST_F(TxnStreamServer, AShutdownWaitsForTheTransactionThatHasBegun) {

@@ -23,7 +23,7 @@ class UnaryTest : public FrontTest {
     const grpc::Status status = (stub.*method)(context().get(), request, &response);
     EXPECT_TRUE(status.ok()) << status.error_message();
     EXPECT_GT(response.header().revision(), 0) << request.GetTypeName();
-    return handler_.last(request.GetTypeName());
+    return handler_.last(std::string(request.GetTypeName()));
   }
 
   grpc::Status put(const std::string& value) {
@@ -193,7 +193,7 @@ TEST_F(UnaryTest, MalformedMessagesAreAnInternalErrorAndReachNoHandler) {
   queue.Shutdown();
   EXPECT_FALSE(queue.Next(&tag, &ok));
   EXPECT_EQ(status.error_code(), grpc::StatusCode::INTERNAL);
-  EXPECT_EQ(handler_.last("etcdserverpb.PutRequest"), "");
+  EXPECT_EQ(handler_.last("conclave.etcdserverpb.PutRequest"), "");
   EXPECT_TRUE(put("v").ok());
 }
 

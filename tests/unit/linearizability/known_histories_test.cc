@@ -28,6 +28,7 @@ class Tally {
  public:
   explicit Tally(std::string what) : what_(std::move(what)) {}
   ~Tally() {
+    EXPECT_GT(good_ + bad_, 0) << what_;
     std::printf("%s: decided %d histories (%d linearizable, %d not)", what_.c_str(), good_ + bad_,
                 good_, bad_);
     if (good_ + bad_ > 0) {
@@ -65,7 +66,15 @@ Verdict::Answer answer(bool linearizable) {
   return linearizable ? Verdict::Answer::linearizable : Verdict::Answer::not_linearizable;
 }
 
-TEST(KnownHistories, Registers) {
+class KnownHistories : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    if (!fs::exists(known_histories()))
+      GTEST_SKIP() << "CONCLAVE_LINEARIZABILITY names no folder of histories";
+  }
+};
+
+TEST_F(KnownHistories, Registers) {
   Tally tally("registers");
   std::ifstream expected(known_histories() / "expected.txt");
   std::string name;
@@ -79,7 +88,7 @@ TEST(KnownHistories, Registers) {
   }
 }
 
-TEST(KnownHistories, Texts) {
+TEST_F(KnownHistories, Texts) {
   Tally tally("texts");
   std::error_code absent;
   for (const auto& entry : fs::directory_iterator(known_histories() / "kv", absent)) {

@@ -46,7 +46,10 @@ fs::path others() {
 class Tally {
  public:
   explicit Tally(std::string what) : what_(std::move(what)) {}
-  ~Tally() { std::printf("%s: replayed %d files, %d steps\n", what_.c_str(), files_, steps_); }
+  ~Tally() {
+    EXPECT_GT(files_, 0) << what_;
+    std::printf("%s: replayed %d files, %d steps\n", what_.c_str(), files_, steps_);
+  }
   void add(std::size_t steps) {
     ++files_;
     steps_ += static_cast<int>(steps);
@@ -72,14 +75,22 @@ void replay(const fs::path& file, Tally& tally, Run run, Compare compare) {
 
 const auto kExactly = [](const std::vector<std::string>& lines) { return lines; };
 
-TEST(RaftScenarios, QuorumsOfOthers) {
+class RaftScenariosOfOthers : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    if (!fs::exists(others()))
+      GTEST_SKIP() << "CONCLAVE_RAFT_SCENARIOS names no folder of scenarios";
+  }
+};
+
+TEST_F(RaftScenariosOfOthers, Quorums) {
   Tally tally("quorum");
   for (const fs::path& file : files_in(others() / "quorum")) {
     replay(file, tally, run_quorum_step, kExactly);
   }
 }
 
-TEST(RaftScenarios, ConfigurationChangesOfOthers) {
+TEST_F(RaftScenariosOfOthers, ConfigurationChanges) {
   Tally tally("configuration changes");
   for (const fs::path& file : files_in(others() / "confchange")) {
     ConfigCase config;
@@ -88,7 +99,7 @@ TEST(RaftScenarios, ConfigurationChangesOfOthers) {
   }
 }
 
-TEST(RaftScenarios, GroupsOfOthers) {
+TEST_F(RaftScenariosOfOthers, Groups) {
   Tally tally("groups");
   for (const fs::path& file : files_in(others())) {
     if (const auto left_out = kLeftOut.find(file.filename()); left_out != kLeftOut.end()) {

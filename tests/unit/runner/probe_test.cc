@@ -15,6 +15,7 @@
 #include "conclave/http/server.h"
 
 #include "tests/support/certificate.h"
+#include "tests/support/ipv6.h"
 #include "tests/support/process.h"
 
 namespace conclave {
@@ -130,7 +131,8 @@ TEST(Probe, ConnectingMayBeEnough) {
 
 TEST(Probe, SendsItsHeadersAlsoOverIpv6) {
   auto server = http::Server::bind({.url = {"http", "::1", 0}});
-  if (!server) GTEST_SKIP() << server.error().message;
+  if (!test::has_ipv6_loopback()) GTEST_SKIP() << "this machine has no IPv6";
+  ASSERT_TRUE(server) << server.error().message;
   const std::string address = (*server)->url().address();
   const auto answer = [&](const http::Request& request, const http::Reply& reply) {
     const bool is_right = request.header("accept") == "a, b" && request.path == "/a b";

@@ -3,3 +3,4 @@ conclave_room(render
           driver/render_job.cc driver/rendered_file.cc
   DEPENDS base client machine session registry runner
   LIBRARIES nlohmann_json::nlohmann_json)
+target_include_directories(conclave_render SYSTEM PUBLIC ${CONCLAVE_MUSTACHE_INCLUDE_DIR})

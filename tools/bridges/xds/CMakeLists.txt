@@ -3,7 +3,7 @@ file(MAKE_DIRECTORY ${XDS_OUT})
 set(envoy ${XDS_OUT}/conclave/xds/envoy)
 add_custom_command(
   OUTPUT ${envoy}.pb.cc ${envoy}.pb.h
-  COMMAND protobuf::protoc --cpp_out=${XDS_OUT} -I ${CONCLAVE_INCLUDE_DIR} conclave/xds/envoy.proto
+  COMMAND ${CONCLAVE_PROTOC} --cpp_out=${XDS_OUT} -I ${CONCLAVE_INCLUDE_DIR} conclave/xds/envoy.proto
   DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/envoy.proto
   COMMENT "protoc envoy.proto")
 

@@ -79,7 +79,7 @@ Json single(const Message& message, const FieldDescriptor* field) {
 // round numbers above 2^53, and ids are larger.
 std::string id_text(const Message& message, const FieldDescriptor* field) {
   const Reflection* reflection = message.GetReflection();
-  const std::string& name = field->name();
+  const std::string_view name = field->name();
   if (name == "lease") return lease_text(reflection->GetInt64(message, field));
   if (field->cpp_type() != FieldDescriptor::CPPTYPE_UINT64) return {};
   if (name != "ID" && name != "memberID" && name != "leader") return {};
@@ -100,17 +100,17 @@ Json to_json(const Message& message) {
       if (size == 0) continue;
       Json elements = Json::array();
       for (int at = 0; at < size; ++at) elements.push(element(message, field, at));
-      out.add(field->name(), std::move(elements));
+      out.add(std::string(field->name()), std::move(elements));
       continue;
     }
     if (!reflection->HasField(message, field)) continue;
     if (const auto* choice = field->containing_oneof()) {
-      out.add(camel_case(choice->name()),
-              Json::object().add(camel_case(field->name()), single(message, field)));
+      out.add(camel_case(std::string(choice->name())),
+              Json::object().add(camel_case(std::string(field->name())), single(message, field)));
     } else {
-      out.add(field->name(), single(message, field));
+      out.add(std::string(field->name()), single(message, field));
       const std::string id = id_text(message, field);
-      if (!id.empty()) out.add(field->name() + "_hex", id);
+      if (!id.empty()) out.add(std::string(field->name()) + "_hex", id);
     }
   }
   return out;

@@ -51,6 +51,6 @@ Result<PrintOptions> print_options(const Arguments& arguments);
 // For an action, such as "--list", that prints only text or JSON. Errors: invalid_argument.
 Result<bool> wants_json(const Arguments& arguments, const std::string& action);
 // Fills the header of a reply that is composed for printing.
-void fill(etcdserverpb::ResponseHeader& out, const ResponseHeader& header);
+void fill(etcdserverpb::ResponseHeader& out, const conclave::ResponseHeader& header);
 
 }  // namespace conclave::cli

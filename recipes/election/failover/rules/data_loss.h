@@ -9,12 +9,14 @@
 
 namespace conclave::election {
 
-// The rules that compare positions, so that a hand-over, the end of a pause or a restore of the store loses no data. Pure.
+// The rules that compare positions, so that a hand-over, the end of a pause or a restore of the
+// store loses no data. Pure.
 
 // Whether `position` is too far below that of the present or the last leader.
 bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag);
 
-// Whether the successor of a hand-over has all that the demoted leader had. A foreign successor has no entry.
+// Whether the successor of a hand-over has all that the demoted leader had. A foreign successor has
+// no entry.
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
@@ -34,7 +36,8 @@ bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, 
 // that could lead has lost data which another one still has. Empty: it can end.
 std::string why_data_would_be_lost(const Snapshot& snapshot);
 
-// After Memory::merge() has added terms that `stored` lacks, marks the later ones as disputed if the first of those began more than `max_lag` behind.
+// After Memory::merge() has added terms that `stored` lacks, marks the later ones as disputed if
+// the first of those began more than `max_lag` behind.
 void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag);
 
 }  // namespace conclave::election

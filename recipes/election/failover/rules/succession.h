@@ -21,8 +21,8 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
 // Whether the candidate has led or followed in the last term that was promoted, or has no need to.
 bool has_followed_last_term(const Memory& memory, const Entry& entry);
-// As has_followed_last_term(), but a candidate that followed the term before stays in sync while the last
-// term runs, until its follow hook fails.
+// As has_followed_last_term(), but a candidate that followed the term before stays in sync while
+// the last term runs, until its follow hook fails.
 bool is_in_sync(const Memory& memory, const Entry& entry);
 
 // The order of candidates. The greater one leads.

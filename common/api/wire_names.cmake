@@ -1,0 +1,17 @@
+# cmake -DSTEM=… -P wire_names.cmake: gives the files that protoc has generated their names of the wire back, wherever
+# those cannot collide with an application's; see wire_names.h. Stubs call etcd's paths, and headers get an alias.
+file(READ ${STEM}.pb.h header)
+string(REGEX MATCH "namespace ([a-z0-9]+pb) {" match "${header}")
+set(package ${CMAKE_MATCH_1})
+if(package STREQUAL "healthpb")
+  set(on_wire grpc.health.v1)
+  file(APPEND ${STEM}.pb.h "namespace grpc::health { namespace v1 = ::conclave::healthpb; }\n")
+else()
+  set(on_wire ${package})
+  file(APPEND ${STEM}.pb.h "namespace ${package} = ::conclave::${package};\n")
+endif()
+foreach(stub IN ITEMS ${STEM}.grpc.pb.h ${STEM}.grpc.pb.cc)
+  file(READ ${stub} text)
+  string(REPLACE "conclave.${package}." "${on_wire}." text "${text}")
+  file(WRITE ${stub} "${text}")
+endforeach()

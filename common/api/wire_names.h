@@ -1,0 +1,18 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include <google/protobuf/descriptor.h>
+
+// A process can have each protobuf name only once, and an application may have etcd's messages
+// already. So ours are in packages such as conclave.etcdserverpb, while the wire has etcd's names.
+namespace conclave::api {
+
+// `name` is as on the wire: "etcdserverpb.KV.Range". Null: the program has no such method.
+const google::protobuf::MethodDescriptor* find_method(std::string_view name);
+
+// "/etcdserverpb.KV/Range"
+std::string path_of(const google::protobuf::MethodDescriptor& method);
+
+}  // namespace conclave::api

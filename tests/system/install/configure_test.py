@@ -1,0 +1,40 @@
+"""What the build does with a packager's settings, and on a system that lacks apt or libraries."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+
+from rig import Rig
+
+SOURCE = pathlib.Path(__file__).resolve().parents[3]
+
+
+class Configure(Rig):
+    def configure(self, *options: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(["cmake", "-S", SOURCE, "-B", self.folder, "-G", "Ninja", *options],
+                              capture_output=True, text=True, check=False)
+
+    def test_a_packager_chooses_flags_and_folders(self) -> None:
+        done = self.configure("-DCONCLAVE_SERVER=OFF", "-DCMAKE_CXX_FLAGS=-Os", "-DCMAKE_INSTALL_LIBDIR=lib/triplet")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        commands = json.loads((self.folder / "compile_commands.json").read_text())
+        self.assertEqual({word for each in commands for word in each["command"].split() if word.startswith(("-O", "-Werror"))}, {"-Os"})
+        for words in ["prefix=${pcfiledir}/../../..\n", "-L${prefix}/lib/triplet/conclave "]:
+            self.assertIn(words, (self.folder / "conclave.pc").read_text())
+
+    def test_one_error_names_all_missing_libraries(self) -> None:
+        done = self.configure(*[f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ["gRPC", "spdlog"]],
+                              "-DPKG_CONFIG_EXECUTABLE=/bin/false", "-DCONCLAVE_LDNS_LIBRARY=OFF")
+        self.assertEqual(done.stderr.count("CMake Error"), 1, done.stderr)
+        self.assertIn(": gRPC, spdlog, ldns.", " ".join(done.stderr.split()))
+
+    def test_without_apt_the_set_up_only_looks(self) -> None:
+        def set_up(*programs: str) -> subprocess.CompletedProcess[str]:
+            for name in programs:
+                os.symlink(shutil.which(name), self.folder / name)
+            return subprocess.run([script, "build"], env={"PATH": str(self.folder)}, capture_output=True, text=True, check=False)
+        (self.folder / "scripts").mkdir()
+        script = shutil.copy(SOURCE / "scripts/setup.sh", self.folder / "scripts")
+        self.assertIn("yourself: cmake ninja\n", set_up("bash", "dirname", "mkdir", "c++").stderr)
+        self.assertEqual(set_up("cmake", "ninja").returncode, 0)

@@ -1,0 +1,15 @@
+cmake_minimum_required(VERSION 3.25)
+project(plugin LANGUAGES CXX)
+find_package(Conclave 0.5 REQUIRED)
+set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+
+add_custom_command(OUTPUT own.pb.cc COMMAND protobuf::protoc --cpp_out=. -I ${PROJECT_SOURCE_DIR} own.proto)
+add_library(own_messages SHARED own.pb.cc)
+target_link_libraries(own_messages PUBLIC protobuf::libprotobuf)
+
+add_library(plugin OBJECT plugin.cc)
+target_link_libraries(plugin PUBLIC Conclave::lock -Wl,--no-as-needed own_messages)
+foreach(name IN ITEMS first second)
+  add_library(${name} MODULE)
+  target_link_libraries(${name} PRIVATE plugin)
+endforeach()
