@@ -16,7 +16,8 @@ source=$folder/source
 rm -rf "$source"
 mkdir "$source"
 git archive "$commit" | tar -x -C "$source"
-cmake -S "$source" -B "$source/build" -G Ninja -DBUILD_TESTING=OFF > /dev/null
+# The releases make every warning an error, and a newer compiler has new warnings.
+cmake -S "$source" -B "$source/build" -G Ninja -DBUILD_TESTING=OFF -DCMAKE_CXX_FLAGS=-w > /dev/null
 ninja -C "$source/build" -j "${JOBS:-$(nproc)}" --quiet conclave conclaved
 mv "$source/build/bin/conclave" "$source/build/bin/conclaved" "$folder"
 rm -r "$source"

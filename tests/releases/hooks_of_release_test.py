@@ -1,4 +1,4 @@
-"""Today's hooks for PostgreSQL go on from the notes and settings that the hooks of release 0.3 leave, and the reverse."""
+"""Today's hooks for PostgreSQL go on from the notes and settings that the hooks of a release leave, and the reverse."""
 import contextlib
 import pathlib
 import tarfile
@@ -10,10 +10,12 @@ from server import Server
 
 
 class HooksOfRelease03(hooks_test.Hooks):
+    release = "0.3"
+
     def released_hooks(self) -> contextlib.AbstractContextManager[object]:
-        with tarfile.open(pathlib.Path(__file__).parent / "0.3/hooks.tar.gz") as archive:
+        with tarfile.open(pathlib.Path(__file__).parent / self.release / "hooks.tar.gz") as archive:
             archive.extractall(self.folder)
-        return unittest.mock.patch("server.HOOKS", self.folder / "hooks")
+        return unittest.mock.patch.object(Server, "hooks", self.folder / "hooks/postgresql")
 
     def test_a_pair_is_handed_over_by_today_s_hooks_and_back_by_the_release_s(self) -> None:
         with self.released_hooks():
@@ -42,3 +44,7 @@ class HooksOfRelease03(hooks_test.Hooks):
         server.data.rename(server.folder / "former")
         server.create()
         self.refuses(server, "on-leader", "is not this election's database")
+
+
+class HooksOfRelease04(HooksOfRelease03):
+    release = "0.4"

@@ -141,6 +141,33 @@ store_recipes_of_0_3() {
   await grep 'the recheck follows' soaking.log
 }
 
+# The agent keeps its state in agent/, and its copy of the registry in registry-copy.
+store_recipes_of_0_4() {
+  # Three holders under --copies, on a failsafe roster. A rollout has drained the machine of the third.
+  for host in 1 2 3; do
+    conclave elect copied "127.0.2.$host:5432" --ttl 24h --stay --copies 2 --failsafe "127.0.2.$host:7000" \
+      --priority-from 'echo 5000' --on-leader true --on-follower "touch copied-$host.follows" --on-demote true --on-detach true &
+    await shows "127.0.2.$host:5432" elect copied --list
+  done
+  conclave elect copied --hand-over 127.0.2.1:5432
+  await test -e copied-2.follows -a -e copied-3.follows
+  await shows 127.0.2.3:7000 get +elect/copied/s/roster
+  conclave rollout start patches --version v1 --fleet 3
+  conclave rollout run patches --state-dir host --boot-id-file boot-id --id p3 --drain-host 127.0.2.3 --drain-time 10ms \
+    --reboot -- true
+  await shows /s/drain/ get --prefix +elect/copied/
+
+  conclave catalog --listen 127.0.0.1:8500 --agent agent --advertise 127.0.3.1 --copy registry-copy --ttl 24h &
+  local agent=http://127.0.0.1:8500/v1/agent
+  await curl -f -X PUT $agent/service/register -d '{"Name":"shop", "ID":"shop-1", "Port":81, "Tags":["blue"],
+    "Meta":{"colour":"é"}, "Weights":{"Passing":7, "Warning":1}, "Check":{"TTL":"24h"}}'
+  curl -sf -X PUT $agent/check/pass/service:shop-1
+  curl -sf -X PUT $agent/service/register -d '{"Name":"shop", "ID":"shop-2", "Address":"127.0.3.2", "Port":82}'
+  curl -sf -X PUT "$agent/service/maintenance/shop-2?enable=true&reason=disk"
+  await shows draining discover shop
+  await grep -r shop-2 registry-copy
+}
+
 store_accounts() {
   conclave user add root:secret
   conclave user add ann:secret
@@ -166,6 +193,10 @@ if ((minor >= 2)); then
   parts=(keys recipes recipes_of_0_2 accounts)
 fi
 if ((minor >= 3)); then parts=(keys recipes recipes_of_0_2 recipes_of_0_3 accounts); fi
+if ((minor >= 4)); then
+  files+=(agent registry-copy)
+  parts=(keys recipes recipes_of_0_{2,3,4} accounts)
+fi
 for part in "${parts[@]}"; do "store_$part" > /dev/null; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
@@ -201,6 +232,11 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record discover guarded
     record rollout status guarded
     record rollout status soaking
+  fi
+  if ((minor >= 4)); then
+    record elect --list copied
+    record rollout status patches
+    record discover shop
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

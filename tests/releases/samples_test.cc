@@ -126,11 +126,15 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
       if (is_snapshot() && names_cluster && line.starts_with("rollout status")) {
         recorded["paused"] = true;
         recorded.erase("obstacles");
+        recorded.erase("also_admissible");
       }
       expect_has_all_of(recorded, json::parse(ended.output), varying, line + ": ");
       ++compared;
     }
-    EXPECT_EQ(compared, release() == "0.1" ? 14 : release() == "0.2" ? 21 : 28);
+    EXPECT_EQ(compared, release() == "0.1"   ? 14
+                        : release() == "0.2" ? 21
+                        : release() == "0.3" ? 28
+                                             : 31);
   }
 
   void revoke_leases_below(const std::string& prefix) {
@@ -204,6 +208,7 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
 
 class SamplesSince02 : public Samples {};
 class SamplesSince03 : public Samples {};
+class SamplesSince04 : public Samples {};
 
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
   return std::get<1>(info.param);
@@ -214,12 +219,19 @@ auto stores() {
 INSTANTIATE_TEST_SUITE_P(Release01, Samples, Combine(Values("0.1"), stores()), name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Release02, Samples, Combine(Values("0.2"), stores()), name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Release03, Samples, Combine(Values("0.3"), stores()), name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release04, Samples, Combine(Values("0.4"), stores()), name_of_sample);
 // A rollout in a restored cluster is another matter, which has tests of its own.
 INSTANTIATE_TEST_SUITE_P(Release02, SamplesSince02, Combine(Values("0.2"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Release03, SamplesSince02, Combine(Values("0.3"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Release03, SamplesSince03, Combine(Values("0.3"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release04, SamplesSince02, Combine(Values("0.4"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release04, SamplesSince03, Combine(Values("0.4"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Release04, SamplesSince04, Combine(Values("0.4"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -336,6 +348,37 @@ TEST_P(SamplesSince03, GuardedPlansKeepTheirGuardsAndDrainsEnd) {
   EXPECT_THAT(run("discover guarded -w addr").output, HasSubstr("127.0.1.2:80"));
   EXPECT_THAT(upgrade("guarded", third + "60").output, HasSubstr("has-run"));
   EXPECT_THAT(run("rollout status guarded -w json").output, HasSubstr(R"("outcome":"succeeded")"));
+}
+
+TEST_P(SamplesSince04, TheDrainOfACandidatesMachineEndsAfterItsBoot) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const std::string drains = "get --keys-only --prefix +elect/copied/s/drain/";
+  EXPECT_NE(run(drains).output, "");
+  const Ended rebooted = run_on_host(
+      "echo after > boot-id && conclave rollout run patches --state-dir host --boot-id-file "
+      "boot-id --id p3 --drain-host 127.0.2.3 --reboot --timeout 60 -- false");
+  EXPECT_EQ(rebooted.status, 0) << rebooted.output;
+  EXPECT_EQ(run(drains).output, "");
+}
+
+TEST_P(SamplesSince04, AHolderIsNotForgottenWhileNobodyLeads) {
+  revoke_leases_below("+elect/copied/");
+  EXPECT_THAT(run("elect copied --forget 127.0.2.2:5432").output,
+              HasSubstr("may have acknowledged writes"));
+}
+
+TEST_P(SamplesSince04, TheAgentAnnouncesItsServicesAgain) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  revoke_leases_below("+svc/shop/");
+  const Ended ended = run_on_host(R"sh(
+      conclave catalog --listen 127.0.0.1:0 --agent agent --advertise 127.0.3.1 \
+        --copy registry-copy &
+      while kill -0 $! && [ "$(conclave discover shop | grep -c shop-)" != 2 ]; do sleep 0.1; done
+      conclave discover shop -w json && kill -9 $!)sh");
+  for (const char* part : {"shop-1@127.0.3.1:81", R"("weight":7)", R"(["blue"])", "colour",
+                           "shop-2@127.0.3.2:82", "draining"}) {
+    EXPECT_THAT(ended.output, HasSubstr(part));
+  }
 }
 
 }  // namespace

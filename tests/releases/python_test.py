@@ -1,0 +1,52 @@
+"""The Python package and the protocol of `conclave pipe` stay as they were released."""
+import json
+import os
+import pathlib
+import subprocess
+import sys
+
+from rig import BIN, Rig
+
+HERE = pathlib.Path(__file__).resolve().parent
+VARYING = {"valid_until_ns", "release", "message"}
+
+
+class Release04(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(BIN / "conclaved")
+        self.environment = os.environ | {"CONCLAVE_ENDPOINTS": self.endpoints, "PATH": f"{BIN}:{os.environ['PATH']}"}
+
+    def run_program(self, package: pathlib.Path) -> None:
+        done = subprocess.run([sys.executable, "-B", HERE / "0.4/python/program.py"], capture_output=True, text=True,
+                              env=self.environment | {"PYTHONPATH": str(package)}, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, "all is well\n"), done.stderr)
+
+    def test_its_program_runs_with_today_s_package(self) -> None:
+        self.run_program(HERE.parents[1] / "python")
+
+    def test_its_package_runs_on_today_s_pipe(self) -> None:
+        self.run_program(HERE / "0.4/python/package.zip")
+
+    def expect_has_all_of(self, recorded: object, now: object) -> None:
+        if isinstance(recorded, dict):
+            self.assertLessEqual(recorded.keys(), now.keys())
+            # The version of an answer is opaque, unlike that of an instance.
+            for name in recorded.keys() - VARYING - (set() if "address" in recorded else {"version"}):
+                self.expect_has_all_of(recorded[name], now[name])
+        elif isinstance(recorded, list):
+            for pair in zip(recorded, now, strict=True):
+                self.expect_has_all_of(*pair)
+        else:
+            self.assertEqual(now, recorded)
+
+    def test_the_pipe_gives_the_recorded_answers(self) -> None:
+        pipe = self.enterContext(subprocess.Popen(["conclave", "pipe", "--ttl", "60"], env=self.environment, text=True,
+                                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        answers = (each for each in map(json.loads, pipe.stdout) if each.get("event", "hello") == "hello")
+        for line in (HERE / "0.4/pipe.txt").read_text().splitlines():
+            if line.startswith(">"):
+                print(line[2:], file=pipe.stdin, flush=True)
+            else:
+                with self.subTest(line):
+                    self.expect_has_all_of(json.loads(line[2:]), next(answers))
