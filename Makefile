@@ -1,12 +1,11 @@
-# The front door. A target that builds does its own set-up on a Debian 12 machine; see scripts/setup.sh.
-.PHONY: help build demo dist wheel package docs test sim chaos mutants bench check-long asan tsan lint tidy format clean
+# The front door. A target that builds does its own set-up on a machine with apt; see scripts/setup.sh.
+.PHONY: help build demo dist wheel package docs test sim chaos mutants bench check-long check-platforms asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
-# Most tests wait more than they compute.
-TEST_JOBS ?= $(shell expr $(JOBS) + 8)
-CTEST = ctest --output-on-failure --no-tests=error
+PRESET ?= default
+PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current shared arm64
 
 help:
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
@@ -20,13 +19,14 @@ help:
 	@echo "make chaos       real databases, gateways and rollouts under random faults (three seeds, ten minutes; needs root)"
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
 	@echo "make bench       build, then measure against etcd (three quarters of an hour on a quiet machine)"
-	@echo "make check-long  the tests that take longer: many seeds, sanitizers"
+	@echo "make check-long  the tests that take longer; PART=… runs one of those that scripts/check_long.sh lists"
+	@echo "make check-platforms  build and test elsewhere; PART=… runs one of: $(PLATFORMS)"
 	@echo "make asan | tsan the tests under a sanitizer;  make lint | tidy | format   style"
 
 # Two cores need some minutes when nothing is cached.
 $(BUILD)/build.ninja:
 	@scripts/setup.sh build
-	@cmake -S . -B $(BUILD) -G Ninja -DCMAKE_BUILD_TYPE=Release > $(BUILD)-configure.log 2>&1 \
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)-configure.log 2>&1 \
 	  || { cat $(BUILD)-configure.log; exit 1; }
 	@mv $(BUILD)-configure.log $(BUILD)/configure.log
 
@@ -63,12 +63,12 @@ demo: $(BUILD)/build.ninja
 
 test: $(BUILD)/build.ninja
 	@scripts/setup.sh test
-	@cmake $(BUILD) > $(BUILD)/configure.log
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS)
-	@cd $(BUILD) && $(CTEST) -LE long -j $(TEST_JOBS)
+	@scripts/run_tests.py $(BUILD) -LE long
 
 sim: $(BUILD)/build.ninja
-	@cmake $(BUILD) > $(BUILD)/configure.log
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS) --quiet bin/sim
 	@$(BUILD)/bin/sim --seeds $(or $(SEEDS),200)
 
@@ -80,14 +80,14 @@ chaos: build
 	  $(if $(STORE),--store $(STORE)) $(CHAOS)
 
 mutants: $(BUILD)/build.ninja
-	@cmake $(BUILD) > $(BUILD)/configure.log
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS) --quiet bin/mutants
 	@$(BUILD)/bin/mutants --jobs $(JOBS)
 
 # One workload: make bench BENCH='--only W2 --repetitions 1'
 bench: $(BUILD)/build.ninja
 	@scripts/setup.sh bench
-	@cmake $(BUILD) > $(BUILD)/configure.log
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave-bench
 	@$(BUILD)/bin/conclave-bench $(BENCH)
 
@@ -95,12 +95,17 @@ asan tsan:
 	@scripts/setup.sh test
 	@scripts/sanitize.sh $@
 
-check-long:
+check-long: $(BUILD)/build.ninja
+	@scripts/setup.sh test
 	@scripts/setup.sh long
-	@$(MAKE) --no-print-directory test
-	@cd $(BUILD) && $(CTEST) -L long
-	@scripts/sanitize.sh asan all
-	@scripts/sanitize.sh tsan
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
+	@ninja -C $(BUILD) -j $(JOBS)
+	@scripts/check_long.sh $(BUILD) $(PART)
+
+check-platforms: build
+	@failed=; for part in $(or $(PART),$(PLATFORMS)); do \
+	  JOBS=$(JOBS) tests/system/platforms/check.sh $(BUILD) $$part || failed="$$failed $$part"; \
+	done; test -z "$$failed" || { echo "These platforms have failed:$$failed"; exit 1; }
 
 lint:
 	@scripts/setup.sh lint
@@ -114,4 +119,4 @@ format:
 	@git ls-files '*.cc' '*.h' | xargs clang-format -i
 
 clean:
-	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-lint build-fuzz
+	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-lint build-fuzz build-debug build-library build-shared build-arm64

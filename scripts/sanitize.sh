@@ -30,5 +30,4 @@ cmake -S . -B "build-$kind" -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 # The chaos test looks for its partners in the build folder.
 ln -sfn ../build/peers "build-$kind/peers"
 ninja -C "build-$kind" -j "$jobs" $target
-cd "build-$kind"
-ctest --output-on-failure --no-tests=error "${select[@]}" -j "$jobs"
+TEST_JOBS=$jobs scripts/run_tests.py "build-$kind" "${select[@]}"

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs the Debian 12 packages that Conclave needs and the machine lacks, and names them first.
+# Installs the packages that Conclave needs and the machine lacks, and names them first. Without apt it installs nothing.
 # It starts no service: etcd, which tests and benchmarks compare with, and the demos' nginx and Redis are
 # unpacked under build/peers, not installed.
 #
 #   scripts/setup.sh build    packages for the build
 #   scripts/setup.sh demo     also nginx and Redis
-#   scripts/setup.sh test     also those for the tests, and Debian's etcd 3.4
+#   scripts/setup.sh test     also those for the tests, and the system's etcd
 #   scripts/setup.sh chaos    what the tests need, and Envoy
 #   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh wheel    packages for the build and `make wheel`
@@ -13,7 +13,9 @@
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
-#   scripts/setup.sh peers    every etcd: Debian's 3.4 and, if there is a Go that can build it, 3.7
+#   scripts/setup.sh arm64    packages for a cross build, after `dpkg --add-architecture arm64`
+#   scripts/setup.sh platforms   packages for making the systems of `make check-platforms`
+#   scripts/setup.sh peers    every etcd: the system's and, if there is a Go that can build it, 3.7
 #   scripts/setup.sh long     also, for the long tests, Envoy, clients of xDS and Consul and, with micromamba, more gateways
 #                             and more versions of PostgreSQL and Redis
 set -euo pipefail
@@ -22,33 +24,43 @@ current_etcd=3.7.4
 envoy_version=1.40.2
 
 what=${1:-build}
-packages=(g++ cmake ninja-build ccache pkg-config libgrpc++-dev libprotobuf-dev protobuf-compiler
-  protobuf-compiler-grpc liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev libcpp-jwt-dev
-  libboost-program-options-dev libspdlog-dev nlohmann-json3-dev libkainjow-mustache-dev libldns-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
+libraries=(libgrpc++-dev libprotobuf-dev liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev
+  libboost-program-options-dev libspdlog-dev libldns-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
+header_libraries=(libcpp-jwt-dev nlohmann-json3-dev libkainjow-mustache-dev)
+packages=(g++ cmake ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
+  "${libraries[@]}" "${header_libraries[@]}")
 # Packages to unpack, each with the program that is wanted of it.
 peers=(etcd-server:bin/etcd etcd-client:bin/etcdctl)
 redis=(redis-server:bin/redis-server redis-tools:bin/redis-cli)
-redis_libraries=(libatomic1 liblzf1 libsystemd0)
+# Without these, some tests are skipped.
+optional=()
 wants_current_etcd=false
 case "$what" in
   build) peers=() ;;
   demo)
     peers=(nginx:sbin/nginx "${redis[@]}")
-    packages+=("${redis_libraries[@]}")
     ;;
   test | chaos)
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
-    packages+=("${redis_libraries[@]}")
-    packages+=(liblua5.3-0 libopentracing-c-wrapper0 libwrap0) # for haproxy and socat
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
-    packages+=(curl strace python3 procps util-linux iproute2 openssl clang-format mold)
-    packages+=(postgresql-15 iputils-arping) # for the hooks that we ship
+    packages+=(git curl strace python3 procps util-linux iproute2 openssl clang-format mold)
+    packages+=(postgresql iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     packages+=(python3-pip python3-venv python3-pytest) # for the Python package
-    packages+=(python3-etcd3gw) # for the manual
+    optional+=(python3-etcd3gw) # for the manual
     packages+=(universal-ctags) # to compare the public headers with those of the releases
-    packages+=(chromium chromium-driver fonts-inter) # for the console
+    command -v node >/dev/null || optional+=(nodejs)
+    optional+=(chromium chromium-driver fonts-inter) # for the console
+    ;;
+  arm64)
+    packages=(g++-aarch64-linux-gnu qemu-user cmake ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
+      python3 "${libraries[@]/%/:arm64}" "${header_libraries[@]}")
+    peers=()
+    ;;
+  platforms)
+    packages=(debootstrap debian-archive-keyring git python3 qemu-user)
+    peers=()
     ;;
   package)
     packages+=(debhelper)
@@ -59,7 +71,7 @@ case "$what" in
     peers=()
     ;;
   fuzz)
-    packages+=(clang-14 libclang-rt-14-dev)
+    packages+=(clang libclang-rt-dev)
     peers=()
     ;;
   lint)
@@ -81,7 +93,7 @@ case "$what" in
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, demo, test, chaos, bench, package, wheel, lint, tidy, fuzz, peers nor long" >&2
+    echo "setup: '$what' is neither build, demo, test, chaos, bench, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
     exit 2
     ;;
 esac
@@ -120,14 +132,14 @@ build_current_etcd() {
 
 # micromamba refuses a folder that an interrupted run has left, and empties one that it knows. So it gets a new one.
 get_gateways() {
-  local bin=$peers_dir/conda/bin new=$peers_dir/conda-new name lacking=()
-  for name in traefik prometheus caddy; do [ -x "$bin/$name" ] || lacking+=("$name"); done
-  if [ ${#lacking[@]} -eq 0 ]; then return; fi
+  local bin=$peers_dir/conda/bin new=$peers_dir/conda-new name wanted=()
+  for name in traefik prometheus caddy; do [ -x "$bin/$name" ] || wanted+=("$name"); done
+  if [ ${#wanted[@]} -eq 0 ]; then return; fi
   rm -rf "$new" && mkdir -p "$bin"
-  if command -v micromamba >/dev/null && micromamba create -y -q -p "$new" -c conda-forge "${lacking[@]}"; then
-    for name in "${lacking[@]}"; do mv "$new/bin/$name" "$bin"; done
+  if command -v micromamba >/dev/null && micromamba create -y -q -p "$new" -c conda-forge "${wanted[@]}"; then
+    for name in "${wanted[@]}"; do mv "$new/bin/$name" "$bin"; done
   else
-    echo "setup: micromamba did not get ${lacking[*]}: their tests will be skipped"
+    echo "setup: micromamba did not get ${wanted[*]}: their tests will be skipped"
   fi
   rm -rf "$new"
 }
@@ -165,7 +177,7 @@ get_other_arping() {
   local folder=$peers_dir/arping package
   if [ -x "$folder/usr/sbin/arping" ]; then return; fi
   mkdir -p "$folder"
-  if (cd "$folder" && apt-get download -q libnet1 libpcap0.8 libdbus-1-3 libseccomp2 arping); then
+  if (cd "$folder" && libraries_of arping | lacking | xargs apt-get download -q arping); then
     for package in "$folder"/*.deb; do dpkg -x "$package" "$folder"; done
   else
     rm -rf "$folder"
@@ -199,51 +211,87 @@ get_python_clients() {
   fi
 }
 
-missing=()
-for package in "${packages[@]}"; do
-  dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'install ok installed' ||
-    missing+=("$package")
-done
-absent=()
-for peer in "${peers[@]}"; do
-  [ -x "$peers_dir/usr/${peer#*:}" ] || absent+=("${peer%%:*}")
-done
-peers=("${absent[@]}")
-
-if [ ${#missing[@]} -gt 0 ] || [ ${#peers[@]} -gt 0 ]; then
-  as_root=()
-  if [ "$(id -u)" -ne 0 ]; then
-    command -v sudo >/dev/null || {
-      echo "setup: packages are missing (${missing[*]}) and this is neither root nor is there sudo" >&2
-      exit 1
-    }
-    as_root=(sudo)
-  fi
-  if [ ${#missing[@]} -gt 0 ]; then
-    echo "setup: installing from Debian (about one minute): ${missing[*]}"
-  fi
-  if [ ${#peers[@]} -gt 0 ]; then
-    echo "setup: unpacking under $peers_dir, without installing or starting them: ${peers[*]}"
-  fi
-  "${as_root[@]}" apt-get update -q
-  if [ ${#missing[@]} -gt 0 ]; then
-    if [[ " ${missing[*]} " == *" postgresql-15 "* ]]; then
-      # Without this file, the package would create a cluster and start it.
-      no_cluster=/etc/postgresql-common/createcluster.d/conclave-setup.conf
-      trap '"${as_root[@]}" rm -f "$no_cluster"' EXIT
-      "${as_root[@]}" mkdir -p "${no_cluster%/*}"
-      echo 'create_main_cluster = false' | "${as_root[@]}" tee "$no_cluster" > /dev/null
+# These two filter names of packages, one on each line.
+lacking() {
+  local package
+  while read -r package; do
+    [[ -z $package || $(dpkg-query -W -f='${Status}' "$package" 2>/dev/null) == *'ok installed'* ]] || echo "$package"
+  done
+}
+offered() {
+  local package
+  while read -r package; do
+    if [[ $(LC_ALL=C apt-cache policy "$package") =~ Candidate:\ [0-9] ]]; then
+      echo "$package"
+    elif [ -n "$package" ]; then
+      echo "setup: this system offers no package $package, so what needs it is skipped" >&2
     fi
-    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
-      apt-get install -y -q --no-install-recommends "${missing[@]}"
+  done
+}
+
+# The libraries that the programs of these packages load. Their names differ from one release of a system to the next.
+libraries_of() {
+  [ $# -eq 0 ] || LC_ALL=C apt-cache depends "$@" | sed -n '/ libjs-/d; s/^ *Depends: \(lib\)/\1/p' | sort -u
+}
+
+as_root() {
+  if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+install_with_apt() {
+  local missing peer package absent=()
+  mapfile -t missing < <(printf '%s\n' "${packages[@]}" | lacking)
+  mapfile -t optional < <(printf '%s\n' "${optional[@]}" | lacking)
+  for peer in "${peers[@]}"; do
+    [ -x "$peers_dir/usr/${peer#*:}" ] || absent+=("${peer%%:*}")
+  done
+  if [ -z "${missing[*]}${optional[*]}${absent[*]}" ]; then return; fi
+  if [ "$(id -u)" -ne 0 ] && ! command -v sudo >/dev/null; then
+    echo "setup: packages are missing, and this is neither root nor is there sudo:" "${missing[@]}" "${optional[@]}" "${absent[@]}" >&2
+    exit 1
   fi
-  if [ ${#peers[@]} -gt 0 ]; then
+  as_root apt-get update -q
+  mapfile -t absent < <(printf '%s\n' "${absent[@]}" | offered)
+  mapfile -t -O ${#missing[@]} missing < <(printf '%s\n' "${optional[@]}" | offered; libraries_of "${absent[@]}" | lacking)
+  if [[ " ${missing[*]} " == *" postgresql "* ]]; then
+    # Without this file, the package would create a cluster and start it.
+    no_cluster=/etc/postgresql-common/createcluster.d/conclave-setup.conf
+    trap 'as_root rm -f "$no_cluster"' EXIT
+    as_root mkdir -p "${no_cluster%/*}"
+    echo 'create_main_cluster = false' | as_root tee "$no_cluster" > /dev/null
+  fi
+  if [ ${#missing[@]} -gt 0 ]; then
+    echo "setup: installing (about one minute): ${missing[*]}"
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"
+  fi
+  if [ ${#absent[@]} -gt 0 ]; then
+    echo "setup: unpacking under $peers_dir, without installing or starting them: ${absent[*]}"
     mkdir -p "$peers_dir/packages"
-    (cd "$peers_dir/packages" && apt-get download -q "${peers[@]}")
+    (cd "$peers_dir/packages" && apt-get download -q "${absent[@]}")
     for package in "$peers_dir"/packages/*.deb; do dpkg -x "$package" "$peers_dir"; done
+    rm -r "$peers_dir/packages"
   fi
   echo "setup: done"
-fi
+}
+
+# CMake names the missing libraries afterwards.
+use_what_is_there() {
+  local program peer missing=() compiler=${CXX:-c++}
+  for program in cmake ninja "${compiler%% *}"; do command -v "$program" >/dev/null || missing+=("$program"); done
+  if [ ${#missing[@]} -gt 0 ]; then
+    echo "setup: there is no apt here, so install these programs yourself: ${missing[*]}" >&2
+    echo "setup: the build also needs these libraries, by Debian's names: ${libraries[*]} ${header_libraries[*]}" >&2
+    exit 1
+  fi
+  mkdir -p "$peers_dir"/usr/{bin,sbin}
+  for peer in "${peers[@]}"; do
+    if [ ! -x "$peers_dir/usr/${peer#*:}" ] && program=$(PATH=$PATH:/usr/sbin command -v "${peer##*/}"); then
+      ln -sf "$program" "$peers_dir/usr/${peer#*:}"
+    fi
+  done
+}
+
+if command -v apt-get >/dev/null; then install_with_apt; else use_what_is_there; fi
 if [ "$what" = lint ] && [ ! -x build/node/node_modules/.bin/tsc ]; then
   # Debian's ESLint is too old to parse the console's scripts.
   npm install --prefix build/node --no-audit --no-fund --ignore-scripts eslint@9 @eslint/js@9 globals@15 typescript@5

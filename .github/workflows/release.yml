@@ -1,5 +1,5 @@
-# For a tag such as v0.2.0: builds the Debian packages and the tarball, and attaches them, with their checksums, to a
-# draft of the release.
+# For a tag such as v0.2.0: runs the long tests and the platforms, builds the packages for each release of Debian and the
+# tarball, and attaches them, with their checksums, to a draft of the release.
 name: release
 on:
   push:
@@ -7,17 +7,36 @@ on:
 permissions:
   contents: write
 jobs:
-  debian-12:
+  checks:
+    uses: ./.github/workflows/long.yml
+  packages:
+    strategy:
+      matrix:
+        debian: [12, 13]
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    container: debian:12
+    container: debian:${{ matrix.debian }}
     steps:
-      - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates gh git make
+      - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
       - uses: actions/checkout@v4
       - name: The tag is the version
         run: grep -qF "project(conclave VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
-      - run: make package dist
-      - run: mkdir release && cp build/packages/*.deb build-dist/conclave-*.tar.gz release
+      - run: REVISION=1+deb${{ matrix.debian }} make package
+      # The tarball is built on the older glibc.
+      - if: matrix.debian == 12
+        run: make dist && cp build-dist/conclave-*.tar.gz build/packages
+      - uses: actions/upload-artifact@v4
+        with:
+          name: debian-${{ matrix.debian }}
+          path: build/packages
+  draft:
+    needs: [checks, packages]
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          path: release
+          merge-multiple: true
       - run: cd release && sha256sum -- *.deb *.tar.gz > SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes 'See CHANGELOG.md.' release/*
         env:

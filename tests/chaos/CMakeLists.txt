@@ -9,7 +9,9 @@ endfunction()
 # Other tests run meanwhile, so this one has a long TTL.
 chaos_test(chaos_short processes 600 --ttl 18 --set replication=synchronous,gateway=haproxy
   --event deploy:web::0,hand_over:replica::1,kill_service:primary::20)
-chaos_test(chaos_seeds long 9000 --seed 101 --seeds 16)
+foreach(first IN ITEMS 101 105 109 113)
+  chaos_test(chaos_seeds_${first} long 2400 --seed ${first} --seeds 4)
+endforeach()
 chaos_test(chaos_seeds_on_etcd long 2400 --seed 201 --seeds 4 --store etcd)
 
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>

@@ -4,6 +4,7 @@ import functools
 import pathlib
 import re
 
+from ..support.system_postgresql import VERSION
 from ..system.manual.pages import parse_page
 
 
@@ -13,7 +14,8 @@ class NotInManual(Exception):
 
 class Manual:
     def __init__(self, folder: pathlib.Path) -> None:
-        self.pages = {path.name: path.read_text() for path in sorted(folder.glob("*.md"))}
+        self.pages = {path.name: path.read_text().replace("15/main", f"{VERSION}/main")
+                      for path in sorted(folder.glob("*.md"))}
 
     def says(self, words: str) -> bool:
         return any(words in " ".join(text.split()) for text in self.pages.values())

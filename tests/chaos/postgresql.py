@@ -4,11 +4,12 @@ import re
 
 import psycopg2
 
+from ..support.system_postgresql import VERSION
 from .database import Database
 from .host import ROOT, Host, Unit, mount
 
 PAGE = "postgresql.md"
-CONFIGURATION = "/etc/postgresql/15/main"
+CONFIGURATION = f"/etc/postgresql/{VERSION}/main"
 LINES = {
     ("archive", "on"): "archive_mode = on\narchive_command = 'cp %p /var/lib/archive/%f'",
     ("archive", "restoring"): "archive_mode = on\narchive_command = 'cp %p /var/lib/archive/%f.new && "
@@ -28,9 +29,9 @@ def create_cluster(host: Host, *lines: str) -> None:
     host.add_script("sudo", 'user=$2; shift 2; cd /; exec setpriv --reuid "$user" --regid "$user" --init-groups "$@"')
     # Small WAL files keep clones quick.
     host.do("install -d -o postgres -g postgres /var/lib/postgresql /var/log/postgresql\n"
-            "pg_createcluster -p 5432 15 main -- --wal-segsize 1 --no-sync")
+            f"pg_createcluster -p 5432 {VERSION} main -- --wal-segsize 1 --no-sync")
     host.write(f"{CONFIGURATION}/conf.d/site.conf", "\n".join(["shared_buffers = 16MB", *lines]))
-    control = "pg_ctlcluster 15 main"
+    control = f"pg_ctlcluster {VERSION} main"
     host.enable("postgresql", Unit(f"{control} start", stop_line=f"{control} stop -m fast", reload_line=f"{control} reload"))
 
 
@@ -102,7 +103,7 @@ class PostgreSQL(Database):
 
     def configure(self, host: Host, name: str, value: object) -> None:
         """It writes past the host, so that one which is down gets the setting too."""
-        (host.folder / f"postgresql/15/main/conf.d/{name}.conf").write_text(f"{name} = {value}\n")
+        (host.folder / f"postgresql/{VERSION}/main/conf.d/{name}.conf").write_text(f"{name} = {value}\n")
 
     def change_setting(self, site, chance: random.Random) -> None:
         """A standby needs at least the primary's value. So the primary is restarted first for less, and last for more."""

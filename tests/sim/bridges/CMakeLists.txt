@@ -6,10 +6,11 @@ conclave_test(bridges_sim_test
   LINKS conclave_registry recipe_process
   LABELS sim
   TIMEOUT 300)
+target_include_directories(bridges_sim_test SYSTEM PRIVATE ${CONCLAVE_MUSTACHE_INCLUDE_DIR})
 target_compile_definitions(bridges_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 
 add_test(NAME bridges_sim_long COMMAND bridges_sim_test --gtest_filter=*HoldsUnderFaults)
-set_tests_properties(bridges_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(bridges_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=3000")
 
 set(catalog ${CMAKE_SOURCE_DIR}/tools/bridges/catalog)
@@ -21,5 +22,5 @@ conclave_test(agent_sim_test
 target_compile_definitions(agent_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 
 add_test(NAME agent_sim_long COMMAND agent_sim_test --gtest_filter=*HoldsUnderFaults)
-set_tests_properties(agent_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(agent_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")

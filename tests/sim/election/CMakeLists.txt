@@ -19,7 +19,8 @@ if(CONCLAVE_SANITIZE)
   set_tests_properties(election_sim_test PROPERTIES ENVIRONMENT "CONCLAVE_SIM_SEEDS=60")
 endif()
 
-add_test(NAME election_sim_long COMMAND election_sim_test --gtest_filter=*HoldsUnderFaults)
-# A seed of FailoverSimulation takes about 0.6 s in an unoptimised build.
-set_tests_properties(election_sim_long PROPERTIES TIMEOUT 10800 LABELS long
-  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")
+foreach(suite IN ITEMS Election Failover Copies Failsafe)
+  string(TOLOWER ${suite}_sim_long name)
+  add_test(NAME ${name} COMMAND election_sim_test --gtest_filter=${suite}Simulation.HoldsUnderFaults)
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3600 LABELS long ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")
+endforeach()

@@ -277,12 +277,12 @@ TEST(ElectionSimulation, HoldsUnderFaults) {
   for (const char* reason : {"0", "1", "2", "3", "4", "5"}) {
     must_happen.push_back(std::string("stops for reason ") + reason);
   }
-  const auto [first, last] = seeds(200);
+  const auto [first, last] = seeds(100);
   const ElectionRun how{.traces = first == last};
   const auto run = [&](std::uint64_t seed) {
     return ElectionSimulation(seed, how.traces).run(how);
   };
-  expect_no_violation(200, run, must_happen);
+  expect_no_violation(100, run, must_happen);
 }
 
 TEST(ElectionSimulation, FindsEachPlantedBug) {

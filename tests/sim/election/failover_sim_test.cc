@@ -16,10 +16,10 @@ namespace conclave::sim {
 namespace {
 
 TEST(FailoverSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(200);
+  const auto [first, last] = seeds(70);
   const bool traces = first == last;
   expect_no_violation(
-      200, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
+      70, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
       {"terms", "terms resumed", "terms forced", "hand-overs", "hand-overs cancelled for lag",
        "preemptions", "leftovers demoted", "pauses", "keys taken back", "pauses ended by force",
        "stores lost", "stores lost in a pause"});

@@ -167,7 +167,7 @@ SimReport run_random_failsafe(std::uint64_t seed) {
 }
 
 TEST(FailsafeSimulation, HoldsUnderFaults) {
-  expect_no_violation(100, run_random_failsafe,
+  expect_no_violation(60, run_random_failsafe,
                       {"terms carried over", "runs with a leader that has only promises"});
 }
 

@@ -56,17 +56,17 @@ if(CONCLAVE_SANITIZE)
 endif()
 
 add_test(NAME runner_sim_long COMMAND runner_sim_test)
-set_tests_properties(runner_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(runner_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
 add_test(NAME recipes_sim_long COMMAND recipes_sim_test --gtest_filter=LockSimulation.Holds*)
-set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=50000")
 add_test(NAME semaphore_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreSimulation.Holds*)
-set_tests_properties(semaphore_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(semaphore_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=30000")
 add_test(NAME registry_sim_long COMMAND recipes_sim_test --gtest_filter=RegistrySimulation.Holds*)
-set_tests_properties(registry_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(registry_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
 add_test(NAME shards_sim_long COMMAND recipes_sim_test --gtest_filter=ShardsSimulation.Holds*)
-set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")

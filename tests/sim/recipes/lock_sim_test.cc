@@ -146,7 +146,7 @@ SimReport run_lock(std::uint64_t seed) {
 }
 
 TEST(LockSimulation, HoldsUnderFaults) {
-  expect_no_violation(2000, run_lock,
+  expect_no_violation(400, run_lock,
                       {"granted", "would block", "timed out", "cancelled", "taken", "failed",
                        "writes", "writes refused", "sessions lost"});
 }

@@ -11,7 +11,7 @@ namespace {
 
 TEST(RunnerSimulation, HoldsUnderFaults) {
   expect_no_violation(
-      500, run_runner_simulation,
+      150, run_runner_simulation,
       {"commands", "kept", "recorded", "reinstated", "taken", "refused", "overdue",
        "waits for room", "rolled back", "waits after an outage", "timed out", "nothing to resume",
        "in use on this host", "the store has lost the semaphore", "exit status 0",

@@ -23,9 +23,23 @@ std::string replay_command(std::uint64_t seed) {
          " --gtest_filter=" + test.test_suite_name() + "." + test.name();
 }
 
-// The first seed that finds the bug; 0: none.
+// Few seeds find these bugs, so the search begins at one that is known to. If the simulation has
+// changed since, the search goes through all other seeds, and only takes longer.
+std::uint64_t first_seed_for(const std::string& bug) {
+  const std::map<std::string, std::uint64_t> known{
+      {"forget_late_requests", 667},
+      {"keeps_token_lock", 1262},
+      {"leads_after_unanswered_pass", 128},
+      {"trust_old_copy", 219},
+  };
+  return known.contains(bug) ? known.at(bug) : 1;
+}
+
+// A seed that finds the bug; 0: none.
 std::uint64_t seed_that_finds(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
-  for (std::uint64_t seed = 1; seed <= seeds_max; ++seed) {
+  const std::uint64_t first = first_seed_for(bug.name);
+  for (std::uint64_t tried = 0; tried < seeds_max; ++tried) {
+    const std::uint64_t seed = (first - 1 + tried) % seeds_max + 1;
     const std::vector<std::string> violations = run(seed).violations;
     if (violations.empty() || violations[0].find(bug.violation) == std::string::npos) continue;
     const std::string line = violations[0].substr(0, violations[0].find('\n'));

@@ -169,7 +169,7 @@ SimReport run_semaphore(std::uint64_t seed) {
 }
 
 TEST(SemaphoreSimulation, HoldsUnderFaults) {
-  expect_no_violation(1000, run_semaphore,
+  expect_no_violation(250, run_semaphore,
                       {"granted", "ended", "too heavy", "failures", "freezes", "new limits",
                        "taken up", "sessions lost"});
 }

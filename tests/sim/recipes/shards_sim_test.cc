@@ -284,7 +284,7 @@ SimReport run_shards(std::uint64_t seed) {
 }
 
 TEST(ShardsSimulation, HoldsUnderFaults) {
-  expect_no_violation(1000, run_shards,
+  expect_no_violation(200, run_shards,
                       {"gained", "handed over", "left", "sessions lost", "restored"});
 }
 

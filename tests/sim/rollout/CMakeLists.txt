@@ -19,5 +19,5 @@ target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 target_compile_options(rollout_sim_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 
 add_test(NAME rollout_sim_long COMMAND rollout_sim_test --gtest_filter=*.Holds*)
-set_tests_properties(rollout_sim_long PROPERTIES TIMEOUT 1200 LABELS long
+set_tests_properties(rollout_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=5000")

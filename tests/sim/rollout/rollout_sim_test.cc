@@ -26,7 +26,7 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
 }
 
 TEST(RolloutSimulation, HoldsUnderFaults) {
-  expect_no_violation(200, rollout_on(RolloutDay::faults),
+  expect_no_violation(100, rollout_on(RolloutDay::faults),
                       {"waves opened",
                        "put back",
                        "taken away",

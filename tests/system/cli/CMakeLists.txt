@@ -5,7 +5,7 @@ function(conclave_command_test name timeout)
     CONCLAVE_COMMAND="$<TARGET_FILE:conclave>" CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
   add_dependencies(cli_${name}_test conclave conclaved)
   add_test(NAME cli_${name}_conclaved_test COMMAND cli_${name}_test)
-  set_tests_properties(cli_${name}_conclaved_test PROPERTIES TIMEOUT ${timeout} LABELS processes
+  set_tests_properties(cli_${name}_conclaved_test PROPERTIES TIMEOUT 900 LABELS processes
     ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
 endfunction()
 

@@ -187,11 +187,20 @@ class Pages(Acting):
     def test_the_permit_of_an_overdue_host_is_released(self) -> None:
         self.do("rollout", "start", "reboots", "--deadline", "1s")
         self.host("reboots", MARKUP, "sleep", "600")
-        self.visit("rollout?name=reboots")
+
+        def visit_after_failure(count: int) -> None:
+            """The page counts a missed deadline at once. The host stores it a moment later, which changes its permit."""
+            self.until("the failure", lambda: f"count={count}" in self.output("get", "+rollout/reboots/s/failures"))
+            [permit] = json.loads(self.output("get", "--prefix", "+rollout/reboots/s/h/", "-w", "json"))["kvs"]
+            self.until("the console's copy",
+                       lambda: f" {permit['mod_revision']} 0" in ask(self.console_port, "/api/page?view=rollout&name=reboots")[1])
+            self.visit("overview")
+            self.visit("rollout?name=reboots")
+        visit_after_failure(1)
         self.sees("is overdue")
         # A retry starts the deadline's timer again, for which the console needs a lease.
         self.act("Retry", "onerror", ["rollout", "retry", "reboots", MARKUP])
-        self.until("its second failure", lambda: "failures 2 of" in self.output("rollout", "status", "reboots"))
+        visit_after_failure(2)
         self.sees("2 of the 1 that stop it")
         self.act("Release", "onerror", ["rollout", "release", "reboots", MARKUP])
         self.assertEqual(self.item("rollouts", "reboots")["running"], 0)

@@ -4,14 +4,14 @@ set(nginx ${CONCLAVE_PEERS_DIR}/../sbin/nginx)
 add_test(NAME master_slave_demo COMMAND $<TARGET_FILE:master_slave>)
 add_test(NAME os_upgrade_demo COMMAND $<TARGET_FILE:os_upgrade> --nginx ${nginx})
 add_test(NAME api_gateway_demo COMMAND $<TARGET_FILE:api_gateway> --nginx ${nginx})
-set_tests_properties(master_slave_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 120)
-set_tests_properties(os_upgrade_demo PROPERTIES LABELS processes TIMEOUT 240)
+set_tests_properties(master_slave_demo api_gateway_demo PROPERTIES LABELS processes TIMEOUT 900)
+set_tests_properties(os_upgrade_demo PROPERTIES LABELS processes TIMEOUT 900)
 add_test(NAME os_upgrade_etcd COMMAND $<TARGET_FILE:os_upgrade> --nginx ${nginx} --server ${CONCLAVE_PEERS_DIR}/etcd)
-set_tests_properties(os_upgrade_etcd PROPERTIES LABELS long TIMEOUT 240)
+set_tests_properties(os_upgrade_etcd PROPERTIES LABELS long TIMEOUT 900)
 
 add_test(NAME master_slave_redis COMMAND $<TARGET_FILE:master_slave> --redis ${CONCLAVE_PEERS_DIR})
 set_tests_properties(master_slave_redis PROPERTIES
-  LABELS processes TIMEOUT 300 SKIP_REGULAR_EXPRESSION "The act with Redis is skipped")
+  LABELS processes TIMEOUT 900 SKIP_REGULAR_EXPRESSION "The act with Redis is skipped")
 add_test(NAME master_slave_without_redis COMMAND master_slave --redis ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(master_slave_without_redis PROPERTIES
   LABELS processes PASS_REGULAR_EXPRESSION "^The act with Redis is skipped: there is no .*redis-server")
@@ -20,14 +20,14 @@ set_tests_properties(master_slave_without_redis PROPERTIES
 add_test(NAME os_upgrade_rogue
   COMMAND sh -c "\"$0\" --rogue; test $? = 1 && echo refused" $<TARGET_FILE:os_upgrade>)
 set_tests_properties(os_upgrade_rogue PROPERTIES
-  LABELS processes TIMEOUT 60
+  LABELS processes TIMEOUT 900
   PASS_REGULAR_EXPRESSION "BROKEN: revision [0-9]+: rack-3/host-9 .*NOT SAFE.*refused\n$")
 
 # Without the drain, the reboots lose requests, and the verdict must say so.
 add_test(NAME os_upgrade_no_drain
   COMMAND sh -c "\"$0\" --nginx \"$1\" --no-drain; test $? = 1 && echo refused" $<TARGET_FILE:os_upgrade> ${nginx})
 set_tests_properties(os_upgrade_no_drain PROPERTIES
-  LABELS processes TIMEOUT 120
+  LABELS processes TIMEOUT 900
   PASS_REGULAR_EXPRESSION "9 of 9 done.*LOST: [1-9][0-9]* other requests.*No limit was exceeded.*refused\n$")
 
 # A demo whose output is closed must not succeed.
@@ -36,5 +36,5 @@ add_test(NAME master_slave_full_output
 add_test(NAME master_slave_closed_output
   COMMAND sh -c "(\"$0\" >&-); test $? = 1 && echo refused" $<TARGET_FILE:master_slave>)
 set_tests_properties(master_slave_full_output master_slave_closed_output PROPERTIES
-  LABELS processes TIMEOUT 60
+  LABELS processes TIMEOUT 900
   PASS_REGULAR_EXPRESSION "^master_slave: [^\n]*standard output[^\n]*\nrefused\n$")

@@ -8,6 +8,7 @@ import subprocess
 
 from rig import Rig
 from server import OWNER, Server
+from system_postgresql import VERSION
 
 
 class Hooks(Rig):
@@ -367,11 +368,11 @@ class Debian(Hooks):
         passwords.write_text("*:*:*:*:secret\n")
         passwords.chmod(0o600)
         os.chown(passwords, OWNER.pw_uid, OWNER.pw_gid)
-        server.as_owner("pg_createcluster", "15", "shop", "-d", server.data, "-l", f"{server.data}.log", "-p", server.port,
+        server.as_owner("pg_createcluster", VERSION, "shop", "-d", server.data, "-l", f"{server.data}.log", "-p", server.port,
                         "-s", self.folder, "-o", f"external_pid_file={server.folder}/pid", "--", "--no-sync",
                         "--auth-local", "trust", "--auth-host", "scram-sha-256")
-        (server.folder / "etc/15/shop/conf.d/test.conf").write_text("\n".join(server.settings()) + "\n")
-        server.as_owner("pg_ctlcluster", "15/shop", "start")
+        (server.folder / f"etc/{VERSION}/shop/conf.d/test.conf").write_text("\n".join(server.settings()) + "\n")
+        server.as_owner("pg_ctlcluster", f"{VERSION}/shop", "start")
         return server
 
     def test_clone_failover_and_rewind(self) -> None:

@@ -12,10 +12,11 @@ import time
 from unittest import mock
 
 from network import Host
+import system_postgresql
 from rig import Rig
 
 HOOKS = pathlib.Path(__file__).resolve().parents[3] / "hooks"
-PROGRAMS = pathlib.Path(os.environ.get("CONCLAVE_POSTGRESQL_BIN", "/usr/lib/postgresql/15/bin")).resolve()
+PROGRAMS = pathlib.Path(os.environ.get("CONCLAVE_POSTGRESQL_BIN", system_postgresql.BIN)).resolve()
 # PostgreSQL refuses to run as root.
 OWNER = pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
 

@@ -7,6 +7,7 @@ from unittest import mock
 
 import postgresql_test
 import redis_election_test
+import system_postgresql
 from hooks_test import Hooks, rows
 from rig import PEERS, Rig
 from server import HOOKS, Server
@@ -102,10 +103,10 @@ class MajorVersion(postgresql_test.Cluster):
             server.as_owner(newest / "initdb", "--no-sync", "--no-locale", "--no-data-checksums", "-D", server.data)
             for name in "postgresql.conf", "pg_hba.conf":
                 shutil.copyfile(former[server] / name, server.data / name)
-        primary.as_owner(newest / "pg_upgrade", "--no-sync", "-b", "/usr/lib/postgresql/15/bin", "-d", former[primary], "-D", primary.data)
+        primary.as_owner(newest / "pg_upgrade", "--no-sync", "-b", system_postgresql.BIN, "-d", former[primary], "-D", primary.data)
         self.enterContext(mock.patch.dict(os.environ, PG_BIN=str(newest)))
         for server in primary, *self.replicas:
             self.campaign(server)
         self.settle()
         self.assertEqual((self.leader, self.writer.lost(primary)), (primary, []))
-        self.assertEqual({server.version() > 15 for server in self.servers}, {True})
+        self.assertEqual({server.version() > system_postgresql.VERSION for server in self.servers}, {True})

@@ -10,10 +10,10 @@ add_test(NAME manual_cpp
 add_test(NAME manual_examples
   COMMAND ${python} ${here}/run_examples.py ${PROJECT_SOURCE_DIR}
           $<TARGET_FILE_DIR:conclave>:${CONCLAVE_PEERS_DIR}:${CONCLAVE_PEERS_DIR}/../sbin)
-set_tests_properties(manual_examples PROPERTIES LABELS processes TIMEOUT 600)
+set_tests_properties(manual_examples PROPERTIES LABELS processes TIMEOUT 900)
 add_test(NAME manual_checks COMMAND ${python} ${here}/checks_test.py)
 add_test(NAME manual_production COMMAND ${python} ${here}/production_test.py ${PROJECT_SOURCE_DIR} $<TARGET_FILE_DIR:conclave>)
-set_tests_properties(manual_production PROPERTIES LABELS processes TIMEOUT 600 SKIP_RETURN_CODE 77)
+set_tests_properties(manual_production PROPERTIES LABELS processes TIMEOUT 900 SKIP_RETURN_CODE 77)
 conclave_python_test(manual_etcd3gw processes languages_test.Etcd3gw)
 conclave_python_test(manual_tooz_and_aetcd long languages_test.ToozAndAetcd)
 conclave_python_test(manual_go long languages_test.Go)

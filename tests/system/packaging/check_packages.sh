@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# check_packages.sh BUILD: installs the packages in a fresh Debian 12, booted in a container without a network, and
-# runs in_container.sh there. It needs root; status 77 means that it cannot run here.
+# check_packages.sh BUILD: installs the packages in a fresh Debian of this release, booted in a container without a
+# network, and runs in_container.sh there. It needs root; status 77 means that it cannot run here.
 set -euo pipefail
 build=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
@@ -11,15 +11,7 @@ if [ "$(id -u)" -ne 0 ] || ! hash debootstrap systemd-nspawn dh; then
 fi
 
 # The system without Conclave is kept for the next run.
-if [ ! -d "$work/debian" ]; then
-  # shellcheck disable=SC2016  # apt expands it
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | sed -n 1p)
-  rm -rf "$work/unfinished" && mkdir -p "$work"
-  # debootstrap may leave /proc mounted, whose copy would fill the disk. This way its mounts end with it.
-  unshare --mount debootstrap --variant=minbase --include=systemd,dbus,curl bookworm "$work/unfinished" "$mirror" \
-    > "$work/debootstrap.log"
-  mv "$work/unfinished" "$work/debian"
-fi
+"$here/../../../scripts/fresh_debian.sh" "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$work/debian" systemd,dbus,curl
 root=$work/root
 rm -rf "$root"
 cp -a --one-file-system "$work/debian" "$root"

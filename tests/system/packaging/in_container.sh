@@ -51,7 +51,7 @@ eventually test -e demote
 # The manual's one line, on Debian's own cluster.
 apt_get install postgresql
 # The container has no /sbin/init, so the package does not start its cluster.
-systemctl start postgresql@15-main
+systemctl start "postgresql@$(ls /etc/postgresql)-main"
 runuser -u postgres -- createdb app
 sed 's/10.0.0.7/127.0.0.1/' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
 systemctl stop db-master
@@ -62,7 +62,7 @@ is_primary() { says f runuser -u postgres -- psql -Atc 'SELECT pg_is_in_recovery
 eventually says 5432 conclave discover db -w addr
 systemctl restart conclave-elect@db
 eventually is_primary
-systemctl is-active postgresql@15-main
+systemctl is-active "postgresql@$(ls /etc/postgresql)-main"
 
 # The rollout's command upgrades these very packages.
 conclave rollout start upgrades --version 2 --fleet 1

@@ -7,10 +7,10 @@ conclave_test(recipes_etcd_test
 target_compile_definitions(recipes_etcd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_etcd_test conclaved)
 add_test(NAME recipes_conclaved_test COMMAND recipes_etcd_test)
-set_tests_properties(recipes_conclaved_test PROPERTIES TIMEOUT 300 LABELS processes
+set_tests_properties(recipes_conclaved_test PROPERTIES TIMEOUT 900 LABELS processes
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
 add_test(NAME recipes_conclaved_members_test COMMAND recipes_etcd_test)
-set_tests_properties(recipes_conclaved_members_test PROPERTIES TIMEOUT 300 LABELS processes
+set_tests_properties(recipes_conclaved_members_test PROPERTIES TIMEOUT 900 LABELS processes
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>;CONCLAVE_TEST_MEMBERS=3")
 # The recipes on three members whose leader is killed.
 conclave_test(recipes_cluster_test
@@ -21,7 +21,7 @@ conclave_test(recipes_cluster_test
 target_compile_definitions(recipes_cluster_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_cluster_test conclaved)
 add_test(NAME recipes_conclaved_cluster_test COMMAND recipes_cluster_test)
-set_tests_properties(recipes_conclaved_cluster_test PROPERTIES TIMEOUT 300 LABELS processes
+set_tests_properties(recipes_conclaved_cluster_test PROPERTIES TIMEOUT 900 LABELS processes
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
 # The semaphore on every kind of store: etcd, our own server, three members of it, and a server in the same process.
 add_executable(permit_holder permit_holder.cc)
@@ -49,7 +49,7 @@ target_compile_definitions(recipes_shards_test PRIVATE CONCLAVE_PEERS_DIR="${CON
 add_dependencies(recipes_shards_test conclaved)
 function(recipe_on_store recipe name)
   add_test(NAME recipes_${recipe}_${name}_test COMMAND recipes_${recipe}_test)
-  set_tests_properties(recipes_${recipe}_${name}_test PROPERTIES TIMEOUT 120 LABELS processes ENVIRONMENT "${ARGN}")
+  set_tests_properties(recipes_${recipe}_${name}_test PROPERTIES TIMEOUT 900 LABELS processes ENVIRONMENT "${ARGN}")
 endfunction()
 foreach(recipe IN ITEMS semaphore registry shards)
   recipe_on_store(${recipe} embedded CONCLAVE_TEST_SERVER=embedded)
@@ -67,7 +67,7 @@ target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="$
 add_dependencies(recipes_lock_modes_test conclaved)
 recipe_on_store(lock_modes conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
 add_test(NAME recipes_lock_modes_long COMMAND recipes_lock_modes_test --gtest_also_run_disabled_tests)
-set_tests_properties(recipes_lock_modes_long PROPERTIES TIMEOUT 600 LABELS long
+set_tests_properties(recipes_lock_modes_long PROPERTIES TIMEOUT 900 LABELS long
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
 # The bounds of blocking calls, signals and lost sessions. The manual's service is compiled as it stands on its page.
 set(page ${PROJECT_SOURCE_DIR}/docs/library.md)

@@ -1,3 +1,4 @@
 # python3 is looked for when the test runs: a build needs none.
 add_test(NAME tree_style COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/check_tree.py)
 add_test(NAME lint_checks COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
+conclave_python_test(test_running processes running_test)

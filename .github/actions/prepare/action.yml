@@ -1,0 +1,20 @@
+name: prepare
+description: Gets the tools with which scripts/setup.sh fetches the partners of the long tests, and the compiler's cache.
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: |
+        git config --global --add safe.directory "$PWD"
+        apt-get install -y -q --no-install-recommends bzip2 curl default-jdk-headless maven
+        printf '%s\n' "CCACHE_DIR=$PWD/.cache/ccache" CCACHE_MAXSIZE=2G >> "$GITHUB_ENV"
+    - uses: actions/setup-go@v5
+      with:
+        go-version: stable
+        cache: false
+    - uses: mamba-org/setup-micromamba@v2
+    # The workflow ci fills this cache.
+    - uses: actions/cache/restore@v4
+      with:
+        path: .cache/ccache
+        key: ccache-0-
