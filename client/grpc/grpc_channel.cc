@@ -382,6 +382,8 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   arguments.SetMaxReceiveMessageSize(-1);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kPingInterval_ms);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kPingTimeout_ms);
+  // A current gRPC waits for the answer to a ping by this setting alone, a minute by default.
+  arguments.SetInt("grpc.http2.ping_timeout_ms", kPingTimeout_ms);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   arguments.SetInt(GRPC_ARG_HTTP2_MIN_SENT_PING_INTERVAL_WITHOUT_DATA_MS, kPingInterval_ms);
   // gRPC also uses the minimum reconnect backoff as the timeout of a connection attempt.

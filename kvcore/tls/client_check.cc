@@ -6,6 +6,7 @@
 #include <cstring>
 #include <ctime>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 
@@ -28,6 +29,7 @@ struct ClientCheck {
   const ClientRules rules;
   const std::function<void(const std::string&)> on_refused;
   std::atomic<std::time_t> reported_in{0};  // the number of a period of ten seconds
+  std::once_flag is_restored;
 };
 
 thread_local std::unique_ptr<ClientCheck> check_of_next_context;
@@ -137,8 +139,17 @@ SSL_TICKET_RETURN verify_ticket(SSL*, SSL_SESSION* session, const unsigned char*
   return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
+// A current gRPC replaces verify_client() with a callback of its own after it has made the context.
+// So the first handshake puts ours back, and the others wait until that is done.
+int restore_check(SSL* ssl, int*, void* argument) {
+  std::call_once(static_cast<ClientCheck*>(argument)->is_restored, SSL_CTX_set_cert_verify_callback,
+                 SSL_get_SSL_CTX(ssl), verify_client, argument);
+  return SSL_CLIENT_HELLO_SUCCESS;
+}
+
 void attach_check(SSL_CTX* context, int slot, std::unique_ptr<ClientCheck> check) {
   SSL_CTX_set_cert_verify_callback(context, verify_client, check.get());
+  SSL_CTX_set_client_hello_cb(context, restore_check, check.get());
   if (check->on_refused) {
     SSL_CTX_set_msg_callback(context, report_refusal);
     SSL_CTX_set_msg_callback_arg(context, check.get());

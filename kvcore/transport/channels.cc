@@ -36,6 +36,8 @@ std::vector<std::pair<std::string, int>> common_arguments(const Options& options
   return {
       {GRPC_ARG_KEEPALIVE_TIME_MS, millis(options.ping_interval)},
       {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, millis(options.ping_timeout)},
+      // A current gRPC waits for the answer to a ping by this setting alone, a minute by default.
+      {"grpc.http2.ping_timeout_ms", millis(options.ping_timeout)},
       {GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1},
       // Silent links are pinged for as long as they live; gRPC would close them for too many pings.
       {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},

@@ -14,7 +14,8 @@ void add_unknown_field(UnknownFieldSet& fields, int number, std::string bytes) {
   if constexpr (requires { fields.AddLengthDelimited(number); }) {
     *fields.AddLengthDelimited(number) = std::move(bytes);
   } else {
-    fields.AddLengthDelimited(number, std::move(bytes));
+    // The overload that moves does not link if protobuf was built by gcc, and this by clang.
+    fields.AddLengthDelimited(number, bytes);
   }
 }
 

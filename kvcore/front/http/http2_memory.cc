@@ -33,7 +33,9 @@ void* Http2Memory::resize(void* block, std::size_t bytes, void* self) {
   }
   const std::size_t page_bytes = system_page_bytes();
   memory.frames_bytes_ = (bytes + page_bytes - 1) / page_bytes * page_bytes;
-  return memory.frames_ = std::aligned_alloc(page_bytes, memory.frames_bytes_);
+  // Some builds of jemalloc replace free() but not aligned_alloc(), and crash on its blocks.
+  if (::posix_memalign(&memory.frames_, page_bytes, memory.frames_bytes_) != 0) return nullptr;
+  return memory.frames_;
 }
 
 void Http2Memory::free(void* block, void* self) {

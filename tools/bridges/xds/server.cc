@@ -62,6 +62,7 @@ void set_limits(grpc::ServerBuilder& builder) {
            // The server finds dead clients in the same way.
            {GRPC_ARG_KEEPALIVE_TIME_MS, 60'000},
            {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 30'000},
+           {"grpc.http2.ping_timeout_ms", 30'000},
            {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},
            {GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 20'000},
            {GRPC_ARG_MAX_CONNECTION_IDLE_MS, 60'000},
