@@ -7,6 +7,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=0f885f3
+# Git does not recognize a file that was both rewritten and moved, so moves are also followed from this commit on.
+before_moves=ce914dc2
 
 files=("$@")
 if [ $# -eq 0 ]; then
@@ -18,6 +20,13 @@ if [ $# -eq 0 ]; then
   mapfile -d '' files < <(git diff -z --name-only --find-renames=30% -l0 --diff-filter=A "$release" &&
     git ls-files -z --others --exclude-standard)
   wait $!
+  declare -A is_old
+  while IFS= read -rd '' _ && IFS= read -rd '' from && IFS= read -rd '' to; do
+    if git cat-file -e "$release:$from" 2> /dev/null; then is_old[$to]=1; fi
+  done < <(git diff -z --name-status --find-renames -l0 --diff-filter=R "$before_moves")
+  for i in "${!files[@]}"; do
+    if [ -n "${is_old[${files[i]}]:-}" ]; then unset 'files[i]'; fi
+  done
 else
   for file; do
     [ -f "$file" ] || { echo "lint: $file is no file; name it from the top of the tree" >&2; exit 1; }

@@ -14,6 +14,8 @@
 
 #include "conclave/front/request_handler.h"
 
+#include "tests/support/message_text.h"
+
 namespace conclave::test {
 
 // A watch stream that records its requests.
@@ -237,7 +239,7 @@ class PretendHandler : public front::RequestHandler {
     std::optional<api::Refusal> refusal;
     {
       const std::lock_guard lock(mutex_);
-      last_[std::string(request.GetTypeName())] = request.ShortDebugString();
+      last_[std::string(request.GetTypeName())] = test::message_text(request);
       response->mutable_header()->set_revision(++requests_);
       refusal = refusal_;
       if (holding_) held_.push_back(std::exchange(done, nullptr));

@@ -12,6 +12,7 @@
 #include "conclave/api/auth.pb.h"
 #include "conclave/api/wire_names.h"
 
+#include "tests/support/message_text.h"
 #include "tests/system/api/api_fixture.h"
 
 namespace conclave::test {
@@ -47,7 +48,7 @@ class AccountsTest : public ApiTest {
     EXPECT_TRUE(response->ParseFromString(reply));
     const auto* header = found->output_type()->FindFieldByName("header");
     if (header != nullptr) response->GetReflection()->ClearField(response.get(), header);
-    const std::string text = response->ShortDebugString();
+    const std::string text = test::message_text(*response);
     return text.empty() ? "ok" : "ok " + text;
   }
 

@@ -56,7 +56,16 @@ std::string program_of(ServerKind kind) {
     case ServerKind::etcd_3_4:
       break;
   }
-  return etcd_binary(CONCLAVE_PEERS_DIR);
+  // The cases have the exact answers of 3.4, and a system's own etcd may be of another release.
+  static const std::string etcd_3_4 = [] {
+    const std::string program = etcd_binary(CONCLAVE_PEERS_DIR);
+    if (program.empty()) return program;
+    const TempDir folder;
+    Process version({program, "--version"}, folder.path() / "version");
+    version.wait();
+    return version.output().starts_with("etcd Version: 3.4.") ? program : "";
+  }();
+  return etcd_3_4;
 }
 
 ServerProcess::ServerProcess(ServerKind kind, std::vector<std::string> flags) : kind_(kind) {

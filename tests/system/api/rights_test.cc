@@ -1,6 +1,7 @@
 // The rights of users.
 #include <string>
 
+#include "tests/support/message_text.h"
 #include "tests/support/rights_model.h"
 #include "tests/system/api/accounts_fixture.h"
 
@@ -135,7 +136,7 @@ TEST_P(RightsTest, RightsAreThoseOfAPlainModel) {
         request.mutable_perm()->set_key(permission.key);
         request.mutable_perm()->set_range_end(permission.range_end);
         request.mutable_perm()->set_permtype(permission.type);
-        EXPECT_EQ(ask("root", "Auth/RoleGrantPermission", request.ShortDebugString()), "ok");
+        EXPECT_EQ(ask("root", "Auth/RoleGrantPermission", test::message_text(request)), "ok");
       }
     }
     for (const char* role : {"first", "second"}) {
@@ -157,10 +158,10 @@ TEST_P(RightsTest, RightsAreThoseOfAPlainModel) {
     for (int i = 0; i < 50; ++i) {
       etcdserverpb::TxnRequest txn;
       *txn.add_failure() = RightsModel::some_operation(random, 2);
-      const std::string answer = ask("ann", "KV/Txn", txn.ShortDebugString());
+      const std::string answer = ask("ann", "KV/Txn", test::message_text(txn));
       if (answer.find("duplicate key") != std::string::npos) continue;
       EXPECT_EQ(answer, on_server.allows(txn) ? "ok succeeded: true" : kDenied)
-          << txn.ShortDebugString();
+          << test::message_text(txn);
     }
   }
 }

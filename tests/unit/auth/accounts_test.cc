@@ -7,6 +7,8 @@
 
 #include "conclave/auth/record.pb.h"
 
+#include "tests/support/message_text.h"
+
 namespace conclave::auth {
 namespace {
 
@@ -142,7 +144,7 @@ TEST_F(AccountsTest, UnknownFieldsOfAPermissionAreReadButNotKept) {
   ASSERT_TRUE(accounts_.apply(grant));
   AccountsRecord record;
   ASSERT_TRUE(record.ParseFromString(accounts_.encode()));
-  EXPECT_EQ(record.roles(0).permissions(0).ShortDebugString(), "permType: WRITE key: \"a\"");
+  EXPECT_EQ(test::message_text(record.roles(0).permissions(0)), "permType: WRITE key: \"a\"");
   *record.mutable_roles(0)->mutable_permissions(0) = permission;
   Accounts restored;
   ASSERT_TRUE(restored.restore(record.SerializeAsString()));

@@ -5,6 +5,8 @@
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/verbs/verb_table.h"
 
+#include "tests/support/message_text.h"
+
 namespace conclave::cli {
 namespace {
 
@@ -17,7 +19,7 @@ Arguments parse_role(std::vector<std::string> words) {
 std::string granted(std::vector<std::string> words) {
   words.insert(words.begin(), {"grant-permission", "dev"});
   const auto request = grant_permission_request(parse_role(std::move(words)));
-  return request ? request->perm().ShortDebugString() : request.error().message;
+  return request ? test::message_text(request->perm()) : request.error().message;
 }
 
 TEST(AccountRequests, APermissionIsForAKeyOrARange) {

@@ -20,6 +20,7 @@
 #include "conclave/etcd_snapshot/records.h"
 #include "conclave/etcd_snapshot/stored.pb.h"
 
+#include "tests/support/message_text.h"
 #include "tests/unit/fuzz/parsers.h"
 
 namespace conclave::etcd_snapshot {
@@ -252,7 +253,7 @@ TEST(EtcdSnapshot, ARoleGetsExactlyTheRightsThatEtcdGaveIt) {
   const Contents contents = contents_of(file_of(buckets)).value();
   auth::AccountsRecord accounts;
   ASSERT_TRUE(accounts.ParseFromString(contents.state.head.accounts()));
-  EXPECT_EQ(accounts.roles(0).ShortDebugString(),
+  EXPECT_EQ(test::message_text(accounts.roles(0)),
             R"(name: "app" permissions { permType: READWRITE key: "c" range_end: "d" } )"
             R"(permissions { key: "c" })");
   EXPECT_THAT(contents.warnings, testing::ElementsAre(HasSubstr("app has a permission that grants"),

@@ -13,6 +13,8 @@
 #include "conclave/front/json/json_responses.h"
 #include "conclave/front/json/json_values.h"
 
+#include "tests/support/message_text.h"
+
 namespace conclave::front {
 namespace {
 
@@ -57,7 +59,7 @@ TEST(JsonMessageTest, ARequestIsReadAsEtcdDoes) {
   ASSERT_TRUE(bytes) << bytes.error().message;
   pb::PutRequest put;
   ASSERT_TRUE(put.ParseFromString(*bytes));
-  EXPECT_EQ(put.ShortDebugString(), "key: \"foo\" lease: -5 prev_kv: true ignore_value: true");
+  EXPECT_EQ(test::message_text(put), "key: \"foo\" lease: -5 prev_kv: true ignore_value: true");
 }
 
 TEST(JsonMessageTest, AnErrorIsOneLine) {
@@ -75,7 +77,7 @@ std::string understood(const std::string& json) {
   const auto bytes = message_of_json(json, *Request::descriptor());
   if (!bytes) return "error: " + bytes.error().message;
   Request request;
-  return request.ParseFromString(*bytes) ? request.ShortDebugString() : "not encoded well";
+  return request.ParseFromString(*bytes) ? test::message_text(request) : "not encoded well";
 }
 
 TEST(JsonMessageTest, Base64HasSeveralForms) {

@@ -7,6 +7,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/message_text.h"
+
 namespace conclave::replica {
 namespace {
 
@@ -56,7 +58,7 @@ TEST(LeaseKeysWalkTest, ALeaseThatEndsMeanwhileIsNotKnown) {
   LeaseTimeToLiveResponse response;
   LeaseKeysWalk walk(lessor, request, response, kNow_ms);
   EXPECT_EQ(run(walk, [&](int) { EXPECT_TRUE(lessor.revoke(7)); }), 2);
-  EXPECT_EQ(response.ShortDebugString(), "ID: 7 TTL: -1");
+  EXPECT_EQ(test::message_text(response), "ID: 7 TTL: -1");
 }
 
 TEST(LeasesWalkTest, TellsEachLeaseOnceWhileTheyAreRenewed) {

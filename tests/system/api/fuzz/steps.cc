@@ -316,7 +316,8 @@ std::string describe(const Step& step) {
       [](const auto& request) -> std::string {
         if constexpr (std::is_base_of_v<google::protobuf::Message,
                                         std::decay_t<decltype(request)>>) {
-          return request.GetDescriptor()->name() + " { " + request.ShortDebugString() + " }";
+          return std::string(request.GetDescriptor()->name()) + " { " + request.ShortDebugString() +
+                 " }";
         } else {
           return "";
         }
