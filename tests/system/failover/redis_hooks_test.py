@@ -404,8 +404,8 @@ class Health(RedisRig):
         master, _ = self.site(2, "save 3600 1")
         (self.folder / str(master) / "dump.rdb").unlink(missing_ok=True)
         (self.folder / str(master) / "dump.rdb").mkdir()
-        self.ask(master, "bgsave", "schedule")
-        self.until("a refusal", lambda: "MISCONF" in self.ask(master, "set", "k", 1))
+        # A request to save may come to nothing while the replica's first copy is being sent.
+        self.until("a refusal", lambda: self.ask(master, "bgsave") and "MISCONF" in self.ask(master, "set", "k", 1))
         self.assertIn("cannot save its data", self.round(self.monitor(master), "leader"))
         self.ask(master, "config", "set", "stop-writes-on-bgsave-error", "no")
         self.succeed("check", master, "leader")
