@@ -40,7 +40,7 @@ conclave ($version-${REVISION:-1}) unstable; urgency=medium
 
  -- $(sed -n 's/^Maintainer: //p' packaging/debian/control)  $(date -R -d "@${SOURCE_DATE_EPOCH:-$(date +%s)}")
 END
-(cd "$work/source" && debian/rules binary) > "$work/log" 2>&1 || {
+(cd "$work/source" && DEB_RULES_REQUIRES_ROOT=no debian/rules binary) > "$work/log" 2>&1 || {
   cat "$work/log" >&2
   exit 1
 }
