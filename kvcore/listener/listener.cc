@@ -149,7 +149,7 @@ Result<void> Listener::start(const Sorter& sorter, const Acceptor::OnShortage& o
       grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters taken;
       taken.listener_fd = listener;
       taken.fd = connection;
-      // gRPC makes its TLS connection on this thread, before the next call returns.
+      // Debian's gRPC makes its TLS connection on this thread, before the next call returns.
       const tls::CallerScope caller(connection);
       server->HandleNewConnection(&taken);
     };

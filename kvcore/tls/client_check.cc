@@ -58,16 +58,18 @@ std::string peer_address_of(int socket) {
   return (peer.ss_family == AF_INET6 ? "[" + text + "]" : text) + ":" + port.data();
 }
 
+void attach_caller(SSL* ssl, int slot, const std::string& address) {
+  const int kept = SSL_set_ex_data(ssl, slot, new TlsCaller{address});
+  CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a connection");
+}
+
 // Where a connection keeps its TlsCaller. From the first call on, OpenSSL reports each connection
 // that is made or freed.
 int caller_slot() {
   static const int slot = SSL_get_ex_new_index(
       0, nullptr,
       [](void* ssl, void*, CRYPTO_EX_DATA*, int index, long, void*) {
-        if (!address_in_scope) return;
-        const int kept =
-            SSL_set_ex_data(static_cast<SSL*>(ssl), index, new TlsCaller{*address_in_scope});
-        CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a connection");
+        if (address_in_scope) attach_caller(static_cast<SSL*>(ssl), index, *address_in_scope);
       },
       nullptr,
       [](void*, void* caller, CRYPTO_EX_DATA*, int, long, void*) {
@@ -109,15 +111,15 @@ Chain shown_in(X509_STORE_CTX* handshake) {
 
 int verify_client(X509_STORE_CTX* handshake, void* argument) {
   const ClientCheck& check = *static_cast<const ClientCheck*>(argument);
-  const auto* ssl = static_cast<const SSL*>(
+  auto* ssl = static_cast<SSL*>(
       X509_STORE_CTX_get_ex_data(handshake, SSL_get_ex_data_X509_STORE_CTX_idx()));
   const Chain shown = shown_in(handshake);
   const ChainVerdict verdict = check.rules.judge(shown, Purpose::client, std::time(nullptr));
   X509_STORE_CTX_set_error(handshake, verdict.fault);
   if (verdict.fault != X509_V_OK) {
-    if (TlsCaller* caller = caller_of(ssl)) {
-      caller->refused_certificate = check.rules.explain(shown, verdict.fault);
-    }
+    // A current gRPC makes the connection on a thread of its own, outside of the CallerScope.
+    if (caller_of(ssl) == nullptr) attach_caller(ssl, caller_slot(), "a caller");
+    caller_of(ssl)->refused_certificate = check.rules.explain(shown, verdict.fault);
     return 0;
   }
   // The time travels in the session's tickets, also in those that are issued after a resumption.

@@ -22,8 +22,8 @@ def subscribe(connection: socket.socket, *services: str) -> None:
                        + frame(0, 0, 1, b"\0" + len(request).to_bytes(4, "big") + request))
 
 
-def send_part_of_a_request(connection: socket.socket, size: int) -> None:
-    """After subscribe(): `size` bytes of a request of 1 GiB, or less if the stream is ended."""
+def send_part_of_a_request(connection: socket.socket, size: int) -> int:
+    """After subscribe(): `size` bytes of a request of 1 GiB. Returns how many were left when the stream was ended."""
     windows = {0: 65000, 1: 65000}
     piece = b"\0" + (1 << 30).to_bytes(4, "big")
     with connection.makefile("rb") as file:
@@ -36,9 +36,10 @@ def send_part_of_a_request(connection: socket.socket, size: int) -> None:
             head = file.read(9)
             payload = file.read(int.from_bytes(head[:3], "big"))
             if head[3] == 3:  # RST_STREAM
-                return
+                return size
             if head[3] == 8:  # WINDOW_UPDATE
                 windows[head[8]] += int.from_bytes(payload, "big")
+    return 0
 
 
 def receives(connection: socket.socket, text: bytes) -> bool:

@@ -65,8 +65,9 @@ class Serving(Rig):
             good, bad = (self.enterContext(socket.create_connection((host, port), 60)) for _ in range(2))
             ads.subscribe(good, f"web{number}")
             ads.subscribe(bad, "db")
-            ads.send_part_of_a_request(bad, 20 << 20)
-            self.until("its end", lambda: self.recent().count("is disconnected: the unfinished requests") == number)
+            # A current gRPC ends the stream by itself, as soon as it has read the length.
+            if ads.send_part_of_a_request(bad, 20 << 20) < 10 << 20:
+                self.until("its end", lambda: self.recent().count("is disconnected: the unfinished requests") == number)
             self.do("put", f"+svc/web{number}/a/instance", "address=127.0.0.7:80")
             self.assertTrue(ads.receives(good, b"127.0.0.7"))
 

@@ -42,7 +42,13 @@ RequestReader::Step RequestReader::next() {
     const bool in_head = !parser_->is_header_done();
     std::size_t used = 0;
     try {
-      used = parser_->put(boost::asio::buffer(input_), error);
+      // A current Beast refuses a chunk's first line of over 4 KiB, but only if it sees the line
+      // unfinished. The answer must not depend on the pieces in which a request arrives.
+      const std::size_t first_bytes = !in_head && parser_->chunked() ? 4097 : input_.size();
+      used = parser_->put(boost::asio::buffer(input_, first_bytes), error);
+      if (error == beast_http::error::need_more && first_bytes < input_.size()) {
+        used += parser_->put(boost::asio::buffer(input_) + used, error = {});
+      }
     } catch (const std::length_error&) {
       // Beast cannot store a field of 64 KiB, and its limit for the head does not cover trailers.
       return Refused{431, "a header or trailer field is too long"};
@@ -57,6 +63,8 @@ RequestReader::Step RequestReader::next() {
     }
   }
   if (error == beast_http::error::body_limit) return too_long();
+  // A current Beast applies its limit for the head to the trailers too.
+  if (error == beast_http::error::header_limit) return Refused{431, "the trailers are too long"};
   if (error && error != beast_http::error::need_more) {
     return Refused{400, "this is no HTTP/1.1 request: " + error.message()};
   }
