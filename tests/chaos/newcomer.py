@@ -94,6 +94,10 @@ class Newcomer:
         until("the table on all servers", lambda: all(sql(host, "TABLE afterwards") == "4711" for host in self.servers))
         assert self.manual.says("conclave elect db --resume --force")
         primary.do("conclave elect db --resume --force")
+        forget = "conclave elect db --forget ADDRESS:5432 --force"
+        assert self.manual.says(forget)
+        for host in self.servers:
+            primary.do(forget.replace("ADDRESS", host.address))
         until("a status without problems", lambda: primary.run("conclave status")[0])
 
     def follow_the_manual(self) -> None:
