@@ -27,7 +27,7 @@ std::string take_unknown_field(UnknownField& field) {
     std::string bytes(field.length_delimited());
     // An empty string would leave the old buffer allocated, and the response would be held twice.
     std::string small;
-    small.reserve(sizeof(small));
+    small.reserve(small.capacity() + 1);
     field.set_length_delimited(std::move(small));
     return bytes;
   }

@@ -42,9 +42,9 @@ RequestReader::Step RequestReader::next() {
     const bool in_head = !parser_->is_header_done();
     std::size_t used = 0;
     try {
-      // A current Beast refuses a chunk's first line of over 4 KiB, but only if it sees the line
+      // A current Beast refuses a chunk's first line of over 8 KiB, but only if it sees the line
       // unfinished. The answer must not depend on the pieces in which a request arrives.
-      const std::size_t first_bytes = !in_head && parser_->chunked() ? 4097 : input_.size();
+      const std::size_t first_bytes = !in_head && parser_->chunked() ? 8192 : input_.size();
       used = parser_->put(boost::asio::buffer(input_, first_bytes), error);
       if (error == beast_http::error::need_more && first_bytes < input_.size()) {
         used += parser_->put(boost::asio::buffer(input_) + used, error = {});
