@@ -19,11 +19,15 @@ using mvcc::Batch;
 using mvcc::Table;
 using Content = std::map<std::pair<Table, std::string>, std::string>;
 
+// qemu-user keeps a record of every page that was ever mapped, and one case opens the store
+// thousands of times.
+constexpr std::uint64_t kMapBytes = std::uint64_t{8} << 20;
+
 class PageCheckTest : public ::testing::Test {
  protected:
   // Makes a store with free pages, large values, several tables, and trees of two levels.
   void SetUp() override {
-    auto store = Store::open(directory_.path(), {});
+    auto store = Store::open(directory_.path(), {.map_size_bytes = kMapBytes});
     ASSERT_TRUE(store) << store.error().message;
     for (int round = 0; round < 6; ++round) {
       Batch batch;
@@ -53,7 +57,7 @@ class PageCheckTest : public ::testing::Test {
   }
   // The contents of the store, or an error if damage is found.
   Result<Content> read() const {
-    auto store = Store::open(directory_.path(), {});
+    auto store = Store::open(directory_.path(), {.map_size_bytes = kMapBytes});
     if (!store) return store.error();
     Content content;
     for (const Table table : {Table::records, Table::leases}) {
@@ -70,7 +74,7 @@ class PageCheckTest : public ::testing::Test {
   // Whether the store is still sound after all its contents have been erased, which frees every
   // page.
   bool empties(const Content& content) const {
-    auto store = Store::open(directory_.path(), {});
+    auto store = Store::open(directory_.path(), {.map_size_bytes = kMapBytes});
     if (!store) return false;
     Batch batch;
     for (const auto& [key, value] : content) {
