@@ -222,7 +222,8 @@ class Rollouts(StatusRig):
         waited = self.run_conclave(*ann, "rollout", "wait", "os")
         self.assertEqual(waited.returncode, 1)
         self.assertIn("the canary a has failed", waited.stdout)
-        self.assertEqual(self.findings(*ann).keys(), {"!os stopped", "!os recheck_overdue"})
+        # Each process estimates the store's time by itself, and etcd tells it only in whole seconds.
+        self.until("the findings", lambda: self.findings(*ann).keys() == {"!os stopped", "!os recheck_overdue"})
         self.until("the stop", lambda: "stop" in events())
         self.do(*root, "rollout", "pause", "os")
         self.until("the pause", lambda: "pause" in events())
