@@ -307,7 +307,10 @@ std::string vacancy_text(const ElectionStatus& status) {
   std::vector<std::string> parts;
   // This comes first, because a long finding is cut short.
   if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
-    parts.push_back("--copies " + std::to_string(status.copies) +
+    const bool lags = std::ranges::any_of(held, [](const CandidateStatus* one) {
+      return reason_of(*one) == election::Reason::behind;
+    });
+    parts.push_back((lags ? "--max-lag" : "--copies " + std::to_string(status.copies)) +
                     " is not met, and --hand-over VALUE --force would accept the loss");
   }
   if (status.max_lag && status.mark) {

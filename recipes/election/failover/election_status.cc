@@ -42,7 +42,9 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   const election::Rank mark = memory.leader_position();
   status.remembered = true;
   if (entry.changing) status.position = entry.position;
-  if (status.position && mark) status.lag = election::lag_of(*status.position, *mark);
+  if (status.position && mark && !election::is_of_other_history(*last, entry)) {
+    status.lag = election::lag_of(*status.position, *mark);
+  }
   if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
   status.copies = entry.copies;
   // Otherwise a number that falls is allowed, or shows as a lag.
@@ -122,6 +124,31 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
     pause.leader_runs = snapshot.holder_of(memory.pause->key) != nullptr;
   }
   status.pause = std::move(pause);
+}
+
+// The machine and its addresses, without the boot; see MachineIdentity.
+std::string machine_of(const election::Entry& entry) {
+  const std::string& text = entry.runs_on;
+  return text.substr(0, text.find('/')) + text.substr(text.rfind('/') + 1);
+}
+
+// What is wrong with the leader, and shows only beside the other candidates.
+void add_leaders_warnings(std::vector<std::string>& warnings, const election::Entry& leader,
+                          const election::Snapshot& snapshot) {
+  const auto is_clone = [&](const election::Entry* other) {
+    return !leader.runs_on.empty() && !other->runs_on.empty() && !leader.candidate.empty() &&
+           other->candidate == leader.candidate && machine_of(*other) != machine_of(leader);
+  };
+  if (std::ranges::any_of(snapshot.running(), is_clone)) {
+    warnings.push_back("another machine has the same value and the host name " +
+                       leader.process.host + "; give each machine its own name");
+  }
+  if (leader.copies != 0 &&
+      leader.notes.acknowledgers >= std::max<std::int64_t>(1, std::ssize(snapshot.records))) {
+    warnings.emplace_back(
+        "a replica without a candidate acknowledges writes, which a failover would lose; "
+        "stop that replica, or start its candidate");
+  }
 }
 
 std::string obstacle_text(const election::Roster& roster) {
@@ -291,6 +318,7 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
         i == 0 && snapshot.ready ? snapshot.ready->since_ms : entry->process.since_ms;
     status.candidates.push_back(
         candidate_status(std::move(state.contenders[i]), *entry, memory, since_ms));
+    if (i == 0) add_leaders_warnings(status.candidates.back().warnings, *entry, snapshot);
   }
   status.aside.reserve(snapshot.ineligible.size());
   for (const election::Entry& entry : snapshot.ineligible) {

@@ -166,6 +166,18 @@ struct PlantedBugs {
   bool waits_for_predecessors_lease = false;
   // A new process revokes its predecessor's lease before the service has been demoted.
   bool revokes_predecessor_undemoted = false;
+  // Positions of different histories are compared.
+  bool ignores_histories = false;
+  // A candidate that is loading its data counts as absent.
+  bool overtakes_loading = false;
+  // The key is given up as soon as one attempt to demote has failed.
+  bool leaves_at_first_failure = false;
+  // A candidate takes its own demotion for that of a leader with the same value and host name.
+  bool demotes_for_clone = false;
+  // A promise ends when its leader is elected again.
+  bool promise_ends_with_term = false;
+  // The lag is measured from the last position that the leader could store.
+  bool trusts_stored_position = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -87,6 +87,34 @@ TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
   expect_rule_holds(run, {{PLANTED_BUG(election, counts_lost_copy), "write is lost"}});
 }
 
+TEST(CopiesSimulation, ALastResortLeadsForItsDataAndThenHandsOver) {
+  LaggingReplica site(1);
+  site.b->notes.is_last_resort = true;
+  FailoverSimulation::power_off(*site.a);
+  site.simulation.await_leader(10s);
+  EXPECT_EQ(site.simulation.leader(), site.b);
+  site.c->stalled_until = {};
+  site.simulation.advance(10s);
+  EXPECT_EQ(site.simulation.leader(), site.c);
+  EXPECT_FALSE(site.simulation.failed());
+}
+
+TEST(CopiesSimulation, ALeaderNeedsNoReportOnlyAfterACleanStopWithAllItsData) {
+  for (const auto& [is_clean, keeps_data] : {std::pair(true, true), {true, false}, {false, true}}) {
+    LaggingReplica site(1);
+    FailoverSimulation::power_off(*site.b);
+    FailoverSimulation::power_off(*site.c);
+    site.simulation.advance(6s);
+    site.a->is_retired = true;
+    is_clean ? site.a->process->quit() : FailoverSimulation::power_off(*site.a);
+    site.simulation.advance(6s);
+    if (!keeps_data) FailoverSimulation::erase_data(*site.a);
+    FailoverSimulation::power_on(*site.a);
+    site.simulation.advance(15s);
+    EXPECT_EQ(site.simulation.leader(), is_clean && keeps_data ? site.a : nullptr);
+  }
+}
+
 TEST(CopiesSimulation, ALeaderThatNobodyHasFollowedIsNotNeeded) {
   const SeedRun run = [](std::uint64_t seed) {
     LaggingReplica site(seed);

@@ -31,6 +31,85 @@ Replica& rewind_follower(FailoverSimulation& simulation) {
   return replica;
 }
 
+TEST(FailoverSimulation, ALeaderThatCountsAnewFromItsElectionHasASuccessor) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    for (Replica& replica : simulation.replicas()) replica.provenance.history = "first";
+    simulation.start_calm(15, 30s);
+    simulation.stop_checking();
+    simulation.replica_at(1).counts_anew = true;
+    simulation.hand_over_to(simulation.replica_at(1));
+    simulation.advance(5s);
+    if (simulation.fail_over(5s) > 2s) simulation.fail("nobody leads");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, keeps_position_over_promotion), "nobody leads"}});
+}
+
+TEST(FailoverSimulation, AnOlderHistoryDoesNotLookAhead) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    for (Replica& replica : simulation.replicas()) replica.provenance.history = "first";
+    simulation.start_calm(15, 30s);
+    simulation.stop_checking();
+    const Replica& current = simulation.replica_at(2);
+    simulation.replica_at(1).follow_time = 1h;
+    simulation.leader()->counts_anew = true;
+    simulation.set_paused(true);
+    simulation.set_paused(false, 4s);
+    simulation.fail_over(10s);
+    if (simulation.leader() != &current) simulation.fail("the wrong one leads");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_histories), "the wrong one"}});
+}
+
+TEST(FailoverSimulation, AnEmptyServiceWaitsForThoseThatAreLoading) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt, 10s);
+    simulation.stop_checking();
+    Replica& empty = *simulation.leader();
+    for (Replica& replica : simulation.replicas()) {
+      FailoverSimulation::power_off(replica);
+      FailoverSimulation::power_on(replica);
+      replica.is_off = replica.notes.is_loading = &replica != &empty;
+    }
+    FailoverSimulation::erase_data(empty);
+    simulation.advance(60s);
+    for (Replica& replica : simulation.replicas())
+      replica.is_off = replica.notes.is_loading = false;
+    EXPECT_LT(simulation.await_leader(10s), 10s);
+    if (simulation.leader() == &empty) simulation.fail("the empty one leads");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, overtakes_loading), "the empty one"}});
+}
+
+TEST(FailoverSimulation, AReplicaDoesNotWaitForALeaderThatIsLoading) {
+  FailoverSimulation simulation(1, false);
+  simulation.start_calm(std::nullopt, 10s);
+  Replica& former = *simulation.leader();
+  former.position += 5;
+  former.is_off = former.notes.is_loading = true;
+  simulation.advance(6s);
+  EXPECT_TRUE(simulation.leader() != nullptr && simulation.leader() != &former);
+}
+
+TEST(FailoverSimulation, OnlyForceUndoesARestoreInAPause) {
+  FailoverSimulation simulation(1, false);
+  simulation.start_calm(15, 60s);
+  simulation.stop_checking();
+  simulation.set_paused(true);
+  Replica& restored = *simulation.leader();
+  restored.provenance.is_own = true;
+  restored.position = 10;
+  EXPECT_NE(simulation.try_resume(false).find("as after a restore"), std::string::npos);
+  EXPECT_EQ(simulation.leader(), &restored);
+  EXPECT_EQ(simulation.try_resume(true), "");
+  EXPECT_TRUE(simulation.leader() != nullptr && simulation.leader() != &restored);
+}
+
 TEST(FailoverSimulation, AHandOverWaitsForAReplicaThatWasJustRewound) {
   const SeedRun run = [](std::uint64_t seed) {
     FailoverSimulation simulation(seed, false);

@@ -25,11 +25,14 @@ class RandomFailsafeRun final : public FailsafeSite {
   explicit RandomFailsafeRun(std::uint64_t seed)
       : FailsafeSite(seed, 2 + static_cast<int>(seed % 3), 3s) {
     const bool ttls_differ = world.chance(1, 5);
-    const bool has_max_lag = world.chance(1, 4);
+    const bool has_max_lag = world.chance(1, 3);
+    const bool has_copies = has_max_lag && world.chance(1, 2);
+    if (world.chance(1, 3)) promotion_time = 2s;
     for (FailsafeHost& host : hosts) {
       if (ttls_differ) host.config.ttl = world.between(2s, 5s);
       host.config.changing = has_max_lag;
       if (has_max_lag) host.config.max_lag = 10;
+      if (has_copies) host.config.copies = 2;
     }
     // The cluster knows this one before the faults begin. Another may join at any time.
     hosts.front().has_flag = !world.chance(1, 12);
@@ -285,6 +288,90 @@ TEST(FailsafeCase, TheLeaderEntersAgainIfItsLeaseHasExpired) {
     site.advance(2s);
     site.expect(site.leader() == &site.hosts[1], "no promise delays a hand-over");
   });
+}
+
+TEST(FailsafeCase, TheLeaderOutlastsAClusterThatComesAndGoes) {
+  const SeedRun run = [](std::uint64_t seed) {
+    CalmFailsafeSite site(seed, seed % 3 == 0 ? 2 : 0);
+    site.promotion_time = 3s;
+    for (int round = 0; round < 6; ++round) {
+      const Duration back = site.world.between(0ms, round % 2 == 0 ? 3s : 1s);
+      for (FailsafeHost& host : site.hosts)
+        site.cut_from_store(host, 14s + site.world.between(0ms, back));
+      site.advance(14s + back);
+    }
+    site.advance(15s);
+    site.expect(site.hosts[0].demotions == 0, "it is not demoted");
+    site.expect_followed();
+    return site.report;
+  };
+  expect_no_violation(12, run, {"terms carried over"});
+}
+
+TEST(FailsafeCase, APromiseOutlastsAReElectionThatThePeerHasMissed) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        for (FailsafeHost& host : site.hosts)
+          site.cut_from_store(host, &host == site.leader() ? 20s : 45s);
+        site.advance(23s);
+        site.expect(site.hosts[0].promotions == 1, "it has a new term");
+        site.cut_from_store(site.hosts[0], 90s);
+        site.advance(21s);
+        site.expect(site.hosts[0].demotions == 0, "it goes on");
+        site.advance(40s);
+        site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
+      },
+      {{PLANTED_BUG(election, promise_ends_with_term), "two leaders"}});
+}
+
+TEST(FailsafeCase, TheLagIncludesWhatTheLeaderWritesInAnOutage) {
+  expect_failsafe_case(
+      [](CalmFailsafeSite& site) {
+        if (!site.hosts[0].config.max_lag) return;
+        site.server.go_away(30s);
+        site.advance(10s);
+        site.hosts[0].position = 500;
+        site.advance(10s);
+        site.lose_for_good(site.hosts[0]);
+        site.advance(60s);
+        site.expect(site.leader() == nullptr, "no stale replica leads");
+        site.hosts[2].position = 500;
+        site.advance(5s);
+        site.expect(site.leader() == &site.hosts[2], "a current replica leads");
+      },
+      {{PLANTED_BUG(election, trusts_stored_position), "no stale replica"}});
+}
+
+TEST(FailsafeCase, ACloneKeepsItsPromise) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailsafeSite site(seed, 2, 10s);
+    site.hosts[1].config = site.hosts[0].config;
+    site.hosts[1].config.is_absent_here = [](std::int64_t) { return true; };
+    site.hosts[1].starts_at = site.world.now() + 2s;
+    site.tend_hosts();
+    site.advance(20s);
+    site.cut_from_store(site.hosts[0], 90s);
+    site.cut_from_store(site.hosts[1], 20s);
+    site.advance(50s);
+    if (site.leader() != &site.hosts[1]) site.fail("the clone does not take over");
+    return site.report;
+  };
+  expect_no_violation(4, run, {});
+  expect_bugs_found(4, run, {{PLANTED_BUG(election, demotes_for_clone), "two leaders"}});
+}
+
+TEST(FailsafeCase, TheSuccessorWaitsWhileADemotionIsRepeated) {
+  for (const bool is_forced : {false, true}) {
+    expect_failsafe_case(
+        [is_forced](CalmFailsafeSite& site) {
+          site.failing_demotions = 3;
+          site.hosts[0].starts_at = Instant::max();
+          is_forced ? site.hand_over_to(site.hosts[1], true) : site.hosts[0].process->quit();
+          site.advance(8s);
+          site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
+        },
+        {{PLANTED_BUG(election, leaves_at_first_failure), "acts without its key"}});
+  }
 }
 
 TEST(FailsafeCase, TheLeaderEntersAgainIfTheOutageEndsWithAWipedStore) {

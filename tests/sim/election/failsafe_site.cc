@@ -26,7 +26,7 @@ FailsafeSite::FailsafeSite(std::uint64_t seed, int size, Duration ttl) : Simulat
     const std::string name = "host-" + std::to_string(i);
     election::CandidateConfig& config = hosts.emplace_back().config;
     config.name = kElectionName;
-    config.value = config.process.host = name;
+    hosts.back().address = config.value = config.process.host = name;
     config.ttl = ttl;
     config.stays = config.follows = config.needs_entry = config.outlasts_refusals = true;
     config.remembers = config.has_follow_hook = config.cleans_up = true;
@@ -69,8 +69,7 @@ void FailsafeSite::cut_link(const FailsafeHost& from, const FailsafeHost& to, Du
 
 void FailsafeSite::transmit(FailsafeHost& from, election::Datagram datagram) {
   using Kind = FailsafeMessage::Kind;
-  FailsafeHost& to = *std::ranges::find(
-      hosts, datagram.to, [](auto& host) -> const std::string& { return host.config.value; });
+  FailsafeHost& to = *std::ranges::find(hosts, datagram.to, &FailsafeHost::address);
   char& kind = datagram.bytes.at(1);
   if (kind == static_cast<char>(Kind::promise)) {
     from.promised_at = world.now();
@@ -112,7 +111,7 @@ void FailsafeSite::check() {
   report.counts["runs with a leader that has only promises"] = 1;
   const std::optional<election::Roster>& roster = snapshot().roster;
   const std::string what = acting->config.value + " acts without its key";
-  if (!roster || roster->term != election::term_id(acting->acts_on) || roster->peers.empty()) {
+  if (!roster || roster->leader.address != acting->address || roster->peers.empty()) {
     return fail(what + " and without a roster");
   }
   for (const election::Peer& peer : roster->peers) {
@@ -127,7 +126,7 @@ class FailsafeProcess::Link final : public election::FailsafeLink {
   explicit Link(FailsafeProcess& process)
       : process_(process), seed_(std::to_string(process.site_.world.random().next())) {}
 
-  std::string address() const override { return process_.host_.config.value; }
+  std::string address() const override { return process_.host_.address; }
   std::string seed() const override { return seed_; }
   void start(Executor&, std::function<void(const std::string&)> receive) override {
     process_.receive_ = std::move(receive);
@@ -166,11 +165,20 @@ FailsafeProcess::FailsafeProcess(FailsafeSite& site, FailsafeHost& host)
   };
   listener.finished = [this](const election::Finished&) { executor_.post([this] { kill(); }); };
   listener.read_position = [this](std::uint64_t serial) {
-    executor_.run_at(executor_.now() + 10ms, [this, serial] { core_->set_rank(1, serial); });
+    executor_.run_at(executor_.now() + 10ms,
+                     [this, serial] { core_->set_rank(host_.position, asked_serial_ = serial); });
+  };
+  listener.vouched = [this](Instant until) {
+    executor_.post([this, until] { promised_until_ = until; });
   };
   core_->start(std::move(listener));
-  if (config.changing) core_->set_rank(1);
+  if (config.changing) read_position();
   pass_on_renewals();
+}
+
+void FailsafeProcess::read_position() {
+  core_->set_rank(host_.position, asked_serial_);
+  executor_.run_at(executor_.now() + 1s, [this] { read_position(); });
 }
 
 void FailsafeProcess::receive(const std::string& bytes) {
@@ -206,7 +214,7 @@ void FailsafeProcess::crash() {
 
 void FailsafeProcess::pass_on_renewals() {
   if (turn_) {
-    hooks_.extend(executor_.now(), turn_->valid_until());
+    hooks_.extend(executor_.now(), std::max(turn_->valid_until(), promised_until_));
     run_guardian();
   }
   executor_.run_at(executor_.now() + extend_interval_for(host_.config.ttl),
@@ -215,7 +223,7 @@ void FailsafeProcess::pass_on_renewals() {
 
 bool FailsafeProcess::order_hooks(Order order) {
   if (order.kind == Order::Kind::lead) {
-    order.valid_until = turn_->valid_until();
+    order.valid_until = std::max(turn_->valid_until(), promised_until_);
     led_ = order;
   }
   if (order.kind == Order::Kind::follow || order.kind == Order::Kind::detach) followed_ = order;
@@ -237,10 +245,11 @@ void FailsafeProcess::run_guardian() {
       end_hook_within(5ms, action.job, false);
     } else if (action.job == HookJob::promote) {
       site_.on_promotion(host_, led_);
-      end_hook_within(world.chance(site_.failing_promotions, 100) ? 3s : 50ms, action.job,
-                      !world.chance(site_.failing_promotions, 100));
+      end_hook_within(world.chance(site_.failing_promotions, 100) ? 3s : site_.promotion_time,
+                      action.job, !world.chance(site_.failing_promotions, 100));
     } else {
-      end_hook_within(100ms, action.job, true);
+      end_hook_within(100ms, action.job,
+                      action.job != HookJob::demote || site_.failing_demotions-- <= 0);
     }
   }
   const Instant when = hooks_.timer();

@@ -22,6 +22,7 @@ class FailsafeProcess;
 // A machine with a service. It outlives the processes of its candidate.
 struct FailsafeHost {
   election::CandidateConfig config;
+  std::string address{};
   bool has_flag = true;
   FailsafeProcess* process = nullptr;  // the latest
   Instant starts_at{};                 // no process starts earlier
@@ -32,6 +33,7 @@ struct FailsafeHost {
   int promotions = 0;
   int demotions = 0;
   int detachments = 0;
+  std::int64_t position = 1;
   Instant promised_at{};  // when it last sent a promise
 };
 
@@ -69,8 +71,10 @@ class FailsafeSite : public Simulation {
   std::deque<FailsafeHost> hosts;
   Weather weather;
   LinkFaults link_faults;
-  std::uint64_t failing_promotions = 0;  // in hundredths
-  bool has_lost_store = false;           // so the stored roster proves nothing
+  std::uint64_t failing_promotions = 0;                     // in hundredths
+  Duration promotion_time = std::chrono::milliseconds(50);  // at most
+  int failing_demotions = 0;                                // the next so many
+  bool has_lost_store = false;                              // so the stored roster proves nothing
 
  private:
   void check() override;
@@ -113,6 +117,7 @@ class FailsafeProcess final : runner::CandidacyPort {
   void warn(const std::string&) override {}
 
   void pass_on_renewals();
+  void read_position();
   void run_guardian();
   void end_hook_within(Duration longest, runner::HookJob job, bool succeeds);
 
@@ -128,7 +133,9 @@ class FailsafeProcess final : runner::CandidacyPort {
   election::Order led_;
   election::Order followed_;
   Instant timer_ = Instant::max();
+  Instant promised_until_{};
   std::uint64_t hook_ = 0;
+  std::uint64_t asked_serial_ = 0;
   bool has_crashed_ = false;
 };
 

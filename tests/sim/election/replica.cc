@@ -57,6 +57,7 @@ void ReplicaProcess::check_and_read() {
   const std::optional<bool> is_healthy = candidacy_.health().on_check(
       executor_.now(), candidacy_.health().expectation().serial, passes);
   if (is_healthy) core_->set_healthy(*is_healthy);
+  if (std::exchange(told_notes_, replica_.notes) != replica_.notes) core_->set_notes(told_notes_);
   if (!is_reading_) read_position();
   executor_.run_at(executor_.now() + 1s, [this] { check_and_read(); });
 }
@@ -65,12 +66,12 @@ void ReplicaProcess::read_position() {
   is_reading_ = true;
   executor_.run_at(executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
                    [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
-                    position = replica_.position] {
+                    position = replica_.position, provenance = replica_.provenance] {
                      if (reading != reading_) return;
                      is_reading_ = false;
                      replica_.read_at = began;
                      const bool fails = replica_.reading_fails || replica_.is_off;
-                     core_->set_rank(fails ? election::Rank() : position, serial);
+                     core_->set_rank(fails ? election::Rank() : position, serial, provenance);
                    });
 }
 
@@ -138,7 +139,10 @@ void ReplicaProcess::start_hook(HookJob job) {
     return end_hook_after(length, job, [this, &faults] {
       if (world_.chance(faults.promotion_fails, 100) || replica_.is_off) return false;
       replica_.takes_writes = true;
-      if (replica_.counts_anew) replica_.position = 0;
+      if (replica_.counts_anew) {
+        replica_.position = 0;
+        if (!replica_.provenance.history.empty()) replica_.provenance.history += "+";
+      }
       replica_.has_data_of.insert(replica_.promoted_on);
       return true;
     });
@@ -199,6 +203,7 @@ bool ReplicaProcess::follow(const Order& order) {
   replica_.takes_writes = false;
   replica_.promoted_on.clear();
   replica_.source = leader;
+  replica_.provenance.history = leader->provenance.history;
   replica_.position = leader->position - replica_.lag_after_follow;
   if (replica_.has_data_of.insert(order.key).second) replica_.synced_at = world_.now();
   return true;

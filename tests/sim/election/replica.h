@@ -49,6 +49,8 @@ struct Replica {
   bool reading_fails = false;
   bool counts_anew = false;  // its position begins at 0 with each promotion
   bool has_fixed_position = false;
+  election::Provenance provenance{};
+  election::ServiceNotes notes{};
   // The rest is for synchronous_replication.h.
   WriteLog log{};
   bool is_off = false;  // the service is not running, but remembers whom it replicates
@@ -98,6 +100,7 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   election::Order order_;  // the latest one that the hook machine has got
   std::uint64_t orders_ = 0;
   Fence followed_;
+  election::ServiceNotes told_notes_;
   Instant timer_ = Instant::max();
   std::uint64_t hook_ = 0;
   std::uint64_t reading_ = 0;

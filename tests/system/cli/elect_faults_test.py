@@ -33,7 +33,7 @@ class FaultsOnConclaved(Candidates):
         self.touch(f"{A}.demote.hangs")
         self.member.send_signal(signal.SIGSTOP)
         self.sees(f"{A} demote begins", 2)
-        self.assertIn("a tenth of --ttl", self.recent())
+        self.assertIn("a fifth of --ttl", self.recent())
         self.member.send_signal(signal.SIGCONT)
         self.remove(f"{A}.demote.hangs")
         self.sees(f"{A} lead {A}", 2)

@@ -28,6 +28,8 @@ namespace {
 
 // The follow hook of a folder may have to copy a whole database.
 constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
+// A short TTL is for dead machines. It must not cost a busy database its primary.
+constexpr std::chrono::milliseconds kCheckTimeoutOfDatabase(7500);
 
 // The flags of `elect`, but for those that supervisor_options() reads.
 struct ElectFlags {
@@ -58,7 +60,7 @@ Result<Hooks> hooks_of(const Arguments& arguments) {
   for (const std::string flag : {"on-demote", "on-leader", "on-follower", "on-detach",
                                  "before-hand-over", "priority-from", "check"}) {
     for (runner::HookFolder& folder : hooks.folders.folders) {
-      if (arguments.has(flag)) folder.files.erase(flag);
+      if (arguments.has(flag) && !(flag == "check" && folder.keeps_check)) folder.files.erase(flag);
       if (folder.has(flag)) hooks.files.push_back({flag, folder.files[flag]});
     }
     if (flag == "check") continue;
@@ -187,6 +189,10 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   if (!arguments.has("check-timeout")) {
     request.check.timeout =
         std::max<std::chrono::milliseconds>(request.check.timeout, options->ttl / 4);
+    if (std::ranges::any_of(request.folders, &runner::FolderWatch::gives_position)) {
+      request.check.timeout =
+          std::max<std::chrono::milliseconds>(request.check.timeout, kCheckTimeoutOfDatabase);
+    }
   }
   if (flags.request.candidate.copies != 0 && flags.request.hooks.on_detach.empty()) {
     say("warning: --copies without --on-detach or a file on-detach: a frozen leader can still get "

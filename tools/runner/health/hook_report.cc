@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/utf8.h"
@@ -38,6 +39,14 @@ bool HookReport::add_line(std::string_view line) {
     cannot_reach_leader = true;
   } else if (word == "progress") {
     has_progress = true;
+  } else if (word == "last-resort") {
+    is_last_resort = true;
+  } else if (word == "acknowledgers") {
+    acknowledgers = std::max(parse_integer<int>(text).value_or(0), 0);
+  } else if (word == "history") {
+    history = text;
+  } else if (word == "own-history") {
+    is_own_history = true;
   } else {
     return false;
   }
@@ -47,6 +56,9 @@ bool HookReport::add_line(std::string_view line) {
 void HookReport::add(const HookReport& other) {
   for (const std::string& text : other.warnings) add_warning(warnings, text);
   cannot_reach_leader = cannot_reach_leader || other.cannot_reach_leader;
+  has_progress = has_progress || other.has_progress;
+  is_last_resort = is_last_resort || other.is_last_resort;
+  acknowledgers = std::max(acknowledgers, other.acknowledgers);
 }
 
 std::string HookReport::lines() const {

@@ -23,12 +23,17 @@ struct HookReport {
   std::vector<std::string> warnings{};
   bool cannot_reach_leader = false;
   bool has_progress = false;
+  bool is_last_resort = false;
+  std::int64_t acknowledgers = 0;
+  // These two are about the position that the same run gives.
+  std::string history{};
+  bool is_own_history = false;
 
   // Returns false for a line that is no part of a report.
   bool add_line(std::string_view line);
   // Adds the warnings and findings of another hook, but not its error.
   void add(const HookReport& other);
-  // The lines from which add_line() makes the same report, except for the progress.
+  // The lines from which add_line() gets the error, the warnings and `cannot_reach_leader`.
   std::string lines() const;
 };
 

@@ -39,6 +39,9 @@ constexpr char kHookEndMark = 0x7f;
 // While something runs, or the candidate is gone, the guardian looks this often for what wakes no
 // poll(): a hook's progress, a stopped guardian, the candidate's next process.
 constexpr int kLongestHookWaitMs = 200;
+// A hook that outlasts SIGKILL for this long hangs in the kernel, as on a dead disk. It will run no
+// further instruction, so the next hook need not wait for it.
+constexpr Duration kUnkillableAfter = std::chrono::seconds(2);
 
 // CONCLAVE_REASON, in the words of the history.
 const char* reason_word(election::StopReason reason) {
@@ -76,7 +79,7 @@ std::string hook_failure(HookJob job, const CommandEnd& end,
            (job == HookJob::follow ? "--follow-timeout" : "--hook-timeout") + " sets that limit";
   }
   if (job == HookJob::demote && end.cause == EndCause::lost) {
-    return "was killed as the lease ran out; it has a tenth of --ttl for that, and 3 s at most";
+    return "was killed as the lease ran out; it has a fifth of --ttl for that, and 6 s at most";
   }
   const bool was_ended = end.cause != EndCause::none && end.cause != EndCause::leftovers;
   if (was_ended || end.signal != 0) return "was cut short";
@@ -195,6 +198,9 @@ class HookGuardian {
     if (action.kind == Kind::ask) running->pass_signal(SIGTERM);
     if (action.kind == Kind::terminate) running->terminate();
     if (action.kind == Kind::kill) running->end_now();
+    if (is_command) return;
+    const Duration grace = action.kind == Kind::kill ? Duration() : KillSchedule::kGrace;
+    give_up_hook_at_ = std::min(give_up_hook_at_, BootClock::now() + grace + kUnkillableAfter);
   }
 
   void start_hook(HookJob job) {
@@ -233,6 +239,7 @@ class HookGuardian {
 
   void on_hook_end(const CommandEnd& end) {
     hook_.reset();
+    give_up_hook_at_ = Instant::max();
     HookReport report = std::exchange(reports_, std::nullopt).value().take();
     const std::optional<Duration> exceeded_limit = machine_.exceeded_limit();
     const std::string failure = hook_failure(job_, end, exceeded_limit);
@@ -268,6 +275,8 @@ class HookGuardian {
     if (const auto end = command_ ? command_->poll_end() : std::nullopt) on_command_end(*end);
     act();
     if (const auto end = hook_ ? hook_->poll_end() : std::nullopt) on_hook_end(*end);
+    if (BootClock::now() >= give_up_hook_at_)
+      on_hook_end({.started = true, .cause = EndCause::abandoned});
     if (reports_ && reports_->has_new_progress()) machine_.on_progress(BootClock::now());
     // What was left running becomes a child of this process.
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
@@ -325,6 +334,7 @@ class HookGuardian {
   std::optional<GuardedCommand> hook_;
   HookJob job_ = HookJob::promote;     // of that hook
   std::optional<ReportFile> reports_;  // of that hook
+  Instant give_up_hook_at_ = Instant::max();
   std::optional<GuardedCommand> command_;
   CommandEnd command_end_;
   std::string told_;       // the last failure

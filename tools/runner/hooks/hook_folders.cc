@@ -58,6 +58,7 @@ Result<HookFolder> read_folder(const std::string& given, std::vector<std::string
     }
     folder.files.emplace(name, file);
   }
+  folder.keeps_check = fs::exists(root / "keep-check", error);
   if (!folder.files.empty()) return folder;
   return wrong_folder(given + " has none of the files " + joined(kBasicHookNames, ", "));
 }

@@ -16,6 +16,8 @@ struct HookFolder {
   std::string name{};                                       // the last part of its path
   std::map<std::string, std::string, std::less<>> files{};  // the absolute path of each hook
 
+  bool keeps_check = false;  // --check is added to its check, and does not replace it
+
   bool has(std::string_view hook) const { return files.contains(hook); }
   // The shell line that runs that hook; empty if the folder lacks it.
   std::string line(std::string_view hook) const;

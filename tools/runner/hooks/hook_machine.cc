@@ -255,7 +255,7 @@ void HookMachine::wind_down(Instant now) {
   if (hook_ && hook_->job != HookJob::demote && hook_->job != HookJob::follow) {
     force(*hook_, hurries ? Kind::kill : Kind::terminate);
   }
-  // The candidate gives its key up when it hears of the failure, so the command must be gone.
+  // The candidate may give its key up once it knows of the failure, so the command must be gone.
   if (demotion_due_ && has_failed_ && insists() && !command_ &&
       !std::exchange(told_failure_, true)) {
     report(election::Report::demotion_failed);
@@ -265,7 +265,7 @@ void HookMachine::wind_down(Instant now) {
     demotion.has_deadline = now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
     hook_ = demotion;
   }
-  if (hook_ && hook_->has_deadline && urgency_ != Urgency::lost && has_come(now, kill_at)) {
+  if (hook_ && hook_->has_deadline && urgency_ != Urgency::lost && has_come(now, valid_until_)) {
     force(hook_.value(), Kind::kill);
   }
   if (demotion_due_ || command_) return;

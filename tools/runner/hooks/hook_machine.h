@@ -49,8 +49,9 @@ struct HookAction {
 // time is an argument.
 //
 // A demotion is due from the start of a promotion until a demotion has succeeded, or until a pause.
-// It starts when a command under a lock would get SIGTERM, at the latest, and is killed when that
-// command would be (guardian/deadline.h). One that starts later than that has only its time-out.
+// It starts when a command under a lock would get SIGTERM, at the latest (guardian/deadline.h),
+// and is killed when the turn's validity ends. One that starts after that command would have been
+// killed has only its time-out.
 class HookMachine {
  public:
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}

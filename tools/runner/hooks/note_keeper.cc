@@ -9,6 +9,9 @@ void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
   if (report.error.empty() || !report.warnings.empty()) of_check_ = report;
   rounds_without_leader_ =
       report.cannot_reach_leader ? std::min(rounds_without_leader_ + 1, fall_) : 0;
+  // The service counts as loading until it is healthy, which may take several checks that pass.
+  if (!report.error.empty() || is_healthy)
+    is_loading_ = !report.error.empty() && report.has_progress;
   if (is_healthy) check_error_.clear();
   if (!is_healthy && !report.error.empty()) check_error_ = report.error;
 }
@@ -38,7 +41,10 @@ election::ServiceNotes NoteKeeper::notes() const {
           .hook_error = hook_error_,
           .refusal = refusal_,
           .cannot_reach_leader = rounds_without_leader_ >= fall_,
-          .cannot_demote = flaws_.cannot_demote};
+          .cannot_demote = flaws_.cannot_demote,
+          .is_loading = is_loading_,
+          .is_last_resort = of_check_.is_last_resort,
+          .acknowledgers = of_check_.acknowledgers};
 }
 
 }  // namespace conclave::runner

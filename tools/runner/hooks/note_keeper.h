@@ -33,6 +33,7 @@ class NoteKeeper {
   int fall_;
   HookReport of_check_;
   int rounds_without_leader_ = 0;
+  bool is_loading_ = false;
   std::string check_error_;
   HookReport of_hook_;
   std::string hook_error_;

@@ -212,7 +212,7 @@ class ElectionPolicy final : CandidacyPort {
 
  private:
   bool order_hooks(Order order) override {
-    if (order.kind == Order::Kind::lead) order.valid_until = turn_->valid_until();
+    if (order.kind == Order::Kind::lead) order.valid_until = term_deadline();
     const bool is_sent = hooks_.value().order(order, variables(order));
     if (order.kind == Order::Kind::prepare)
       tell("preparing the hand-over to " + name_text(order.value));
@@ -254,7 +254,8 @@ class ElectionPolicy final : CandidacyPort {
             .waiting = on_main_thread(&ElectionPolicy::on_waiting),
             .trouble = on_main_thread(&ElectionPolicy::on_trouble),
             .read_position = on_main_thread(&ElectionPolicy::on_read_position),
-            .remark = on_main_thread(&ElectionPolicy::on_remark)};
+            .remark = on_main_thread(&ElectionPolicy::on_remark),
+            .vouched = on_main_thread(&ElectionPolicy::on_vouched)};
   }
   void on_waiting(const std::string& key) {
     if (wait_) return wait_->on_waiting(key);
@@ -271,6 +272,9 @@ class ElectionPolicy final : CandidacyPort {
     checks_.value().expect(candidacy_.health().expectation());
     checks_.value().read_rank_now(serial);
   }
+  void on_vouched(Instant until) { promised_until_ = until; }
+  // Promises may outlast the session.
+  Instant term_deadline() const { return std::max(turn_->valid_until(), promised_until_); }
   void on_remark(const std::string& text) { tell(printable(text)); }
 
   void on_order(const Order& order, const std::shared_ptr<session::Claim>& turn) {
@@ -321,7 +325,7 @@ class ElectionPolicy final : CandidacyPort {
 
   void attend_hooks() {
     if (!hooks_) return;
-    if (turn_) hooks_->extend(turn_->valid_until());
+    if (turn_) hooks_->extend(term_deadline());
     while (const auto next = hooks_->next()) {
       if (const auto* end = std::get_if<GuardedHooks::HookEnd>(&*next)) {
         note_keeper_.on_hook_end(end->job, end->report);
@@ -365,6 +369,7 @@ class ElectionPolicy final : CandidacyPort {
     }
     if (!hooks_) return all;
     all.emplace_back("CONCLAVE_VALUE", request_.candidate.value);
+    all.push_back(request_.copies_variable());
     if (has_term) all.emplace_back("CONCLAVE_LEADER", order.value);
     return all;
   }
@@ -393,9 +398,10 @@ class ElectionPolicy final : CandidacyPort {
       warn("warning: the service cannot reach its leader");
     }
   }
-  void on_rank(std::uint64_t serial, const Result<std::int64_t>& number) {
+  void on_rank(std::uint64_t serial, const Result<std::int64_t>& number, const HookReport& report) {
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
-    core_->post([rank, serial](CandidateCore& core) { core.set_rank(rank, serial); });
+    const election::Provenance provenance{report.history, report.is_own_history};
+    core_->post([=](CandidateCore& core) { core.set_rank(rank, serial, provenance); });
     if (std::exchange(has_rank_, rank.has_value()) && !number) {
       warn("--priority-from " + number.error().message +
            (request_.candidate.max_lag ? "; not campaigning" : "; ranking last"));
@@ -453,6 +459,7 @@ class ElectionPolicy final : CandidacyPort {
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   Leader leader_;                         // this candidate in its latest term
   Fence followed_;                        // of the latest order to follow
+  Instant promised_until_{};
   std::optional<ElectionChecks> checks_;
   std::jthread printer_;
   std::optional<election::Finished> finished_;

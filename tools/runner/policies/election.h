@@ -40,6 +40,9 @@ struct ElectionRequest {
   std::optional<std::string> failsafe_address{};
 
   bool has_check() const;
+  std::pair<std::string, std::string> copies_variable() const {
+    return {"CONCLAVE_COPIES", std::to_string(candidate.copies != 0 ? candidate.copies : 1)};
+  }
 };
 
 // Prints the key of a leader that has no COMMAND, and returns the exit status of that. It may be

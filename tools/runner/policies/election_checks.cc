@@ -76,6 +76,7 @@ void ElectionChecks::read_rank_now(std::uint64_t serial) {
 
 Variables ElectionChecks::variables() const {
   return {{"CONCLAVE_ELECTION_NAME", request_.candidate.name},
+          request_.copies_variable(),
           {"CONCLAVE_VALUE", request_.candidate.value},
           {"CONCLAVE_ROLE", expectation_.role},
           {"CONCLAVE_LEADER", expectation_.leader}};
@@ -182,7 +183,7 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
       line_ended_at = BootClock::now();
     }
     if (round.stop_requested()) continue;
-    listener_.on_rank(serial, number);
+    listener_.on_rank(serial, number, answer && answer->position ? answer->report : line.report());
     answered = serial;
     if (!has_monitor) sleep_for(request_.check.pace.interval, round.get_token());
   }

@@ -31,7 +31,9 @@ class ElectionChecks {
     // if the round has failed.
     std::function<void(std::uint64_t serial, const HookReport& report)> on_check;
     // `serial`: that of the latest read_rank_now() before the reading began.
-    std::function<void(std::uint64_t serial, const Result<std::int64_t>& number)> on_rank;
+    std::function<void(std::uint64_t serial, const Result<std::int64_t>& number,
+                       const HookReport& report)>
+        on_rank;
     // Comes every few seconds, so that a hook can be mended without a restart.
     std::function<void(const HookFlaws& flaws)> on_flaws;
   };

@@ -58,7 +58,8 @@ Result<std::vector<ServiceWatch>> prepare_watches(const ElectionRequest& request
     if (folder.monitor.empty() || (!watch.check && !watch.gives_position)) continue;
     auto monitor = Monitor::prepare(folder.monitor, watch.prefix + "the monitor",
                                     {{"CONCLAVE_ELECTION_NAME", request.candidate.name},
-                                     {"CONCLAVE_VALUE", request.candidate.value}},
+                                     {"CONCLAVE_VALUE", request.candidate.value},
+                                     request.copies_variable()},
                                     command_line);
     if (!monitor) return monitor.error();
     watch.monitor.emplace(*std::move(monitor));

@@ -90,8 +90,8 @@ void CandidateCore::set_notes(ServiceNotes notes) {
   run();
 }
 
-void CandidateCore::set_rank(Rank rank, std::uint64_t serial) {
-  machine_.set_rank(present(), rank, serial);
+void CandidateCore::set_rank(Rank rank, std::uint64_t serial, Provenance provenance) {
+  machine_.set_rank(present(), rank, serial, std::move(provenance));
   run();
 }
 

@@ -46,7 +46,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void start(CandidateListener listener);
   void set_healthy(bool healthy);
   // `serial`: see ReadPosition.
-  void set_rank(Rank rank, std::uint64_t serial = 0);
+  void set_rank(Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
   void set_notes(ServiceNotes notes);
   // A report on following names the fence of its order, because it may cross a newer order. Without
   // a fence it is about the latest order.

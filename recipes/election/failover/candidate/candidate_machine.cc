@@ -55,7 +55,7 @@ void CandidateMachine::advance(Moment moment) {
   if (finished_) return;
   const Instant now = moment.now;
   context_.timer = Instant::max();
-  role_.lift_penalty_if_due(now);
+  role_.advance(now);
   end_at_deadline(now);
   if (!context_.ending) session_.open_if_due(now);
   take_stock(moment);
@@ -85,7 +85,8 @@ void CandidateMachine::advance(Moment moment) {
   note_wait(now, present);
   if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
-    failsafe_.drop_promises();
+    failsafe_.on_promotion();
+    failsafe_.set_position({});
     role_.promote(place_.key(), place_.fence());
   }
 
@@ -228,6 +229,7 @@ Entry CandidateMachine::entry() const {
   failsafe_.add_to(entry);
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.holds = pause_.kept_key();
+  entry.is_restored = !entry.holds.empty() && position_.is_restored();
   entry.wait_text = wait_text_;
   entry.is_paused = !entry.holds.empty() && role_.has_stopped() && !role_.is_pausing() &&
                     !role_.has_guard_order();
@@ -359,9 +361,11 @@ void CandidateMachine::set_healthy(Moment moment, bool healthy) {
   advance(moment);
 }
 
-void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial) {
+void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial,
+                                Provenance provenance) {
   role_.set_rank(rank);
-  position_.on_position(moment.now, rank, serial);
+  position_.on_position(moment.now, rank, serial, std::move(provenance));
+  failsafe_.set_position(position_.position());
   advance(moment);
 }
 

@@ -31,7 +31,7 @@ class CandidateMachine {
   CandidateMachine& operator=(const CandidateMachine&) = delete;
 
   void set_healthy(Moment moment, bool healthy);
-  void set_rank(Moment moment, Rank rank, std::uint64_t serial = 0);
+  void set_rank(Moment moment, Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
   void set_notes(Moment moment, ServiceNotes notes);
   void on_report(Moment moment, Report report, Fence followed = {});
   void quit(Moment moment);

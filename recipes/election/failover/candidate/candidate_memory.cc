@@ -53,13 +53,14 @@ void CandidateMemory::update(session::Moment moment) {
   }
   records_ = std::move(records);
   view_ = snapshot->observe(std::move(view), moment.wall_clock_ms);
+  add_told_position();
   inherit_term(moment.wall_clock_ms);
   if (Term* own = view_.find(own_term_)) {
     // Memory::merge() prefers any other reason to "lost". If this process insisted on "lost", the
     // candidates would overwrite each other for ever.
     const bool is_vague = reason_.empty() || reason_ == kTermLost;
     if (!is_inherited_ && (!is_vague || !own->has_ended())) own->reason = reason_;
-    if (own->has_ended() && demotion_ == Demotion::done) {
+    if (own->has_ended() && demotion_ == Demotion::done && !is_term_of_clone(*snapshot)) {
       own->demoted = true;
       // After an outage, the store hears of the end long after the service has stopped.
       own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
@@ -70,6 +71,32 @@ void CandidateMemory::update(session::Moment moment) {
   view_.trim();
   is_stored_ = view_.is_stored_as(snapshot->memory);
   if (is_stored_) differs_since_.reset();
+}
+
+void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
+  if (CONCLAVE_PLANTED(trusts_stored_position)) return;
+  if (std::exchange(told_term_, term) != term) told_position_.reset();
+  told_position_ = std::max(told_position_, Rank(position));
+  has_changed_ = true;
+}
+
+void CandidateMemory::add_told_position() {
+  // The service may count anew at the end of a pause.
+  if (view_.pause) told_term_ = 0;
+  auto term = std::ranges::find(view_.terms, told_term_, &Term::id);
+  for (; term != view_.terms.end() && term->has_ended(); ++term) {
+    term->position = std::max(term->position, told_position_);
+    if (term->reason != kTermReElected) break;
+  }
+}
+
+// Clones of a machine have the same id, but only one of them can listen on the leader's address.
+bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
+  if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
+  const std::optional<Roster>& roster = snapshot.roster;
+  const std::optional<FailsafeConfig>& failsafe = context_.config.failsafe;
+  return is_inherited_ && failsafe && roster && roster->leader.candidate == context_.candidate &&
+         roster->leader.address != failsafe->address;
 }
 
 void CandidateMemory::on_session_changed() {

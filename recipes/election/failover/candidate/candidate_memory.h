@@ -43,6 +43,9 @@ class CandidateMemory {
   // This process will not demote the service, and the history does not say that it has.
   void waive_demotion();
 
+  // The leader of that term has told its position, because it cannot store it.
+  void on_leader_position(TermId term, std::int64_t position);
+
   const Memory& view() const { return view_; }
   // What the cluster remembers of each candidate, by its id.
   const std::map<std::string, Entry>& records() const { return records_; }
@@ -57,6 +60,8 @@ class CandidateMemory {
   bool owes_demotion() const { return demotion_ == Demotion::owed; }
   // Whether every term of this candidate, also of an earlier process, has ended in a demotion.
   bool is_demoted() const;
+  // Whether this very process has led own_term(), and has demoted the service.
+  bool has_demoted_own_term() const { return !is_inherited_ && demotion_ == Demotion::done; }
   // Whether this process has finished a demotion that the store does not know of.
   bool has_unrecorded_demotion() const;
 
@@ -68,6 +73,8 @@ class CandidateMemory {
     done,
   };
 
+  void add_told_position();
+  bool is_term_of_clone(const Snapshot& snapshot) const;
   void inherit_term(std::int64_t now_ms);
   void add_repairs(Instant now, const Snapshot& snapshot, Txn& txn);
   void add_pruning(const Snapshot& snapshot, Txn& txn) const;
@@ -80,6 +87,9 @@ class CandidateMemory {
   bool has_changed_ = false;                   // the own term has changed since update()
   bool is_stored_ = true;
   bool went_back_ = false;  // the store has less than this process knows, as after a restore
+
+  TermId told_term_ = 0;  // of on_leader_position()
+  Rank told_position_;
 
   TermId own_term_ = 0;
   bool is_inherited_ = false;

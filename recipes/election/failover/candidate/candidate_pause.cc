@@ -168,9 +168,13 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
       config.max_lag ? position_.final_position().has_value() : position_.is_read_after_own_term();
   const bool has_data = is_read && !lacks_data;
   const bool takes_back = may_recover && role_.may_lead() && has_data;
+  // The operator's command sees that in the entry, and withdraws its request.
+  if (pause.spares_restore && position_.is_restored()) return false;
   if (!takes_back) {
-    const Duration patience =
-        role_.is_unhealthy() || lacks_data ? std::min(kRecoveryTime, config.ttl) : config.ttl;
+    const bool may_be_restored = position_.has_own_history() && !is_read;
+    const Duration patience = (role_.is_unhealthy() || lacks_data) && !may_be_restored
+                                  ? std::min(kRecoveryTime, config.ttl)
+                                  : config.ttl;
     if (may_recover && !context_.is_due_else_wake(now, since + patience)) return false;
     clean_up();
     if (!role_.has_stopped()) return false;

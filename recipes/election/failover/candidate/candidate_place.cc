@@ -82,8 +82,7 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
       catch_up(moment.now);
       break;
     case State::holding:
-      // After a hand-over that failed it keeps the turn, since its service may still be the master.
-      if (demotion_fails && role_.stop_reason() != StopReason::hand_over) leave();
+      if (demotion_fails && role_.has_stopped()) give_up_undemoted(moment.now);
       break;
     case State::passing:
     case State::handing_over:
@@ -93,6 +92,22 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
       break;
   }
   return false;
+}
+
+bool CandidatePlace::is_forced_out() const {
+  return is_asked() && snapshot_as_head()->pending_request()->force;
+}
+
+// After an ordinary hand-over that has failed it keeps the turn, since its service may still be the
+// master.
+void CandidatePlace::give_up_undemoted(Instant now) {
+  if (is_forced_out()) {
+    state_ = State::handing_over;
+    give_by_ = now + kGivingTimeout;
+    give(now);
+  } else if (role_.stop_reason() != StopReason::hand_over) {
+    leave();
+  }
 }
 
 void CandidatePlace::set_carrying(bool carries) {
@@ -220,6 +235,8 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
     context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
   }
+  // The promotion for the term before this one has to end first.
+  if (carries_ && role_.state() != CandidateRole::State::leading) return false;
   const bool carried = std::exchange(carries_, false);
   if (carried) memory_.on_re_elected();
   memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
@@ -231,6 +248,7 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   if (carried) {
     ready_.key = key_;
   } else if (!resumes) {
+    was_last_resort_ = role_.notes().is_last_resort;
     ready_ = {.key = key_,
               .by_operator = given.by_operator,
               .round = given.round,
@@ -339,7 +357,8 @@ void CandidatePlace::on_demotion_failed() {
 
 void CandidatePlace::on_demoted(Instant now, bool had_failed) {
   const StopReason reason = role_.stop_reason();
-  if (had_failed && state_ == State::holding && reason == StopReason::hand_over) {
+  if (had_failed && state_ == State::holding && reason == StopReason::hand_over &&
+      !is_forced_out()) {
     state_ = State::resuming;
     last_term_.reset();
     return;
@@ -377,7 +396,8 @@ void CandidatePlace::answer_request(Instant now) {
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr || state_ != State::holding || snapshot->request_revision == 0) return;
   const Signal* request = snapshot->pending_request();
-  if (request != nullptr && role_.state() == CandidateRole::State::demotion_failed) {
+  if (request != nullptr && !request->force &&
+      role_.state() == CandidateRole::State::demotion_failed) {
     cancelled_request_ = snapshot->request_revision;
     cancelled_as_ = kRequestCancelled;
     refusal_.clear();
@@ -407,6 +427,11 @@ void CandidatePlace::yield_to_drain(Instant now) {
   if (snapshot == nullptr || state_ != State::holding ||
       role_.state() != CandidateRole::State::leading)
     return;
+  const Place* relief =
+      was_last_resort_ ? relief_for_last_resort(*snapshot, memory_.view()) : nullptr;
+  if (relief != nullptr && may_send(now)) {
+    request_ = context_.send(now, request_txn(context_.keys, *snapshot, *relief, {}));
+  }
   const DrainVerdict verdict = judge_drain(*snapshot, memory_.view());
   if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
   const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};

@@ -45,7 +45,7 @@ class CandidatePlace {
   void answer_request(Instant now);
   // The service will not hand over for the pending request. Only while is_asked().
   void refuse_request(const std::string& why);
-  // Asks itself for a hand-over if it leads and its machine is drained.
+  // Asks itself for a hand-over if it leads on a drained machine, or as a last resort.
   void yield_to_drain(Instant now);
   // Asks the leader for the turn if `preemption` says so.
   void preempt(Instant now, Preemption& preemption);
@@ -109,6 +109,8 @@ class CandidatePlace {
   bool use_turn(session::Moment moment, const Verdict& verdict);
   bool begin_term(session::Moment moment, const Signal& given);
   bool keeps_place_for_now(const Verdict& verdict) const;
+  bool is_forced_out() const;
+  void give_up_undemoted(Instant now);
   bool is_lag_guarded() const;
   void catch_up(Instant now);
   void give(Instant now);
@@ -138,6 +140,7 @@ class CandidatePlace {
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool carries_ = false;
+  bool was_last_resort_ = false;      // when it was elected
   bool is_recording_ = false;         // it has chosen itself, and waits until its term is stored
   bool ends_unless_resumed_ = false;  // it does not stay, and its hand-over may be cancelled
 

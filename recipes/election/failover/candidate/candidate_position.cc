@@ -36,7 +36,8 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
   if (!facts_.is_unread) facts_.position = config.rank;
 }
 
-void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial) {
+void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial,
+                                    Provenance provenance) {
   answered_at_ = now;
   if (position && !facts_.is_unread && position != facts_.position) has_moved_ = true;
   if (position && position != facts_.position && facts_.led_position && !is_outdated() &&
@@ -45,7 +46,11 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
     trend_ = std::max(trend_, position < facts_.position ? after_fall : Trend::grows);
   }
   facts_.is_unread = !position;
-  if (position) facts_.position = position;
+  if (position) {
+    facts_.position = position;
+    facts_.provenance = std::move(provenance);
+  }
+  if (has_loaded_) note_highest();
   is_judged_ = false;
   answered_serial_ = std::max(answered_serial_, serial);
   if (serial >= needed_serial_) facts_.read_after = to_read_after_;
@@ -56,6 +61,7 @@ void CandidatePosition::on_following(TermId term, bool succeeded) {
   if (CONCLAVE_PLANTED(failed_follower_is_in_sync)) succeeded = true;
   if (succeeded) {
     facts_.synced = term;
+    facts_.final_term = 0;
     highest_.reset();
     if (!facts_.upstreams.empty()) facts_.upstreams = {facts_.upstreams.back()};
   } else if (facts_.synced != term) {
@@ -65,6 +71,7 @@ void CandidatePosition::on_following(TermId term, bool succeeded) {
 
 void CandidatePosition::on_promoted() {
   is_just_promoted_ = true;
+  facts_.final_term = 0;
   highest_.reset();
   if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
 }
@@ -114,6 +121,7 @@ void CandidatePosition::advance(Instant now, const Placement& placement) {
     note_overdue_reading(now);
     // The wait for a better candidate must not run out while nobody can be chosen anyway.
     if (!facts_.never_leads && !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
+      if (awaits_loading(*snapshot, memory_.view(), facts_)) first_ttl_ends_.reset();
       note_first_ttl(now, placement);
     }
   }
@@ -178,7 +186,12 @@ void CandidatePosition::load(const Entry& record) {
   facts_.led_position = record.led_position;
   facts_.led_term = record.led_term;
   facts_.has_renumbered = record.has_renumbered;
-  if (!facts_.position) facts_.position = record.position;
+  facts_.led_history = record.led_history;
+  facts_.final_term = record.final_term;
+  if (!facts_.position) {
+    facts_.position = record.position;
+    facts_.provenance = record.provenance;
+  }
   highest_ =
       record.highest_position || record.is_outdated ? record.highest_position : record.position;
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
@@ -221,20 +234,31 @@ void CandidatePosition::note_terms() {
   if (std::exchange(facts_.led_term, own->id) != own->id) {
     facts_.led_position.reset();
     facts_.has_renumbered = false;
+    facts_.led_history.clear();
   }
-  if (facts_.is_unread || !role_.entry().changing) return;
+  if (!facts_.is_unread && role_.entry().changing && own->promoted) note_led_position(*own);
+}
+
+void CandidatePosition::note_led_position(const Term& own) {
+  const bool leads = role_.state() == CandidateRole::State::leading;
   // A promotion may discard data. A reading during the demotion does show what the leader has had.
-  if (!own->promoted || (is_outdated() && role_.state() == CandidateRole::State::leading)) return;
-  // A service may count anew from a promotion on, also from the one at the end of a pause.
-  bool counts_anew =
-      std::exchange(is_just_promoted_, false) && facts_.position < facts_.led_position;
+  if (is_outdated() && leads) return;
+  // A service may count anew from a promotion on, also from the one at the end of a pause. If it
+  // names no history, a position below that of its election may as well be a loss of data.
+  const bool names_history = leads && !facts_.provenance.history.empty();
+  const Rank before = std::max(facts_.led_position, names_history ? own.position : Rank());
+  bool counts_anew = std::exchange(is_just_promoted_, false) && facts_.position < before;
   if (CONCLAVE_PLANTED(keeps_position_over_promotion)) counts_anew = false;
   if (counts_anew) {
     facts_.led_position = facts_.position;
     facts_.has_renumbered = true;
   }
+  if (names_history && facts_.has_renumbered) facts_.led_history = facts_.provenance.history;
   facts_.led_position =
-      has_max_lag ? std::max(facts_.led_position, facts_.position) : facts_.position;
+      context_.config.max_lag ? std::max(facts_.led_position, facts_.position) : facts_.position;
+  const bool is_final =
+      memory_.has_demoted_own_term() && is_read_after_own_term() && !is_outdated();
+  if (is_final && facts_.copies != 0) facts_.final_term = own.id;
 }
 
 void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snapshot,
@@ -295,6 +319,11 @@ Rank CandidatePosition::final_position() const {
 
 bool CandidatePosition::is_behind() const {
   return exceeds_max_lag(memory_.view(), facts_.position, context_.config.max_lag);
+}
+
+bool CandidatePosition::is_restored() const {
+  return !facts_.is_unread && is_only_writer(memory_.records(), memory_.view(), facts_) &&
+         lacks_data();
 }
 
 bool CandidatePosition::lacks_data() const {

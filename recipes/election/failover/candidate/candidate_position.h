@@ -27,7 +27,7 @@ class CandidatePosition {
   CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
                     const CandidateRole& role);
 
-  void on_position(Instant now, Rank position, std::uint64_t serial);
+  void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
   void on_promoted();
   // The service is about to follow that leader. Returns whether the store knows that.
@@ -65,9 +65,12 @@ class CandidatePosition {
   // Whether this paused leader lacks data that it should have, as after a restart of its service or
   // after a promotion by hand.
   bool lacks_data() const;
+  bool has_own_history() const { return facts_.provenance.is_own; }
+  bool is_restored() const;
 
  private:
   void note_terms();
+  void note_led_position(const Term& own);
   void note_need_for_position(Instant now, const Snapshot& snapshot, const Placement& placement,
                               bool is_awaited);
   bool is_monotonic() const;

@@ -34,7 +34,8 @@ void CandidateRole::set_rank(Rank rank) {
   awaits_rank_ = false;
 }
 
-void CandidateRole::lift_penalty_if_due(Instant now) {
+void CandidateRole::advance(Instant now) {
+  if (retries_until_ && context_.is_due_else_wake(now, *retries_until_)) retries_until_.reset();
   if (ranks_last_until_ && context_.is_due_else_wake(now, *ranks_last_until_))
     ranks_last_until_.reset();
 }
@@ -197,11 +198,15 @@ void CandidateRole::on_report(Instant now, Report report) {
       if (acts) demote(now, StopReason::out_of_time);
       return;
     case Report::demotion_failed:
-      if (state_ != State::idle) state_ = State::demotion_failed;
+      if (state_ == State::idle || state_ == State::demotion_failed) return;
+      state_ = State::demotion_failed;
+      retries_until_ = now + context_.config.ttl;
+      if (CONCLAVE_PLANTED(leaves_at_first_failure)) retries_until_.reset();
       return;
     case Report::demoted:
     case Report::demotion_given_up:
       leftover_ = Leftover::none;
+      retries_until_.reset();
       if (is_pausing()) guard_ = Guard::none;
       if (std::exchange(state_, State::idle) == State::idle) return;
       if (stop_reason_ == StopReason::promotion_failed) rests_until_ = now + rests_.next();

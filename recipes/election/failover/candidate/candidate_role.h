@@ -34,7 +34,7 @@ class CandidateRole {
   void set_rank(Rank rank);
   void set_notes(ServiceNotes notes) { notes_ = std::move(notes); }
   void on_report(Instant now, Report report);
-  void lift_penalty_if_due(Instant now);
+  void advance(Instant now);
 
   // Only while idle, or while leading on promises.
   void promote(const std::string& key, Fence fence);
@@ -61,8 +61,10 @@ class CandidateRole {
   void on_detached(Fence ended) { following_.on_detached(ended); }
 
   State state() const { return state_; }
-  // Whether the service is idle, or has at least tried to demote.
-  bool has_stopped() const { return state_ == State::idle || state_ == State::demotion_failed; }
+  // Whether the service is idle, or has failed to demote for a whole TTL.
+  bool has_stopped() const {
+    return state_ == State::idle || (state_ == State::demotion_failed && !retries_until_);
+  }
   StopReason stop_reason() const { return stop_reason_; }
   bool is_healthy() const { return health_ == Health::passing; }
   bool is_unhealthy() const { return health_ == Health::failing; }
@@ -123,6 +125,7 @@ class CandidateRole {
   std::optional<Instant> ranks_last_until_;
   Instant rests_until_{};
   Backoff rests_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  std::optional<Instant> retries_until_;  // see has_stopped()
   Preemption preemption_;
   Following following_;
   Preparation preparation_;

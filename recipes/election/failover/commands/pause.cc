@@ -91,7 +91,10 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   const Term* term = snapshot.memory.paused_term();
   const bool is_promoted = term != nullptr && !term->demoted;
   if (is_promoted && snapshot.holder_of(pause->key) != nullptr) {
-    if (!pause->resuming) write(clocks, snapshot, pause->with_resuming(true));
+    Pause asked = pause->with_resuming(true);
+    asked.spares_restore = !config_.force;
+    if (!pause->resuming || (config_.force && pause->spares_restore))
+      write(clocks, snapshot, asked);
     return;
   }
   bool needs_leader = is_promoted && !config_.force;

@@ -8,7 +8,7 @@
 
 namespace conclave::election {
 
-CandidateFailsafe::CandidateFailsafe(CandidateContext& context, const CandidateMemory& memory,
+CandidateFailsafe::CandidateFailsafe(CandidateContext& context, CandidateMemory& memory,
                                      const CandidateRole& role, const CandidatePlace& place)
     : context_(context), memory_(memory), role_(role), place_(place) {
   if (const std::optional<FailsafeConfig>& config = context.config.failsafe) {
@@ -38,18 +38,17 @@ void CandidateFailsafe::advance(session::Moment moment) {
 }
 
 void CandidateFailsafe::attend_term(session::Moment moment) {
-  if (role_.state() != CandidateRole::State::leading) {
+  if (!is_in_office()) {
     end_seeking();
     if (role_.has_stopped()) drop_promises();
     return;
   }
-  if (place_.state() != CandidatePlace::State::holding) {
-    // If the lease was being renewed, somebody has deleted the key in order to end the term.
-    if (seeker_) carries_ = needs_no_lease();
+  if (place_.state() != CandidatePlace::State::holding) return attend_lost_key(moment);
+  // A candidate of release 0.4 has joined, which needs a new secret for each term.
+  if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
+      promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();
-    const std::vector<Term>& terms = memory_.view().terms;
-    if (terms.empty() || terms.back().id != memory_.own_term()) carries_ = false;
-    return;
+    drop_promises();
   }
   const CandidateConfig& config = context_.config;
   const FailsafeConfig& failsafe = config.failsafe.value();
@@ -71,6 +70,23 @@ void CandidateFailsafe::attend_term(session::Moment moment) {
     write_roster(moment, *snapshot);
   }
   ask_if_due(moment);
+}
+
+void CandidateFailsafe::attend_lost_key(session::Moment moment) {
+  // If the lease was being renewed, somebody has deleted the key in order to end the term.
+  if (seeker_) carries_ = needs_no_lease();
+  const std::vector<Term>& terms = memory_.view().terms;
+  if (terms.empty() || terms.back().id != memory_.own_term()) carries_ = false;
+  if (!carries_ || !seeker_ || !seeker_->may_outlast_term()) return seeker_.reset();
+  is_overdue_ = true;
+  ask_if_due(moment);
+}
+
+void CandidateFailsafe::on_promotion() {
+  if (!seeker_) return drop_promises();
+  seeker_->on_re_elected(memory_.own_term());
+  carries_ = false;
+  written_over_ = -1;
 }
 
 void CandidateFailsafe::end_seeking() {
@@ -121,11 +137,16 @@ void CandidateFailsafe::ask_if_due(session::Moment moment) {
   for (Datagram& one : seeker_.value().ask(moment.now, is_overdue_ ? Kind::request : Kind::probe)) {
     context_.actions.emplace_back(std::move(one));
   }
+  if (!is_overdue_ || !position_ || !context_.config.max_lag) return;
+  for (Datagram& one : seeker_.value().tell(moment.now, *position_))
+    context_.actions.emplace_back(std::move(one));
 }
 
 void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view bytes) {
   if (!keeper_) return;
   if (!seeker_) {
+    if (const auto told = keeper_->position_in(bytes))
+      return memory_.on_leader_position(told->first, told->second);
     const bool reaches_cluster = moment.now < overdue_at(moment);
     std::optional<Datagram> answer = keeper_->answer(moment.now, bytes, reaches_cluster);
     if (answer) context_.actions.emplace_back(*std::move(answer));
@@ -159,6 +180,7 @@ void CandidateFailsafe::add_to(Entry& entry) const {
   entry.failsafe_address = self_.address;
   entry.failsafe_run = self_.run;
   entry.released_roster = released_roster_;
+  entry.promises_across_terms = context_.config.failsafe.has_value();
   entry.carries_term = carries_term();
 }
 

@@ -13,15 +13,18 @@ namespace conclave::election {
 // What a leader and a peer say to each other, in one datagram. An answer repeats `run` and
 // `asked_at` of its question.
 //
-// A copy achieves nothing. The secret ties a message to one promotion, and `run` to one process of
-// the peer. A peer takes only questions that are later than the last one. A promise counts from
+// A copy achieves nothing. The secret ties a message to one time in office, and `run` to one
+// process of the peer.
+//
+// A peer takes only questions that are later than the last one. A promise counts from
 // `asked_at`, however late it arrives.
 struct FailsafeMessage {
   enum class Kind : std::uint8_t {
     request = 1,  // for a promise
     probe = 2,    // the leader has the cluster, and only tests the way to the peer
     promise = 3,
-    refusal = 4,  // also answers a probe
+    refusal = 4,   // also answers a probe
+    position = 5,  // `run` is the position that the leader cannot store; it gets no answer
   };
   // A version, the three fields, and an HMAC-SHA256 of these.
   static constexpr std::size_t kBytes = 1 + 1 + 8 + 8 + 32;

@@ -7,13 +7,15 @@
 namespace conclave::election {
 namespace {
 
-// Whether promises no longer keep that term's leader in office: it has been demoted, or another
-// term has been promoted, which may be the same leader's.
+// Whether promises no longer keep that term's leader in office: it has been demoted since, or
+// another candidate has been promoted.
 bool is_out_of_office(const Memory& memory, TermId id) {
-  const Term* term = memory.find(id);
-  if (term == nullptr) return false;
-  const Term* last = memory.last_promoted();
-  return term->demoted || (last != nullptr && last > term);
+  const auto term = std::ranges::find(memory.terms, id, &Term::id);
+  if (term == memory.terms.end()) return false;
+  return term->demoted || std::any_of(term + 1, memory.terms.end(), [&](const Term& later) {
+           if (CONCLAVE_PLANTED(promise_ends_with_term)) return later.promoted;
+           return later.promoted && (later.demoted || later.candidate != term->candidate);
+         });
 }
 
 // A term is stored before its roster, so a term that is not remembered is long over.
@@ -46,7 +48,11 @@ void PromiseKeeper::observe(const Snapshot& snapshot, const Memory& memory) {
   if (is_roster_lost) {
     lost_term_ = roster_->term;
   }
-  if (lost_term_ == stored || !may_be_in_office(memory, lost_term_)) lost_term_ = 0;
+  const Term* of_stored = memory.find(stored);
+  if (!may_be_in_office(memory, lost_term_) ||
+      (of_stored != nullptr && of_stored >= memory.find(lost_term_))) {
+    lost_term_ = 0;
+  }
   roster_ = snapshot.roster;
   if (roster_ && !has_turn(snapshot, roster_->term)) ended_roster_ = roster_->id();
 }
@@ -57,23 +63,34 @@ std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view byte
   if (!roster_) return std::nullopt;
   std::optional<FailsafeMessage> message = FailsafeMessage::open(bytes, roster_->secret);
   if (!message || !message->is_question() || message->run != self_.run) return std::nullopt;
-  const bool is_known_leader = std::exchange(asking_roster_, roster_->id()) == roster_->id();
+  const bool is_known_leader = std::exchange(asking_secret_, roster_->secret) == roster_->secret;
   bool is_old = is_known_leader && message->asked_at <= last_asked_at_;
   if (CONCLAVE_PLANTED(answers_old_question)) is_old = false;
   if (is_old) {
     return std::nullopt;
   }
   last_asked_at_ = message->asked_at;
-  bool has_ended = has_seen_end();
+  // While a promise lasts, this candidate has neither led nor released the roster.
+  bool has_ended =
+      has_seen_end() && (promised_secret_ != roster_->secret || now >= promised_until_);
   if (CONCLAVE_PLANTED(promises_with_cluster)) reaches_cluster = false;
   if (CONCLAVE_PLANTED(promises_after_term)) has_ended = false;
   const bool promises = message->kind == Kind::request && !reaches_cluster && !has_ended;
   if (promises) {
     promised_term_ = roster_->term;
+    promised_secret_ = roster_->secret;
     promised_until_ = now + roster_->ttl;
   }
   message->kind = promises ? Kind::promise : Kind::refusal;
   return Datagram{roster_->leader.address, message->seal(roster_->secret)};
+}
+
+std::optional<std::pair<TermId, std::int64_t>> PromiseKeeper::position_in(
+    std::string_view bytes) const {
+  if (!roster_) return std::nullopt;
+  const std::optional<FailsafeMessage> message = FailsafeMessage::open(bytes, roster_->secret);
+  if (!message || message->kind != FailsafeMessage::Kind::position) return std::nullopt;
+  return std::pair(roster_->term, message->run);
 }
 
 Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,

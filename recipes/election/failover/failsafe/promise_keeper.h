@@ -35,6 +35,8 @@ class PromiseKeeper {
   // Returns the answer. nullopt: the bytes are no new question of the leader to this process.
   std::optional<Datagram> answer(Instant now, std::string_view bytes, bool reaches_cluster);
 
+  // The term and the position, if the bytes are the leader's message with its position.
+  std::optional<std::pair<TermId, std::int64_t>> position_in(std::string_view bytes) const;
   Clearance clearance(Instant now, const Snapshot& snapshot, const Memory& memory) const;
   // The id of the roster that this candidate releases from `release_at()` on: it is listed there,
   // promises no more, and has no promise left. 0: none.
@@ -50,9 +52,10 @@ class PromiseKeeper {
   std::optional<Roster> roster_;   // of the latest snapshot
   std::int64_t ended_roster_ = 0;  // the last one whose term it has seen without the turn
   TermId lost_term_ = 0;           // it is not over, and the store has lost its roster
-  std::int64_t asking_roster_ = 0;
-  Instant last_asked_at_{};  // by the leader of `asking_roster_`, on its clock
+  std::string asking_secret_;
+  Instant last_asked_at_{};  // by the leader with `asking_secret_`, on its clock
   TermId promised_term_ = 0;
+  std::string promised_secret_;
   Instant promised_until_{};
 };
 

@@ -57,7 +57,14 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   }
   const std::optional<std::string> outsider = candidate_without_failsafe(snapshot);
   wanted_.peers.clear();
-  if (!has_command_ && !outsider) wanted_.peers = running_peers(snapshot, wanted_.leader);
+  if (!has_command_ && !outsider) {
+    wanted_.peers = running_peers(snapshot, wanted_.leader);
+    keep_promising_peers(now);
+  }
+  may_outlast_term_ =
+      !outsider && std::ranges::all_of(snapshot.running(), &Entry::promises_across_terms) &&
+      std::ranges::all_of(snapshot.records,
+                          [](const auto& record) { return record.second.promises_across_terms; });
   wanted_.subject = has_command_ ? "" : outsider.value_or("");
   wanted_.fault = has_command_            ? FailsafeFault::has_command
                   : outsider              ? FailsafeFault::lacks_flag
@@ -69,6 +76,25 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
     wanted_.fault = FailsafeFault::silent;
     wanted_.subject = peer.address;
   }
+}
+
+// After an outage, a peer needs a moment to write its entry again. The next outage may come first.
+void PromiseSeeker::keep_promising_peers(Instant now) {
+  if (!is_recorded_) return;
+  for (const Peer& peer : stored_.value().peers) {
+    const Instant promised_at = contacts_.at(peer.run).promised_at;
+    const bool is_listed = std::ranges::count(wanted_.peers, peer.address, &Peer::address) != 0;
+    if (!is_listed && promised_at != Instant{} && now < promised_at + wanted_.ttl)
+      wanted_.peers.push_back(peer);
+  }
+  std::ranges::stable_sort(wanted_.peers, {}, &Peer::address);
+}
+
+// The former key is gone, so no earlier write of the roster can succeed any more.
+void PromiseSeeker::on_re_elected(TermId term) {
+  wanted_.term = term;
+  ++wanted_.re_elections;
+  stored_revision_ = -1;
 }
 
 std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until) {
@@ -96,6 +122,15 @@ std::vector<Datagram> PromiseSeeker::ask(Instant now, FailsafeMessage::Kind kind
     questions.push_back({contact.address, FailsafeMessage{kind, run, now}.seal(wanted_.secret)});
   }
   return questions;
+}
+
+std::vector<Datagram> PromiseSeeker::tell(Instant now, std::int64_t position) const {
+  const FailsafeMessage message{FailsafeMessage::Kind::position, position, now};
+  std::vector<Datagram> all;
+  all.reserve(contacts_.size());
+  for (const auto& [run, contact] : contacts_)
+    all.push_back({contact.address, message.seal(wanted_.secret)});
+  return all;
 }
 
 void PromiseSeeker::on_answer(Instant now, std::string_view bytes) {

@@ -14,8 +14,8 @@
 
 namespace conclave::election {
 
-// The leader's side of the failsafe mode, for one promotion; see README.md. It chooses the roster,
-// asks the peers, and counts their promises. Pure.
+// The leader's side of the failsafe mode, for one time in office; see README.md. It chooses the
+// roster, asks the peers, and counts their promises. Pure.
 class PromiseSeeker {
  public:
   // `blank`: a roster without peers. `margin`: the session's allowance for the drift of clocks.
@@ -28,9 +28,15 @@ class PromiseSeeker {
   std::optional<Roster> take_roster_to_write(Instant renewed_until);
 
   std::vector<Datagram> ask(Instant now, FailsafeMessage::Kind kind);
+  std::vector<Datagram> tell(Instant now, std::int64_t position) const;
   // Ignores bytes that are no answer of a peer. The caller must not pass any once the deadline has
   // come.
   void on_answer(Instant now, std::string_view bytes);
+
+  // Whether every candidate keeps its promises when this leader is elected again.
+  bool may_outlast_term() const { return may_outlast_term_; }
+  bool has_outlasted_term() const { return wanted_.re_elections != 0; }
+  void on_re_elected(TermId term);
 
   // Nobody else leads before this time. It never goes back.
   Instant promised_until() const { return promised_until_; }
@@ -43,12 +49,14 @@ class PromiseSeeker {
     Instant heard_at;
     Instant promised_at{};  // the time of the latest request that it has granted
   };
+  void keep_promising_peers(Instant now);
   void add_contacts(Instant now, const std::vector<Peer>& peers);
   bool is_on() const { return !wanted_.peers.empty() && is_recorded_ && !may_record_nobody_; }
 
   Roster wanted_;
   Duration margin_;
   bool has_command_;
+  bool may_outlast_term_ = false;
   Instant observed_at_{};
   std::optional<Roster> stored_;
   std::int64_t stored_revision_ = -1;

@@ -25,6 +25,7 @@ void describe_roster(session::Fields& fields, session::FieldCodec::Direction dir
   codec.always_unbounded("term", roster.term);
   codec.always("secret", roster.secret);
   codec.always("ttl_ms", ttl);
+  codec.if_set("re_elections", roster.re_elections);
   codec.if_set("fault", fault);
   codec.if_set("subject", roster.subject);
   roster.ttl = std::min(ttl, kTtlMax);
@@ -41,7 +42,8 @@ void describe_roster(session::Fields& fields, session::FieldCodec::Direction dir
 }  // namespace
 
 std::int64_t Roster::id() const {
-  return static_cast<std::int64_t>(digest_of(secret) >> 1 | 1);
+  return static_cast<std::int64_t>(
+      (digest_of(secret) + 4 * static_cast<std::uint64_t>(re_elections)) >> 1 | 1);
 }
 
 bool Roster::lists(const Peer& candidate) const {

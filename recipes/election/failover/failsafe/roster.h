@@ -37,12 +37,13 @@ enum class FailsafeFault : std::uint8_t {
 // lease. It is written only while that term's key exists, so it is final once the key is gone.
 struct Roster {
   TermId term = 0;
-  std::string secret{};  // authenticates the messages; new after each promotion
+  std::string secret{};  // authenticates the messages; new after each demotion
   Duration ttl{};        // the length of a promise
   Peer leader{};
   std::vector<Peer> peers{};  // empty: the leader relies on no promise
   FailsafeFault fault = FailsafeFault::none;
   std::string subject{};
+  std::int64_t re_elections = 0;  // how many earlier terms have had this secret
 
   // Never 0. It stays the same when the peers change.
   std::int64_t id() const;

@@ -22,6 +22,18 @@ const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::strin
   return best != &entry ? best : nullptr;
 }
 
+// Empty: the paused leader has not been restored to an earlier point.
+std::string why_restore_would_be_undone(const Snapshot& snapshot) {
+  const std::optional<Pause>& pause = snapshot.memory.pause;
+  const Entry* leader = pause && !pause->key.empty() ? snapshot.holder_of(pause->key) : nullptr;
+  if (leader == nullptr || !leader->is_restored) return {};
+  const std::string& value = leader->process.label;
+  return value +
+         " has gone back in the pause, as after a restore; to keep its data, stop the other "
+         "candidates, and run --resume --force and --hand-over " +
+         value + " --force; to replace its data with a replica's, run only --resume --force";
+}
+
 }  // namespace
 
 bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag) {
@@ -48,8 +60,18 @@ bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, 
   return is_position && leader.position < leader.best_follower;
 }
 
+bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
+                    const Entry& leader) {
+  return leader.provenance.is_own && std::ranges::none_of(records, [&](const auto& record) {
+           const Entry& other = record.second;
+           return other.candidate != leader.candidate && other.provenance.is_own &&
+                  has_followed_last_term(memory, other);
+         });
+}
+
 std::string why_data_would_be_lost(const Snapshot& snapshot) {
   if (CONCLAVE_PLANTED(resumes_without_data)) return {};
+  if (std::string why = why_restore_would_be_undone(snapshot); !why.empty()) return why;
   const Entry* best = nullptr;
   for (const Entry* entry : snapshot.running()) {
     const bool can_lead =

@@ -32,8 +32,14 @@ struct PausedLeader {
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader);
 
+// Whether the paused leader has a history of its own, and no follower was promoted by hand. If it
+// lacks data all the same, an operator has restored it.
+bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
+                    const Entry& leader);
+
 // The others copy whoever leads after the pause. So the pause must not end while the best candidate
-// that could lead has lost data which another one still has. Empty: it can end.
+// that could lead has lost data which another one still has, nor if that would undo a restore of
+// the leader. Empty: it can end.
 std::string why_data_would_be_lost(const Snapshot& snapshot);
 
 // After Memory::merge() has added terms that `stored` lacks, marks the later ones as disputed if

@@ -18,13 +18,14 @@ bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry
 
 const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
                                  const Entry& leader) {
+  const auto merit = [&](const Entry& entry) {
+    return std::pair(!entry.notes.is_last_resort, Ranking::of(memory, entry));
+  };
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
     const Entry& entry = snapshot.queue[i].entry.value();
     if (!can_take_over(memory, leader, entry)) continue;
-    if (best == nullptr || Ranking::of(memory, entry) > Ranking::of(memory, best->entry.value())) {
-      best = &snapshot.queue[i];
-    }
+    if (best == nullptr || merit(entry) > merit(best->entry.value())) best = &snapshot.queue[i];
   }
   return best;
 }
@@ -90,6 +91,17 @@ DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory) {
     }
   }
   return {DrainKind::stay, "no other candidate could take over"};
+}
+
+const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory) {
+  const Entry* leader = entry_of_head(snapshot);
+  if (leader == nullptr || !leader->notes.is_last_resort || !leader->yields_to_drain)
+    return nullptr;
+  if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request)
+    return nullptr;
+  const Place* successor = successor_for_drain(snapshot, memory, *leader);
+  return successor != nullptr && !successor->entry.value().notes.is_last_resort ? successor
+                                                                                : nullptr;
 }
 
 DrainVerdict judge_drain_of(const std::string& candidate, const Snapshot& snapshot,

@@ -28,6 +28,10 @@ DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory);
 DrainVerdict judge_drain_of(const std::string& candidate, const Snapshot& snapshot,
                             const Memory& memory);
 
+// The candidate to which a leader hands over that was elected as a last resort. It tries that once,
+// and not against an operator's choice. Null: none.
+const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory);
+
 // The drain of the first in the queue. Null: it has none.
 const Drain* drain_of_head(const Snapshot& snapshot);
 

@@ -5,6 +5,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
 namespace {
@@ -42,7 +43,8 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     const bool may_have_acknowledged =
         term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
     if (CONCLAVE_PLANTED(last_term_always_decides)) break;
-    if (was_forced || may_have_acknowledged) break;
+    // No position of an earlier term can be compared with those of a new history.
+    if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
   }
   if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
 }
@@ -54,7 +56,7 @@ void Holders::add_earlier_terms_of_same_leader() {
   for (const Term& term : std::views::reverse(memory_.terms)) {
     if (&term >= deciding_ || !term.promoted) continue;
     if (term.candidate != later->candidate || !later->chosen_at) return;
-    if (later->chosen_at < term.position) return;
+    if (later->chosen_at < term.position || !later->new_history.empty()) return;
     terms_of_history_.insert(term.id);
     later = &term;
   }
@@ -74,6 +76,7 @@ bool Holders::includes(const Entry& entry) const {
 }
 
 bool Holders::shares_history(const Entry& entry) const {
+  if (deciding_ != nullptr && is_of_other_history(*memory_.last_promoted(), entry)) return false;
   return deciding_ == nullptr || !entry.must_follow || terms_of_history_.contains(entry.synced) ||
          promoted_leaders_.contains(entry.candidate);
 }
@@ -102,6 +105,10 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   }
   // The leader has had every write that it acknowledged, whatever has become of the other copies.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
+  // A holder of another history has acknowledged nothing in this one, unless it has gone back.
+  if (is_of_other_history(*memory_.last_promoted(), holder)) {
+    return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
+  }
   // A follow hook may discard what the service had from earlier terms.
   const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
                                 holder.upstreams.back() == deciding_->candidate;

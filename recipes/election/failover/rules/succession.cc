@@ -39,8 +39,17 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   return nullptr;
 }
 
+bool is_of_other_history(const Term& term, const Entry& entry) {
+  if (CONCLAVE_PLANTED(ignores_histories)) return false;
+  // The leader knows its history before the store does.
+  const std::string& leaders = entry.led_term == term.id ? entry.led_history : term.new_history;
+  const std::string& own = entry.provenance.history;
+  return !leaders.empty() && !own.empty() && own != leaders;
+}
+
 bool has_followed_last_term(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
+  if (last != nullptr && is_of_other_history(*last, entry)) return false;
   if (!entry.must_follow || last == nullptr || entry.synced == last->id) return true;
   // A leader that was elected again without a demotion has kept its followers.
   for (const Term* term = last; term != memory.terms.data(); --term) {
@@ -58,6 +67,7 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
   if (has_followed_last_term(memory, entry)) return true;
   const Term* last = memory.last_promoted();
   if (last->has_ended() || entry.failed == last->id) return false;
+  if (entry.synced == last->id) return true;
   const Term* before = memory.last_promoted(1);
   return entry.synced == (before != nullptr ? before->id : kBeforeAnyTerm) &&
          (before == nullptr || before->candidate != entry.candidate);
@@ -69,7 +79,8 @@ Ranking Ranking::of(const Memory& memory, const Entry& entry) {
   Rank rank = entry.current_rank();
   // A fixed priority says nothing about the data, so a drain counts for more.
   if (is_drained && rank && !entry.changing) rank = std::numeric_limits<std::int64_t>::min();
-  Ranking ranking{is_in_sync(memory, entry), rank, !is_drained, !entry.follow_runs};
+  Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,
+                  !entry.follow_runs};
   if (CONCLAVE_PLANTED(ignores_running_follow_hook)) ranking.is_idle = true;
   return ranking;
 }
@@ -93,7 +104,13 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
     if (CONCLAVE_PLANTED(ranks_ignore_drain)) return false;
     return place.entry && place.entry->is_drained && !snapshot.is_head(place.kv.key);
   });
-  const Place* best = better_than(in_service, memory, kAnyRanking);
+  Snapshot preferred = in_service;
+  std::erase_if(preferred.queue, [&](const Place& place) {
+    return place.entry && !snapshot.is_head(place.kv.key) &&
+           (place.entry->notes.is_last_resort || !is_in_sync(memory, *place.entry));
+  });
+  const Place* best = better_than(preferred, memory, kAnyRanking);
+  if (best == nullptr) best = better_than(in_service, memory, kAnyRanking);
   if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
   if (best == nullptr && in_service.queue.size() > 1) best = &in_service.queue[1];
   return best != nullptr ? snapshot.find(best->kv.key) : nullptr;

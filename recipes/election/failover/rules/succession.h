@@ -19,6 +19,9 @@ namespace conclave::election {
 // there is none, so the turn can be given to `key`.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
+// Whether the leader of that term has counted anew, and the candidate's position is known to be of
+// another history.
+bool is_of_other_history(const Term& term, const Entry& entry);
 // Whether the candidate has led or followed in the last term that was promoted, or has no need to.
 bool has_followed_last_term(const Memory& memory, const Entry& entry);
 // As has_followed_last_term(), but a candidate that followed the term before stays in sync while
@@ -29,7 +32,7 @@ bool is_in_sync(const Memory& memory, const Entry& entry);
 struct Ranking {
   bool in_sync = true;
   Rank rank{};
-  bool is_in_service = true;  // no rollout has drained its machine
+  bool is_in_service = true;  // its machine is not drained, and it is no last resort
   bool is_idle = true;        // its follow hook is not running
 
   static Ranking of(const Memory& memory, const Entry& entry);

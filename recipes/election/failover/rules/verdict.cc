@@ -45,6 +45,15 @@ bool is_forced(const Situation& at) {
   return invitation != nullptr && invitation->force;
 }
 
+// Whether the candidate has led the very last term, was demoted with its service intact, and still
+// has all that it had then.
+bool has_all_of_last_term(const Memory& memory, const Entry& own) {
+  const Term& last = memory.terms.back();
+  const bool was_orderly = last.reason == "quit" || last.reason == "hand-over";
+  return last.candidate == own.candidate && last.promoted && last.demoted && was_orderly &&
+         own.final_term == last.id && !own.has_lost_data() && own.position >= last.position;
+}
+
 // Under --copies, a candidate leads only if it must have every acknowledged write.
 std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& holders) {
   if (at.memory.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
@@ -52,6 +61,7 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   const std::optional<Signal>& given = at.snapshot->given;
   if (given && given->has_caught_up && at.snapshot->is_head(at.queue_key)) return std::nullopt;
   if (!holders.has_reported(at.own)) return stay_out(Reason::detaching);
+  if (has_all_of_last_term(at.memory, at.own)) return std::nullopt;
   const std::vector<std::string> doubts = holders.doubts_about(at.own);
   std::int64_t allowed = at.own.copies - 1;
   if (CONCLAVE_PLANTED(needs_one_report_less)) ++allowed;
@@ -322,6 +332,20 @@ bool has_fresh_position(const Memory& memory, const Entry& entry) {
   if (!entry.max_lag) return true;
   const TermId ended = memory.vacant_after();
   return !entry.is_outdated && (ended == 0 || entry.read_after == ended);
+}
+
+bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+  if (CONCLAVE_PLANTED(overtakes_loading)) return false;
+  if (snapshot.acting_leader() != nullptr) return false;
+  const Ranking ranking{is_in_sync(memory, own), own.position};
+  return std::ranges::any_of(snapshot.running(), [&](const Entry* other) {
+    if (!other->notes.is_loading || other->never_leads || other->candidate == own.candidate)
+      return false;
+    if (own.is_new) return true;
+    // A replica that has kept its data is there to take over from a leader that restarts.
+    if (is_last_leader(memory, *other) && ranking.in_sync && own.position > 0) return false;
+    return Ranking{is_in_sync(memory, *other), other->position} > ranking;
+  });
 }
 
 bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,

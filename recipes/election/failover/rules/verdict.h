@@ -76,6 +76,9 @@ Verdict decide(const Situation& situation);
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory, const std::string& queue_key);
 // Whether the position was read after the last term and the last hook had ended, or need not be.
 bool has_fresh_position(const Memory& memory, const Entry& entry);
+// Whether the candidate's first TTL begins anew, because a candidate that may be better is still
+// loading its data.
+bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 // Whether the last leader has been demoted, and every remembered candidate is running and knows
 // that.
 // No former leader can then be at work, even if the store was wiped.

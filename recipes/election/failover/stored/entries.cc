@@ -122,6 +122,9 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("check_error", notes.check_error);
   codec.if_set("hook_error", notes.hook_error);
   codec.if_set("leader_unreachable", notes.cannot_reach_leader);
+  codec.if_set("loading", notes.is_loading);
+  codec.if_set("last_resort", notes.is_last_resort);
+  codec.if_set("acknowledgers", notes.acknowledgers);
   codec.if_set("yields_to_drain", yields_to_drain);
   codec.if_set("candidate", candidate);
   codec.if_set("must_follow", must_follow);
@@ -143,6 +146,11 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("mark_term", led_term);
   codec.if_set_unbounded("mark", led_position);
   codec.if_set("renumbered", has_renumbered);
+  codec.if_set_unbounded("final_term", final_term);
+  codec.if_set("mark_history", led_history);
+  codec.if_set("history", provenance.history);
+  codec.if_set("own_history", provenance.is_own);
+  codec.if_set("restored", is_restored);
   codec.if_set("holds", holds);
   codec.if_set_unbounded("highest", highest_position);
   codec.if_set("runs_on", runs_on);
@@ -154,6 +162,7 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("failsafe_run", failsafe_run);
   codec.if_set_unbounded("released_roster", released_roster);
   codec.if_set("carries_term", carries_term);
+  codec.if_set("across_terms", promises_across_terms);
 }
 
 std::string Entry::encode() const {
@@ -408,6 +417,7 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     const auto record = records.find(term.candidate);
     if (record == records.end() || record->second.led_term != term.id) continue;
     const Entry& own = record->second;
+    term.new_history = own.led_history;
     const bool may_fall = (runs && !own.max_lag) || own.has_renumbered;
     term.position = may_fall ? own.led_position : std::max(term.position, own.led_position);
   }

@@ -99,6 +99,7 @@ struct Entry {
   bool is_new = false;            // it is in its first TTL, and may wait for a better candidate
   bool is_paused = false;         // a pause keeps its key, and nothing will demote its service
   bool awaits_successor = false;  // it has been demoted, and its successor has yet to catch up
+  bool is_restored = false;       // it is the paused leader; see rules/data_loss.h
   bool follow_runs = false;
   bool follow_fails = false;
   TermId seen = 0;        // the latest promoted term that it knows
@@ -107,8 +108,11 @@ struct Entry {
   TermId read_after = 0;  // `position` was read after this term had ended
   TermId led_term = 0;    // its own latest term
   Rank led_position{};    // its position as the leader of that term
-  // A later promotion in that term has lowered the position, so earlier readings do not count.
+  // A promotion in that term has lowered the position, so earlier readings do not count.
   bool has_renumbered = false;
+  TermId final_term = 0;      // `led_position` was read right after the demotion in this term
+  std::string led_history{};  // the history that has begun then, if the service names it
+  Provenance provenance{};    // of `position`
   std::string holds{};  // its key in the queue, if a pause has kept that from an earlier session
 
   // The highest position since it has last followed or was promoted. It is set only if `position`
@@ -128,6 +132,8 @@ struct Entry {
   std::int64_t failsafe_run = 0;
   std::int64_t released_roster = 0;  // it promises that roster's leader no more, and owes nothing
   bool carries_term = false;         // its key has expired, and it is still in office on promises
+
+  bool promises_across_terms = false;  // false for release 0.4
 
   // Of the key from which it was read.
   std::string key{};

@@ -21,6 +21,7 @@ void describe(FieldCodec codec, Pause& pause) {
   codec.if_set("key", pause.key);
   codec.if_set_unbounded("lease", pause.lease);
   codec.if_set("resuming", pause.resuming);
+  codec.if_set("spares_restore", pause.spares_restore);
 }
 
 void describe(FieldCodec codec, Term& term) {
@@ -38,6 +39,7 @@ void describe(FieldCodec codec, Term& term) {
   codec.if_set_unbounded("chosen_at", term.chosen_at);
   codec.if_set("disputed", term.is_disputed);
   codec.if_set("had_more_holders", term.had_more_holders);
+  codec.if_set("new_history", term.new_history);
 }
 
 std::string term_prefix(std::size_t index) {
@@ -51,7 +53,13 @@ void add_knowledge(Term& term, const Term& known) {
   term.demoted = term.demoted || known.demoted;
   term.is_disputed = term.is_disputed || known.is_disputed;
   term.had_more_holders = term.had_more_holders || known.had_more_holders;
-  term.position = std::max(term.position, known.position);
+  // A position from before the service counted anew is not the higher one.
+  if (term.new_history.empty() == known.new_history.empty()) {
+    term.position = std::max(term.position, known.position);
+  } else if (term.new_history.empty()) {
+    term.new_history = known.new_history;
+    term.position = known.position;
+  }
   if (!known.has_ended()) return;
   if (!term.has_ended()) term.ended_ms = known.ended_ms;
   if (term.reason.empty() || term.reason == kTermLost) term.reason = known.reason;

@@ -37,6 +37,8 @@ struct Term : TermRecord {
   // An operator has forgotten a holder, so the remaining ones may be too few to show that this term
   // has acknowledged writes (rules/holders.h).
   bool had_more_holders = false;
+  // If the leader's service has begun to count anew in this term, the name of that history.
+  std::string new_history{};
 
   bool has_ended() const { return ended_ms != 0; }
 };
@@ -51,6 +53,7 @@ struct Pause {
   std::string key{};  // of the leader, once it has confirmed the pause
   LeaseId lease = 0;  // the long lease of that key; 0: the store has lost it
   bool resuming = false;
+  bool spares_restore = false;  // the operator who resumes has not given --force
 
   Pause with_resuming(bool value) const { return {since_ms, key, lease, value}; }
   friend bool operator==(const Pause&, const Pause&) = default;
