@@ -39,6 +39,15 @@ grant_permit() {
   run ln -sfn "/proc/$!/cwd/${terms[0]##*/}" "$state/permit" && within 5000 has_permit
 }
 
+# Ends the permit without writing to the disk.
+end_permit() {
+  has_permit && [[ $(readlink "$state/permit") =~ ^/proc/([0-9]+)/ ]] || return 0
+  # The server's user can change the link, so root does not send the signal itself.
+  run sh -c "kill -KILL ${BASH_REMATCH[1]}" 2> /dev/null || true
+  within 1000 lacks_permit
+}
+lacks_permit() { ! has_permit; }
+
 revoke_permit() {
   local terms=("$state"/term.*)
   if [[ -e ${terms[0]}/postmaster.opts ]]; then run mv -f "${terms[0]}/postmaster.opts" "$state/postmaster.opts" || true; fi

@@ -1,5 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2153,SC2154  # server.sh sets some variables, and the hooks use the others.
 # What `check` and `monitor` ask a running server, and how they judge its answers.
+# shellcheck source-path=SCRIPTDIR
+. "${BASH_SOURCE[0]%/*}/copies.sh"
 
 # Cheap enough for every second. `read_state` parses the row.
 STATE_QUERY="SELECT pg_is_in_recovery(), $POSITION, CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
@@ -27,8 +29,30 @@ IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replic
 # What changes slowly. `read_details` parses the row.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
-  (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$')"
-read_details() { IFS='|' read -r is_blocked startup idle_slots archived_timelines <<< "$1"; }
+  (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
+  (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
+    FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL),
+  current_setting('synchronous_commit'), translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')"
+read_details() {
+  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count commit_level standby_names <<< "$1"
+  is_replaced=
+  if runs_replaced_program; then is_replaced=yes; fi
+}
+
+# Prints the report's lines about --copies. A server that does not answer is judged by its files.
+list_copies() {
+  ((${CONCLAVE_COPIES:-1} > 1)) || return 0
+  if [[ -z ${commit_level:-} ]]; then
+    local level
+    level=$(setting synchronous_commit)
+    [[ -z $level ]] || judge_copies "$CONCLAVE_COPIES" "$level" "$(setting synchronous_standby_names)"
+    return
+  fi
+  judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names"
+  local had_patroni=no
+  if [[ -e $data/patroni.dynamic.json ]]; then had_patroni=yes; fi
+  [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"
+}
 
 # Sets `problem` if a standby's replay has stopped.
 judge_replay() {
@@ -72,6 +96,9 @@ list_warnings() {
   fi
   if [[ -n ${pid:-} ]] && has_borrowed_settings; then
     "$@" "warning runs with $borrowed, as the primary did; give all servers the same value, and restart the primary first"
+  fi
+  if [[ -n ${is_replaced:-} ]]; then
+    "$@" "warning runs a program that has been replaced; restart the server, or use --step-down if it is the primary"
   fi
   for note in "$state"/archive-{gap,doubt-*}; do
     # Root would follow a link, and publish the first line of any file.

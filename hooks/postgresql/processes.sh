@@ -17,6 +17,8 @@ is_running() {
   { mapfile -t lines < "$data/postmaster.pid"; } 2> /dev/null || return 1
   pid=${lines[0]:-} status=${lines[7]:-starting}
   status=${status%% *}
+  # The directory of the socket may be relative to the data directory.
+  if [[ ${lines[4]:-} == [!/@]* ]]; then lines[4]=$data/${lines[4]}; fi
   address=(-h "${lines[4]:-localhost}" -p "${lines[3]:-5432}" -U "$superuser" -d postgres)
   # After a reboot, the file's process id may belong to another program or to another cluster.
   read_process "$pid" && [[ $letter != Z && ($name == postgres || $name == postmaster) ]] &&
@@ -102,6 +104,9 @@ patiently() {
   until within 1000 "${@:2}"; do
     if is_working; then
       since=$SECONDS
+      report progress
+    elif (($1 != NO_LIMIT)); then
+      # The hook must last until this wait ends, because it then knows what to do.
       report progress
     fi
     ((SECONDS - since < $1)) || return 1

@@ -6,11 +6,14 @@ set -euo pipefail
   . "${BASH_SOURCE[0]%/*}/processes.sh"
   . "${BASH_SOURCE[0]%/*}/settings.sh"
   . "${BASH_SOURCE[0]%/*}/guard.sh"
+  . "${BASH_SOURCE[0]%/*}/package.sh"
   . "${BASH_SOURCE[0]%/*}/start-stop.sh"
 }
 
 say() { printf 'postgresql: %s\n' "$*" >&2; }
 report() { printf '%s\n' "${*//$'\n'/ }" >> "${CONCLAVE_REPORT:-/dev/null}"; }
+# A conclave of release 0.4 sets no CONCLAVE_COPIES, and would not understand the newer lines of a report.
+takes_newer_reports() { [[ -n ${CONCLAVE_COPIES:-} ]]; }
 fail() {
   say "$@"
   report error "$@"
@@ -51,7 +54,7 @@ find_server() {
     version=${cluster%%/*}
     config=${PG_CLUSTER_CONF_ROOT:-/etc/postgresql}/$cluster/postgresql.conf
     [[ -r $config ]] || fail "cannot read $config; set PGCLUSTER to another cluster, or PGDATA to a data directory"
-    data=${PGDATA:-$(sed -n "s/^ *data_directory *=\? *'\([^']*\)'.*/\1/p" "$config" | tail -n 1)}
+    data=${PGDATA:-$(configuration_lines "$config" | sed -n "s/^data_directory\s*=\?\s*'\([^']*\)'.*/\1/Ip" | tail -n 1)}
     [[ -n $data ]] || fail "$config does not set data_directory; set PGDATA as well as PGCLUSTER"
     data=$(realpath -m "$data")
   fi
@@ -73,7 +76,6 @@ find_owner() {
   uid=$(stat -Lc %u "$path")
   IFS=: read -r owner _ _ gid _ home _ < <(getent passwd "$uid") || fail "the owner of $path is not a known user"
   ((uid != 0)) || fail "$path belongs to root; give it to the user that runs PostgreSQL"
-  as_owner=()
   if ((EUID == 0)); then
     as_owner=(setpriv --reuid "$uid" --regid "$gid" --init-groups)
     export HOME=$home
@@ -163,8 +165,8 @@ remember_system() {
 # Whatever a user creates gets a number from 16384 upwards, and a database or a table has a file of that name.
 has_user_data() {
   has_data || return 1
-  run find "$data/base" "$data/pg_tblspc" -maxdepth 2 -printf '%f\n' |
-    awk '/^[0-9]+$/ && $0 >= 16384 { found = 1 } END { exit !found }'
+  { run find "$data/base" "$data/pg_tblspc" -maxdepth 2 -printf '%f\n' || echo unreadable; } |
+    awk '/^[0-9]+$/ && $0 >= 16384 || /^unreadable$/ { found = 1 } END { exit !found }'
 }
 
 # Fails if this database must not be promoted. It may still follow.
@@ -195,6 +197,7 @@ SESSION_OPTIONS='-c default_transaction_isolation=read\ committed -c default_tra
 SESSION_OPTIONS+=' -c statement_timeout=0 -c lock_timeout=0 -c search_path=pg_catalog -c client_min_messages=error'
 
 umask 077
+as_owner=()
 find_server
 find_owner
 cd /

@@ -5,7 +5,7 @@
 setting() { run "$bin/postgres" -C "$1" -D "$data" -c config_file="$config" 2> /dev/null || true; }
 
 # Prints the lines that are no comments, of the configuration files $@ and of all that they include. This is much quicker than
-# asking `setting` for several settings. The files must lie in one directory.
+# asking `setting` for several settings. The files must lie in one directory. A line `# includes PATH` names each further one.
 configuration_lines() {
   local line path pattern="^[[:alpha:]_]+[[:space:]=]*('([^']*)'|([^[:space:]#]+))"
   ((${#FUNCNAME[@]} < 20)) || return 0
@@ -14,6 +14,7 @@ configuration_lines() {
     [[ ${line,,} == include* && $line =~ $pattern ]] || continue
     path=${BASH_REMATCH[2]}${BASH_REMATCH[3]}
     [[ $path == /* ]] || path=${1%/*}/$path
+    echo "# includes $path"
     if [[ -d $path ]]; then configuration_lines "$path"/*.conf; else configuration_lines "$path"; fi
   done < <(run grep -shi '^\s*[a-z]' "$@")
 }

@@ -4,10 +4,15 @@
 has_state() { read_control && [[ ${control[Database cluster state]} =~ $1 ]]; }
 is_shut_down() { is_gone || has_state '^shut down'; }
 
+# Sets `is_killed`. A process that outlasts SIGKILL hangs on a disk, and will run no further instruction. A hook that starts
+# no server afterwards sets `kill_rounds`, and then does not wait for the end of such a process.
 kill_server() {
-  local left
+  local left before='' rounds=0
   while mapfile -t left < <(processes) && ((${#left[@]} > 0)); do
     kill -KILL "${left[@]}" 2> /dev/null || true
+    is_killed=yes
+    if [[ ${left[*]} == "$before" ]] && ((++rounds == ${kill_rounds:-0})); then return; fi
+    before=${left[*]}
     sleep 0.05
   done
 }
@@ -148,6 +153,7 @@ start_server() {
   local said='' sizes='' has_tried='' before
   # An interrupted hook may have left some.
   lend_settings ''
+  if is_stopping; then await_package; fi
   while is_stopping; do
     stop_server
     boot_as_standby || fail "cannot write in $data"

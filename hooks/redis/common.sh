@@ -3,6 +3,8 @@
 set -euo pipefail
 export LC_ALL=C
 PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source-path=SCRIPTDIR
+. "${BASH_SOURCE[0]%/*}/plan.sh"
 
 # Tells conclave more than the exit status can.
 report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
@@ -126,14 +128,16 @@ read_theirs() {
   [[ $answer == *'# '* ]]
 }
 
-# Whether the server in `theirs` has the history $1 up to the offset $2. It may have left that history at a later point.
-leader_has() {
-  case $1 in
-    "${theirs[master_replid]:-}") [ "$2" -le "${theirs[master_repl_offset]:-0}" ] ;;
-    "${theirs[master_replid2]:-}") [ "$2" -lt "${theirs[second_repl_offset]:-0}" ] ;;
-    *) false ;;
-  esac
+# Prints the facts for plan.sh, from `ours` and `theirs`. This server has the history $1 up to the offset $2.
+gather_facts() {
+  if has_keys; then echo has_keys=yes; else echo has_keys=no; fi
+  printf '%s\n' "history=$1" "position=$2" "leader=$host:$port" "leader_role=${theirs[role]:-}" \
+    "leader_history=${theirs[master_replid]:-}" "leader_position=${theirs[master_repl_offset]:-}" \
+    "leader_former_history=${theirs[master_replid2]:-}" "leader_fork=${theirs[second_repl_offset]:-}"
 }
+
+# Whether the server in `theirs` could become our master without a loss. The arguments are those of gather_facts.
+leader_has() { [[ $({ gather_facts "$@" && echo leader_role=master; } | plan_following) == replicate ]]; }
 
 # Sets `value` to the setting $1. It is empty if this version of Redis lacks the setting.
 read_setting() {
@@ -198,4 +202,13 @@ connect() {
     sleep 0.1
   done
   remove_note request
+}
+
+# Whether on-leader has made this very process the master. Without a note, the sign of a promotion is a field that exists only
+# while min-replicas-to-write is set.
+is_promoted() {
+  local promoted=
+  if [[ -s $notes.promoted ]]; then read -r promoted < "$notes.promoted"; fi
+  [[ ${ours[role]} == master ]] || return 1
+  [[ $promoted == "${ours[run_id]}" || -z $promoted && (-n ${ours[min_slaves_good_slaves]:-} || ${REDIS_MIN_REPLICAS:-} == 0) ]]
 }

@@ -54,13 +54,10 @@ keep_boot_line() {
 }
 
 examine_leader() {
-  local promoted=
   problem="should be the master, but is a replica"
   [[ ${ours[role]} == master ]] || return 1
   problem="has restarted as a master; add 'replicaof 127.0.0.1 0' to its configuration"
-  if [[ -s $notes.promoted ]]; then read -r promoted < "$notes.promoted"; fi
-  # Without a note, the sign of a promotion is a field that exists only while min-replicas-to-write is set.
-  [[ $promoted == "${ours[run_id]}" || -z $promoted && -n ${ours[min_slaves_good_slaves]:-} ]] || return 1
+  is_promoted || return 1
   if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address; then
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1
@@ -106,7 +103,7 @@ examine_follower() {
   if follows "$host" "$port"; then
     problem="does not replicate from $CONCLAVE_LEADER; check masterauth, and Redis's log"
     # The leader has restarted with less data. As a master it would replace ours before on-follower could save them.
-    if has_keys && ! leader_has "${ours[master_replid]}" "${ours[master_repl_offset]}"; then ask replicaof 127.0.0.1 0 || true; fi
+    if ! leader_has "${ours[master_replid]}" "${ours[master_repl_offset]}"; then ask replicaof 127.0.0.1 0 || true; fi
   fi
   [[ ${theirs[role]:-} != master ]]
 }
@@ -114,7 +111,8 @@ examine_follower() {
 # It needs what read_state reads.
 examine() {
   problem="is loading its data"
-  [[ ${ours[loading]} == 0 ]] || return 1
+  # While it loads, Redis answers only between two parts of its file.
+  [[ ${ours[loading]} == 0 ]] || { report progress && return 1; }
   case ${CONCLAVE_ROLE:-none} in
     leader) examine_leader ;;
     follower) examine_follower "$@" ;;

@@ -62,6 +62,14 @@ note_reading() {
   write_note reading "$noted_run" || true
 }
 
+# Tells conclave in which history `position` counts. Release 0.4 sets no CONCLAVE_COPIES, and would not understand that.
+report_history() {
+  [[ -n ${CONCLAVE_COPIES:-} ]] || return 0
+  # A leader that has restarted has begun no history.
+  if [[ ${CONCLAVE_ROLE:-} != leader ]] || is_promoted; then report "history $history"; fi
+  if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
+}
+
 # It forgets the reading, so that a note which nobody renews prevents one promotion at most.
 has_restarted_since_reading() {
   local run

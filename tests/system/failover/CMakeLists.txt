@@ -1,4 +1,5 @@
 # The hooks that we ship, with real PostgreSQL servers and real network interfaces.
+conclave_python_test(failover_plans processes plans_test)
 conclave_python_test(failover_postgresql processes hooks_test.Refusals)
 conclave_python_test(failover_virtual_ip processes virtual_ip_test.VirtualIp)
 conclave_python_test(failover_other_arping long virtual_ip_test.OtherArping)
@@ -9,7 +10,7 @@ foreach(group IN ITEMS Demotions Health Settings Oldest Newest Valkey)
   conclave_python_test(failover_redis_${name} long redis_hooks_test.${group})
 endforeach()
 foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespaces settings_test.Restarts
-        settings_test.UnderConclave settings_test.Switches
+        settings_test.UnderConclave settings_test.Switches machines_test.Machines
         settings_test.Settings settings_test.SlowWork settings_test.Archive settings_test.Slots settings_test.Monitor)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
   string(TOLOWER ${name} name)

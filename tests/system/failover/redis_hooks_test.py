@@ -427,6 +427,15 @@ class Health(RedisRig):
 
 
 class Settings(RedisRig):
+    def test_a_master_that_needs_no_replica(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, "min-replicas-to-write 1")
+        self.assertEqual(self.hook("on-leader", master, REDIS_MIN_REPLICAS="none"), 1)
+        self.succeed("on-leader", master, REDIS_MIN_REPLICAS="0")
+        self.succeed("check", master, "leader", REDIS_MIN_REPLICAS="0")
+        self.assertEqual(self.ask(master, "set", "k", 1), "OK")
+        self.succeed("on-demote", master, REDIS_MIN_REPLICAS="0")
+        self.assertNotEqual(self.ask(master, "set", "k", 2), "OK")
+
     def hand_over(self, *settings: str) -> None:
         master, successor = self.site(2, *settings)
         self.fill(master, 3)

@@ -82,13 +82,15 @@ class EarlierRedisCopy(redis_election_test.Site):
 
 class MajorVersion(postgresql_test.Cluster):
     """It takes the steps of docs/postgresql.md, with plain data directories."""
-    ttl_s = 30
+
+    def flags(self) -> list[object]:
+        return ["--copies", 2, "--hooks", HOOKS / "postgresql"]
 
     def test_from_15_to_the_newest(self) -> None:
         newest = (PEERS.parents[1] / "postgresql/bin").resolve()
         if not newest.exists():
             self.skipTest(f"there is no {newest}: see scripts/setup.sh")
-        self.begin()
+        self.begin(postgresql_test.SYNCHRONOUS)
         primary = self.leader
         for server in *self.replicas, primary:
             self.stop_candidate(server)
@@ -109,4 +111,5 @@ class MajorVersion(postgresql_test.Cluster):
             self.campaign(server)
         self.settle()
         self.assertEqual((self.leader, self.writer.lost(primary)), (primary, []))
+        self.until("a content status", lambda: self.conclave("status").wait() == 0)
         self.assertEqual({server.version() > system_postgresql.VERSION for server in self.servers}, {True})

@@ -193,7 +193,7 @@ class WithRedis(Machines):
             self.start(*host.enter, PEERS / "redis-server", "--replicaof", "127.0.0.1", 0, "--protected-mode", "no", "--save", "",
                        "--dbfilename", f"{host.address}.rdb", "--repl-diskless-sync-delay", 0)
             candidate = self.start(*host.enter, BIN / "conclave", "elect", "cache", f"{host.address}:6379", "--stay",
-                                   "--hooks", HOOKS / "redis", "--hooks", HOOKS / "virtual-ip")
+                                   "--check", "true", "--hooks", HOOKS / "redis", "--hooks", HOOKS / "virtual-ip")
             self.addCleanup(candidate.wait)
             self.addCleanup(candidate.terminate)
         self.until("a write", lambda: self.ask("set", "k", "1") == "OK")
@@ -201,3 +201,7 @@ class WithRedis(Machines):
         self.until("a hand-over", lambda: self.start(*hub.enter, BIN / "conclave", "elect", "cache", "--step-down").wait() == 0)
         self.until("another write", lambda: self.ask("set", "other", "1") == "OK")
         self.assertEqual((self.holders(ADDRESS), self.ask("get", "k")), (list(set(self.network.hosts) - set(before)), "1"))
+
+        # --check has not replaced the watch over the address.
+        subprocess.run([*self.holders(ADDRESS)[0].enter, "ip", "address", "flush", "to", ADDRESS], check=True)
+        self.until("the address", lambda: self.holders(ADDRESS))

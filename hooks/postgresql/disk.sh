@@ -1,0 +1,81 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Notices a disk that is full or hangs. PostgreSQL goes on answering queries from its cache then, but commits nothing.
+
+# A disk that completes no write for this long has failed. The freeze for a snapshot is shorter.
+DISK_TIMEOUT_S=30
+DISK_WARNING_S=10
+DISK_INTERVAL_S=5
+# The usual size of a WAL file.
+DISK_RESERVE_KB=16384
+
+# Runs the command after $1, and kills all its processes after $1 seconds, so that none writes when the disk is back.
+unless_disk_hangs() {
+  local output job result=1
+  exec {output}< <(
+    set -m
+    { if "${@:2}" >&2; then echo "status 0"; else echo "status 1"; fi; } < /dev/null &
+    echo "job $!"
+  )
+  local word value
+  while read -r -t "$1" -u "$output" word value; do
+    if [[ $word == job ]]; then job=$value; else result=$value && break; fi
+  done
+  exec {output}<&-
+  [[ $word == status || -z ${job:-} ]] || kill -KILL -- "-$job" 2> /dev/null || true
+  return "$result"
+}
+
+# Writes to each of the server's disks, and prints one line: `ok`, `full DIRECTORY` or `failed CAUSE`. Base backups leave
+# files named pgsql_tmp* out.
+probe_disks() {
+  local directory said directories=("$state" "$data"/pg_tblspc/*/PG_"$version"_*)
+  if [[ -L $data/pg_wal ]] || mountpoint -q "$data/pg_wal"; then directories+=("$data/pg_wal"); fi
+  for directory in "${directories[@]}"; do
+    said=$(stat -fc '%a * %S / 1024' "$directory/" 2> /dev/null) || continue
+    if ((said < DISK_RESERVE_KB)); then
+      echo "full ${directory%.conclave}"
+      return
+    fi
+    said=$(LC_ALL=C exec "${as_owner[@]}" dd of="$directory/pgsql_tmp.conclave" conv=notrunc,fdatasync status=none <<< '' 2>&1) || true
+    if [[ $said == *'Input/output error'* || $said == *'Read-only file system'* ]]; then
+      echo "failed ${said%%$'\n'*}"
+      return
+    fi
+  done
+  echo ok
+}
+
+# Prints a line for the report, or nothing. $1 is the last result of `probe_disks`, $2 the seconds for which the next one
+# is overdue, and $3 the seconds for which the server's position has stood still. Pure.
+judge_disks() {
+  if [[ $1 == failed* ]]; then
+    echo "error cannot write to its disk: ${1#* }"
+  elif (($2 >= DISK_TIMEOUT_S && $3 >= DISK_WARNING_S)); then
+    echo "error its disk hangs, and has completed no write for $DISK_TIMEOUT_S s"
+  elif (($2 >= DISK_WARNING_S)); then
+    echo "warning its disk hangs or is very slow"
+  elif [[ $1 == full* ]]; then
+    echo "warning the disk of ${1#* } is full; free some space"
+  fi
+}
+
+# For the monitor, which never waits for a disk. Sets `disk_report` as `judge_disks` prints it.
+prober='' probed_at=-$DISK_INTERVAL_S probed=ok still_at='' still_since=0
+watch_disks() {
+  local now waited_s=0
+  # Unlike SECONDS, this does not jump when the clock is set.
+  IFS=. read -r now _ < /proc/uptime
+  if [[ ${position:-} != "$still_at" ]]; then still_at=$position still_since=$now; fi
+  if [[ -n $prober ]] && read -r -t 0 -u "$prober"; then
+    read -r -u "$prober" probed || probed=ok
+    exec {prober}<&-
+    prober=
+  elif [[ -n $prober ]]; then
+    waited_s=$((now - probed_at))
+  elif ((now >= probed_at + DISK_INTERVAL_S)); then
+    exec {prober}< <(probe_disks < /dev/null)
+    probed_at=$now
+  fi
+  disk_report=
+  [[ $probed == ok && $waited_s == 0 ]] || disk_report=$(judge_disks "$probed" "$waited_s" $((now - still_since)))
+}

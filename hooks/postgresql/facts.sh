@@ -1,0 +1,53 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Gathers the facts for plan.sh, as lines NAME=VALUE. Nothing here changes a server or its data.
+
+# Sets `leader_system`, `leader_timeline`, `leader_position` and `leader_history`.
+identify_leader() {
+  local answer
+  answer=$(ask_walsender IDENTIFY_SYSTEM 2>&1) || fail "cannot replicate from $CONCLAVE_LEADER as $PGUSER;" \
+    "check listen_addresses and pg_hba.conf there, and the password in ${PGPASSFILE:-$HOME/.pgpass}: ${answer%%$'\n'*}"
+  [[ ${answer##*$'\n'} =~ ^([0-9]+)\|([0-9]+)\|([0-9A-F/]+) ]] || fail "$CONCLAVE_LEADER does not identify itself"
+  leader_system=${BASH_REMATCH[1]} leader_timeline=$((10#${BASH_REMATCH[2]})) leader_history=
+  leader_position=$(bytes_of "${BASH_REMATCH[3]}")
+  if ((leader_timeline > 1)); then
+    leader_history=$(ask_walsender "TIMELINE_HISTORY $leader_timeline" | sed '1s/^[^|]*|//' | entries_of)
+  fi
+}
+
+# Prints the fact $1 as yes or no, by the command that follows.
+yes_or_no() { if "${@:2}"; then echo "$1=yes"; else echo "$1=no"; fi; }
+
+# Call identify_leader first. Positions are in bytes, and the lines of a timeline's history are joined by semicolons.
+gather_facts() (
+  printf '%s\n' "data=${data//$'\n'/ }" "leader=$CONCLAVE_LEADER" "leader_system=$leader_system" \
+    "leader_timeline=$leader_timeline" "leader_history=${leader_history//$'\n'/;}"
+  if read_control; then echo "system=$system"; fi
+  if [[ $system != "$leader_system" ]]; then
+    yes_or_no has_user_data has_user_data
+    return
+  fi
+  yes_or_no logs_hints test "${control[wal_log_hints setting]} ${control[Data page checksum version]}" != 'off 0'
+  if [[ ! -e $data/backup_label && ${control[Database cluster state]} != *recovery ]]; then echo was_primary=yes; fi
+  read_last_record || return 0
+  local history='' file
+  printf -v file '%s/pg_wal/%08X.history' "$data" "$timeline"
+  if ((timeline > 1)) && [[ -e $file ]]; then history=$(run cat "$file" | entries_of); fi
+  printf '%s\n' "timeline=$timeline" "history=${history//$'\n'/;}" "last_start=$last_start" "last_end=$last_end"
+)
+
+# This takes another connection, so it is asked only before a rewind and in a stall. An archive may have older WAL.
+gather_oldest_wal() (
+  [[ -z $(setting restore_command) ]] && read_control || return 0
+  local oldest size=${control[Bytes per WAL segment]}
+  oldest=$(ask_leader "SELECT min(substr(name, 9)) FROM pg_ls_dir('pg_wal', true, false) name
+                       WHERE name ~ '^[0-9A-F]{24}\$'" 2> /dev/null) || return 0
+  [[ ! $oldest =~ ^[0-9A-F]{16}$ ]] || echo "leader_oldest_wal=$(((16#${oldest:0:8} << 32) + 16#${oldest:8} * size))"
+)
+
+# For a standby at which no WAL arrives. Only its log since `mark_log` shows that it asks for deleted WAL if the archive
+# lacks that WAL too, if PGUSER may not list the leader's WAL, or if a rewind has brought newer WAL after a gap.
+gather_stall() {
+  echo is_stalled=yes
+  echo "refused_requests=$(recent_log | grep -c 'WAL segment .* has already been removed')"
+  gather_oldest_wal
+}

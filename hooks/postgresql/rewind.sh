@@ -1,0 +1,50 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Carries out the plan `rewind`; see plan.sh.
+
+# A rewind undoes the transactions that the leader lacks. Somebody may need them.
+save_discarded() {
+  local copy=$state/copy original=$data needs_kb free_kb said
+  if read_control && read_last_record && ! has_commits_since "$1"; then return; fi
+  run rm -rf "$copy"
+  if [[ ${PG_REWIND_KEEPS:-data} == wal ]]; then
+    original=$data/pg_wal
+  else
+    needs_kb=$(run du -skL "$data" | cut -f1) free_kb=$(df -k --output=avail "$state" | tail -n 1)
+    ((needs_kb < free_kb)) || fail "has transactions that the leader lacks, and no room for a copy of $data;" \
+      "free $needs_kb kB, or set PG_REWIND_KEEPS=wal"
+  fi
+  if ! said=$(run cp -RLp --reflink=auto "$original" "$copy" 2>&1); then
+    # The part that was copied may be what fills the disk.
+    run rm -rf "$copy"
+    fail "has transactions that the leader lacks, and cannot keep a copy of them: ${said%%$'\n'*}"
+  fi
+  run find "$copy" -type f,d -exec sync {} +
+  move_aside "$copy" "has transactions that the leader lacks, and keeps them"
+}
+
+# Rewinds the stopped server to the position $1. If that proves impossible, it prints why.
+rewind() {
+  local work=$state/rewind fork=$1 said
+  # Until the leader's next checkpoint, pg_rewind sees the leader's former timeline.
+  if ! said=$(ask_leader CHECKPOINT 2>&1); then
+    echo "a rewind needs PGUSER to be a superuser with access to the database postgres: ${said%%$'\n'*}"
+    return
+  fi
+  check_movable
+  save_discarded "$fork"
+  save_settings
+  # A half-rewound directory is corrupt. Under another name, nothing starts it if this hook is interrupted.
+  run mv -T "$data" "$work"
+  run sync "${data%/*}"
+  run rm -f "$work/standby.signal"
+  # pg_rewind needs a clean shutdown, and all WAL since the fork.
+  if said=$(run "$bin/postgres" --single -D "$work" -c data_directory="$work" -c config_file="${config/#"$data"/$work}" \
+    -c wal_keep_size=1000GB template1 2>&1 < /dev/null) &&
+    said=$(on_leader pg_rewind --target-pgdata "$work" --source-server "$connection_options dbname=postgres" 2>&1); then
+    install_data "$work"
+    say "is rewound to $fork"
+  else
+    move_aside "$work" "keeps what a failed rewind has left"
+    echo "the rewind has failed: ${said##*$'\n'}"
+  fi
+}

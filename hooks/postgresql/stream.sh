@@ -1,0 +1,98 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Carries out the plan `stream`, which also follows each other plan; see plan.sh.
+
+# The streaming has failed if no WAL arrives for this long.
+PATIENCE_S=30
+
+# PostgreSQL 17 needs a database to copy failover slots.
+leader_conninfo() {
+  printf 'host=%s port=%s' "$leader_host" "$leader_port"
+  parameter user PGUSER
+  printf ' dbname=postgres%s' "$connection_options"
+  parameter password PGPASSWORD
+  parameter application_name PGAPPNAME
+}
+
+start_streaming() {
+  mark_log
+  set_upstream "$(leader_conninfo)"
+  prepare_slot
+  if is_running && [[ $status == ready ]] && obeys_recovery_target; then stop_server; fi
+  stop_if_replaced
+  start_server
+  kill -HUP "$pid"
+}
+
+# Sets `caught_up` and `progress`, and what `judge_replay` needs. The WAL receiver also shows `streaming` for a moment
+# before it fails, so the position decides. A server that is not yet consistent answers no query.
+ask_standby() {
+  local answer=
+  [[ $status != ready ]] || answer=$(sql "SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'
+      AND sender_host = '$leader_host' AND sender_port = $leader_port AND received_tli >= $leader_timeline
+      AND greatest(flushed_lsn, pg_last_wal_replay_lsn()) - '0/0' >= $leader_position),
+    pg_is_wal_replay_paused(), $REPLAY_IS_BLOCKED, (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'),
+    (SELECT pid FROM pg_stat_wal_receiver), (SELECT status FROM pg_stat_wal_receiver),
+    pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()" 2>&1) || {
+    refusal=${answer%%$'\n'*} answer=
+  }
+  IFS='|' read -r caught_up is_paused is_blocked startup receiver receiver_status progress <<< "${answer##*$'\n'}"
+}
+
+# Called while no WAL arrives.
+mend_streaming() {
+  # The process that replays also makes the connection. Synchronous commits on the leader may be waiting for that.
+  [[ $status != ready ]] || end_conflicting_sessions || true
+  # More WAL of the former leader may have arrived since the first plan.
+  local plan
+  plan=$(make_plan gather_stall)
+  if [[ $plan != stream ]]; then
+    carry_out "$plan"
+    start_streaming
+    since=$SECONDS
+  elif [[ $status == ready && -z $refusal && $receiver_status != streaming ]] && is_slot_taken; then
+    stream_without_slot "another server uses it; give each machine its own primary_slot_name"
+    kill -HUP "$pid"
+  elif [[ -n $receiver && -z $has_reconnected ]]; then
+    # The connection may be older than the leader's last restart, and would take a minute to time out.
+    has_reconnected=yes
+    if processes | grep -x "$receiver" > /dev/null; then kill "$receiver" || true; fi
+  fi
+}
+
+await_streaming() {
+  local caught_up progress refusal last_progress='' has_reconnected='' since=$SECONDS looked=$SECONDS
+  while true; do
+    if ! is_running; then
+      has_stopped_for_sizes || fail_with_log "the server has stopped"
+      start_server
+    fi
+    refusal=
+    ask_standby
+    if [[ $is_paused == t ]] && is_paused_by_sizes; then
+      stop_server
+      start_server
+      continue
+    fi
+    judge_replay
+    [[ -z $problem || ($is_blocked == t && $caught_up != t) ]] || fail "$problem"
+    if [[ $caught_up == t ]]; then return; fi
+    if [[ $progress != "$last_progress" ]]; then
+      ((SECONDS == since)) || report progress
+      last_progress=$progress since=$SECONDS looked=$SECONDS
+      mark_log
+    fi
+    if ((SECONDS - since >= PATIENCE_S)); then
+      [[ -z $refusal ]] || fail "cannot ask the server as PG_SUPERUSER $superuser: $refusal"
+      fail_with_log "does not stream from $CONCLAVE_LEADER yet"
+    fi
+    if ((SECONDS - looked >= 2)); then
+      if [[ $status == starting ]] && is_working; then
+        since=$SECONDS
+        report progress
+      fi
+      mend_streaming
+      looked=$SECONDS
+    fi
+    sleep 0.1
+  done
+}

@@ -1,0 +1,32 @@
+# shellcheck shell=bash
+# When may the leader overwrite this server's data? This file decides that. It reads no file and asks no server.
+#
+# `plan_following` takes the facts NAME=VALUE that `gather_facts` prints, and prints one of these plans:
+#
+#   replicate         The leader has everything that this server has.
+#   save              The data are saved first, and then the server replicates.
+#   refuse REASON     Nothing changes.
+
+plan_following() {
+  local -A fact=()
+  local name value
+  while IFS='=' read -r name value; do fact[$name]=$value; done
+  # A strange server may have put anything into a number, and (( )) would run it.
+  for name in position leader_position leader_fork; do
+    [[ ${fact[$name]:-} =~ ^(0|[1-9][0-9]*)$ ]] || fact[$name]=-1
+  done
+
+  if [[ ${fact[leader_role]:-} != master ]]; then
+    echo "refuse ${fact[leader]} leads, but its Redis is not a master"
+  elif [[ ${fact[has_keys]:-} == no ]]; then
+    echo replicate
+  elif [[ -z ${fact[history]:-} ]] || ((fact[position] < 0)); then
+    echo save
+  elif [[ ${fact[history]} == "${fact[leader_history]:-}" ]] && ((fact[position] <= fact[leader_position])); then
+    echo replicate
+  elif [[ ${fact[history]} == "${fact[leader_former_history]:-}" ]] && ((fact[position] < fact[leader_fork])); then
+    echo replicate
+  else
+    echo save
+  fi
+}

@@ -1,0 +1,44 @@
+"""The hooks for PostgreSQL on a machine with a disk that hangs or is full, or with an unusual configuration."""
+import os
+import subprocess
+
+from hooks_test import Hooks
+from server import OWNER, Server
+
+
+class Machines(Hooks):
+    def test_a_demotion_needs_no_disk(self) -> None:
+        old, new, image = Server(self, "a"), Server(self, "b"), self.folder / "image"
+        if subprocess.run(["sh", "-ec", 'mkfs.ext4 -q "$0" 400m; mount -o loop "$0" "$1"', image, old.folder], capture_output=True).returncode:
+            self.skipTest("a loop device needs root")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", old.folder], check=True)
+        self.addCleanup(old.power_off)
+        os.chown(old.folder, OWNER.pw_uid, OWNER.pw_gid)
+        self.group(2, servers=[old, new])
+        subprocess.run(["fsfreeze", "-f", old.folder], check=True)
+        try:
+            # What hangs on the disk would keep a pipe open.
+            done = subprocess.run([old.hooks / "on-demote"], env=old.hook_environment(CONCLAVE_REASON="unhealthy"), timeout=100,
+                                  stdout=self.log, stderr=self.log)
+        finally:
+            subprocess.run(["fsfreeze", "-u", old.folder], check=True)
+        self.assertEqual(done.returncode, 0, self.recent())
+        self.until("the server's end", lambda: not old.processes("postgres"))
+        self.assertFalse(old.pg_ctl("start"))
+        self.succeeds(new, "on-leader")
+        self.follow(old, new)
+
+    def test_a_full_disk_is_reported(self) -> None:
+        server = Server(self, "a")
+        server.mount_disk(120)
+        self.group(1, servers=[server])
+        self.assertEqual(self.warnings(server, server), "")
+        subprocess.run(["dd", "if=/dev/zero", f"of={server.folder}/ballast", "bs=1M"], stderr=self.log)
+        self.assertIn("is full", self.warnings(server, server))
+
+    def test_a_relative_socket_directory_and_included_files_outlast_a_rewind(self) -> None:
+        old, new = self.diverge(f"unix_socket_directories = '., {self.folder}'")
+        old.as_owner("sh", "-ec", "mkdir data/own; echo work_mem = 7MB > data/own/memory.conf")
+        old.append("postgresql.conf", "include_dir 'own'")
+        self.assertIn("is rewound", self.follow(old, new))
+        self.assertEqual(old.sql("SHOW work_mem"), ["7MB"])
