@@ -17,3 +17,11 @@ chaos_test(chaos_seeds_on_etcd long 2400 --seed 201 --seeds 4 --store etcd)
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 set_tests_properties(manual_production_then_postgresql PROPERTIES LABELS long TIMEOUT 900 SKIP_RETURN_CODE 77)
+foreach(database IN ITEMS postgresql redis)
+  add_test(NAME manual_procedures_${database} COMMAND /usr/bin/python3 -B -m tests.chaos.procedures ${PROJECT_BINARY_DIR} ${database}
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+  add_test(NAME release_mixed_${database} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+    COMMAND /usr/bin/python3 -B -m tests.chaos.procedures ${PROJECT_BINARY_DIR} ${database} mix_releases)
+  set_tests_properties(manual_procedures_${database} release_mixed_${database} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+  set_tests_properties(release_mixed_${database} PROPERTIES FIXTURES_REQUIRED release)
+endforeach()

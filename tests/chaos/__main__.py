@@ -9,7 +9,7 @@ import signal
 import subprocess
 import sys
 
-from . import checks, plan, timeline
+from . import checks, disks, plan, timeline
 from .events import EVENTS
 from .host import SetUpError
 from .manual import NotInManual, Release
@@ -33,6 +33,7 @@ def parser() -> argparse.ArgumentParser:
     add("--set", metavar="NAME=VALUE,...", default="", help="settings to use instead of the seed's")
     add("--ttl", type=int, default=8, help="the TTL of all sessions, in seconds (default: 8)")
     add("--store", choices=("conclaved", "etcd"), default="conclaved")
+    add("--without", choices=("failover", "failsafe", "copies"), help="turn this off but expect it, to see the checks fail")
     add("--release", metavar="COMMIT", help="take the programs, hooks and manual of this commit, which is built once")
     add("--upgrade", action="store_true", help="with --release, let the event upgrade_conclave install this checkout")
     add("--build", type=pathlib.Path, default=TREE / "build", help="the build folder; results go to its folder chaos")
@@ -41,12 +42,12 @@ def parser() -> argparse.ArgumentParser:
     return result
 
 
-def other_release(commit: str, build: pathlib.Path) -> Release:
-    folder = build / "releases" / commit
+def other_release(commit: str, build: pathlib.Path, name: str = "") -> Release:
+    folder = build / "releases" / (name or commit)
     subprocess.run([TREE / "tests/releases/build_release.sh", commit, folder], check=True)
     if not (folder / "tree/packaging").exists():
         (folder / "tree").mkdir(exist_ok=True)
-        files = subprocess.run(["git", "archive", commit, "docs", "packaging"], cwd=TREE, stdout=subprocess.PIPE, check=True).stdout
+        files = subprocess.run(["git", "archive", commit], cwd=TREE, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "-x", "-C", folder / "tree"], input=files, check=True)
     return Release(folder, folder / "tree")
 
@@ -82,7 +83,7 @@ def words_for(flags: argparse.Namespace, seed: int | None) -> list[str]:
 def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     settings, steps = make_plan(flags, programs.release)
     name = "-".join(filter(None, [f"seed-{flags.seed}" * (flags.seed is not None), flags.event and steps[0].name, flags.release,
-                                  "etcd" * (flags.store == "etcd"), flags.only and "part", flags.set and settings["database"]]))
+                                  "etcd" * (flags.store == "etcd"), flags.only and "part", flags.without, flags.set and settings["database"]]))
     output = flags.build.resolve() / "chaos" / name
     shutil.rmtree(output, ignore_errors=True)
     output.mkdir(parents=True)
@@ -92,6 +93,7 @@ def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     site = None
     try:
         site = Site(programs, settings, flags.ttl, output)
+        site.database.disabled = flags.without
         Run(site, lambda text: print(f"{name} {site.history.now():4.0f} s: {text}", flush=True)).play_all(steps)
     except (SetUpError, NotInManual) as error:
         print(f"{name}: the set-up has failed: {error}\nThe logs are in {output}\n{details[1]}")
@@ -102,7 +104,11 @@ def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     history, verdicts = site.history, checks.judge(site.history, site.rules)
     requests = checks.between(history.requests, history.began, history.ended)
     lost = "an unknown number" if history.stored is None else len(checks.lost_writes(history))
-    details.insert(1, f"{checks.longest_pause_s(history):.1f} s without writes at most; {lost} of {len(history.writes)} acknowledged "
+    last_began = history.events[-1].began
+    before_s, after_s = (max((until - since for since, until in checks.pauses(history) if (until > last_began) == is_last), default=0)
+                         for is_last in (False, True))
+    details.insert(1, f"{before_s:.1f} s without writes at most, and {after_s:.1f} s at the end; "
+                      f"{lost} of {len(history.writes)} acknowledged "
                       f"writes lost; {sum(bool(each.error) for each in requests)} of {len(requests)} web requests failed")
     (output / "timeline.html").write_text(timeline.page(name, details, history, site.rules, verdicts))
     lines = [f"{name}: {details[1]}"]
@@ -148,9 +154,11 @@ def main() -> int:
     if os.geteuid() != 0 or subprocess.run([*ISOLATED, "nft", "add table bridge probe"]).returncode != 0:
         print("skipped: the chaos test needs root, namespaces and nftables")
         return SKIPPED
+    thawer = disks.start_thawer()
     with concurrent.futures.ThreadPoolExecutor(flags.jobs) as pool:
         statuses = list(pool.map(lambda seed: subprocess.run(
-            [*ISOLATED, TREE / "tests/chaos/chaos", *words_for(flags, seed)], env={**os.environ, "CHAOS_IS_ISOLATED": "1"},
+            [*ISOLATED, TREE / "tests/chaos/chaos", *words_for(flags, seed)], pass_fds=[thawer],
+            env={**os.environ, "CHAOS_IS_ISOLATED": "1", disks.THAWER: str(thawer)},
             start_new_session=True).returncode, seeds))
     if len(seeds) > 1:
         print(f"{statuses.count(0)} of {len(seeds)} seeds have passed" + "".join(

@@ -1,13 +1,17 @@
-"""The five checks. They are pure, know only what the manual promises, and exempt only what the manual exempts."""
+"""The six checks. They are pure, know only what the manual promises, and exempt only what the manual exempts."""
 import bisect
 import collections
 import dataclasses
 import itertools
+import math
 from collections.abc import Iterator
 
 from .history import Effect, Event, History, Kind, Request, Write
 
 STEP_S = 0.5
+# From the manual: the three checks that fail at once, and the longest patience with a server or a disk that hangs.
+FAILED_CHECKS_S = 3
+PATIENCE_S = 40
 CLOSED = "ProtocolError"  # as urllib3 calls it
 NO_PRIMARY = "no server accepts writes"
 
@@ -26,11 +30,18 @@ class Rules:
     closes_connections: bool = False
     # For how long an instance that returns under a new id may get requests before it is drained, as the manual says.
     new_id_grace_s: float = 0
+    members: tuple[str, ...] = ("member-a", "member-b", "member-c")
+    has_failsafe: bool = False
 
     @property
     def window_s(self) -> float:
         """Something that works shows that it does within this time."""
         return self.ttl_s / 3
+
+    @property
+    def switch_s(self) -> float:
+        """The time for the hooks of a change of roles, and for the clients to notice it."""
+        return 0.75 * self.ttl_s
 
 
 @dataclasses.dataclass(frozen=True)
@@ -107,6 +118,9 @@ def may_be_lost(history: History, rules: Rules, write: Write, went_on: float) ->
         return restarted or any(set(effects) <= event.effects for event in faults(history, went_on - 2 * rules.ttl_s, went_on, (server,)))
 
     copies = {read.server for read in between(history.reads, write.began, went_on) if write.number in read.numbers} | {write.server}
+    # A fault that was over long before the write was made has not lost it.
+    if not faults(history, write.began - rules.ttl_s, went_on, (write.server,)):
+        return False
     if not all(map(hit, copies)) or rules.is_durable and copies == set(rules.servers):
         return False
     if not rules.is_synchronous:
@@ -140,6 +154,8 @@ def two_primaries(history: History, rules: Rules) -> Iterator[Finding]:
 def check_writes(history: History, rules: Rules) -> Iterator[Finding]:
     yield from wrongly_lost(history, rules, by_routine=False)
     yield from two_primaries(history, rules)
+    if history.stored is None:
+        yield Finding("no primary shows its writes at the end", history.ended, history.ended)
 
 
 # Checks 2 and 3: requests
@@ -240,12 +256,61 @@ def check_status(history: History, rules: Rules) -> Iterator[Finding]:
                     yield Finding(f"status names no problem, although {span.text}", status.began, status.ended)
 
 
+# Check 6: progress
+
+def longest_outage_s(rules: Rules, event: Event) -> float | None:
+    """For how long this event may stop the writes, if nothing else happens. None: the manual promises nothing while it lasts."""
+    servers, members = set(event.hosts) & set(rules.servers), set(event.hosts) & set(rules.members)
+    if not event.is_fault:
+        return rules.switch_s + rules.ttl_s * bool(event.effects & {Effect.PAUSES, Effect.DRAINS})
+    if event.effects & {Effect.BLOCKS, Effect.FORGETS}:
+        return None
+    if len(members) > 1 and not servers or Effect.SEVERS in event.effects and len(servers) > 1 and not members:
+        return rules.switch_s if rules.has_failsafe else None
+    if len(servers) > 1:
+        return None
+    if not servers:
+        return rules.switch_s
+    if Effect.HANGS in event.effects:
+        return PATIENCE_S + rules.ttl_s + rules.switch_s
+    # A new Raft leader gives each lease its time again.
+    return (1 + bool(members)) * rules.ttl_s + FAILED_CHECKS_S + rules.switch_s
+
+
+def deadline_of(rules: Rules, events: list[Event], since: float) -> float:
+    """When the writes must go on that have stopped at `since`."""
+    limits = [longest_outage_s(rules, event) for event in events]
+    struck = [event for event in events if event.is_fault]
+    # Under --copies, a lag keeps nobody from leading.
+    company = [event for event in events if not (rules.counts_copies and Effect.LOADS in event.effects)]
+    if not struck or len(company) == 1 and None not in limits:
+        return since + sum(filter(None, limits))
+    # A wiped or restored store may need the operator, whom check 4 waits for.
+    if len(events) > 1 and any(Effect.FORGETS in event.effects for event in struck):
+        return math.inf
+    return max(since, *(event.ended for event in struck)) + 4 * rules.ttl_s
+
+
+def check_progress(history: History, rules: Rules) -> Iterator[Finding]:
+    for since, until in pauses(history):
+        deadline, causes = since + rules.switch_s, []
+        for event in sorted(history.events, key=lambda event: event.began):
+            # An event that has begun after the time was up excuses nothing.
+            if event.touches(since - 2 * rules.ttl_s, min(until, deadline)) and set(event.hosts) & {*rules.servers, *rules.members}:
+                causes.append(event)
+                deadline = max(deadline, deadline_of(rules, causes, since))
+        if until > deadline:
+            names = " and ".join(event.name for event in causes) or "nothing"
+            yield Finding(f"after {names}, writes stop for {until - since:.0f} s instead of {deadline - since:.0f} s", since, until)
+
+
 CHECKS = {
     "no write is lost beyond the promise, and never two primaries": check_writes,
     "routine work loses no write and fails no request": check_routine,
     "no request reaches a wrong or drained instance": check_routing,
     "the site becomes whole again": check_recovery,
     "status tells the truth": check_status,
+    "writes go on within the promised time": check_progress,
 }
 
 
@@ -253,6 +318,7 @@ def judge(history: History, rules: Rules) -> dict[str, list[Finding]]:
     return {title: merged(check(history, rules), 2 * rules.ttl_s) for title, check in CHECKS.items()}
 
 
-def longest_pause_s(history: History) -> float:
-    times = [history.began, *(write.ended for write in between(history.writes, history.began, history.ended)), history.ended]
-    return max(later - earlier for earlier, later in zip(times, times[1:]))
+def pauses(history: History) -> Iterator[tuple[float, float]]:
+    """The spans between two acknowledged writes."""
+    writes = between(history.writes, history.began, history.ended)
+    return itertools.pairwise([history.began, *(write.ended for write in writes), history.ended])

@@ -133,3 +133,43 @@ class Checks(unittest.TestCase):
         self.assertNotIn("<script>", text)
         self.event(Kind.LOUD, "db-1", 55, 55)
         self.assertEqual(self.failed(), [])
+
+    def stop_writes(self, since, until):
+        self.history.writes = [write for write in self.history.writes if not since < write.ended < until]
+
+    def test_each_kind_of_event_stops_the_writes_for_a_limited_time(self):
+        failsafe = dataclasses.replace(COPIES, has_failsafe=True)
+        for kind, hosts, effects, rules, allowed_s, too_long_s in [
+            (Kind.ROUTINE, "db-1", (), COPIES, 4, 6),
+            (Kind.SILENT, "db-1", (Effect.RESTARTS,), COPIES, 13, 15),
+            (Kind.SILENT, "db-1", (Effect.HANGS,), COPIES, 50, 52),
+            (Kind.SILENT, "db-1 db-2", (), COPIES, 70, 80),
+            (Kind.SILENT, "web-1", (), COPIES, 4, 6),
+            (Kind.CLUSTER, "member-a", (), COPIES, 4, 6),
+            (Kind.CLUSTER, "member-a member-b", (), COPIES, 70, 80),
+            (Kind.CLUSTER, "member-a member-b", (), failsafe, 4, 6),
+            (Kind.SILENT, "db-1 db-2 db-3", (Effect.SEVERS,), failsafe, 4, 6),
+        ]:
+            with self.subTest(kind=kind, hosts=hosts, effects=effects):
+                self.setUp()
+                self.event(kind, hosts, 10, 60, *effects)
+                self.stop_writes(10, 10 + allowed_s)
+                self.assertNotIn(6, self.failed(rules))
+                self.stop_writes(10, 10 + too_long_s)
+                self.assertIn(6, self.failed(rules))
+
+    def test_a_later_fault_does_not_excuse_a_missing_failover(self):
+        self.event(Kind.SILENT, "db-1", 10, 60)
+        self.event(Kind.SILENT, "db-2", 40, 60)
+        self.stop_writes(10, 60)
+        self.assertIn(6, self.failed())
+
+    def test_an_earlier_fault_does_not_excuse_a_loss(self):
+        self.event(Kind.LOUD, "db-1", 40, 40)
+        self.event(Kind.ROUTINE, "db-1", 49, 51)
+        self.lose_a_write()
+        self.assertEqual(self.failed(), [1])
+
+    def test_the_last_read_fails(self):
+        self.history.stored = None
+        self.assertEqual(self.failed(), [1])

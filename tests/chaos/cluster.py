@@ -25,6 +25,7 @@ def on_all(hosts: Iterable[Host], work: Callable[[Host], object]) -> None:
 class Cluster:
     def __init__(self, manual: Manual, members: list[Host], workstation: Host, etcd: pathlib.Path | None) -> None:
         self.manual, self.members, self.workstation, self.etcd = manual, members, workstation, etcd
+        self.keeps_history = True
         self.rights = ""  # the commands that create the users and roles
         # An operator who replaces the data of all members does not start one of them meanwhile.
         self.maintenance = threading.Lock()
@@ -55,6 +56,8 @@ class Cluster:
         self.hand_out(host, host.name[-1], host.name[-1])
         host.do("id conclave || useradd --system --no-log-init conclave\ninstall -d -o conclave /var/lib/conclave\n"
                 f"NAME={host.name[-1]} IP={host.address}\n" + self.step("CONCLAVE_PEER_CERT_ALLOWED_CN"))
+        if not self.keeps_history:
+            host.do("printf 'CONCLAVE_AUTO_COMPACTION_%s\\n' MODE=periodic RETENTION=3s >> /etc/default/conclaved")
         # The command's own settings are not the server's.
         clean = "unset ${!CONCLAVE_*}\n"
         host.enable("conclaved", Unit(clean + (f"{ETCD_SETTINGS}{AS_SERVICE} etcd" if self.etcd else

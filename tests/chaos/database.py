@@ -5,7 +5,7 @@ import random
 import re
 from typing import Protocol
 
-from . import network
+from . import disks, network
 from .host import Host, Unit, mount
 from .manual import Manual
 
@@ -34,6 +34,7 @@ class Database(abc.ABC):
     # Whether a server that restarts still has its writes, and whether a write waits for a replica.
     is_durable = True
     is_synchronous = False
+    disabled: str | None = None  # see --without
 
     def __init__(self, manual: Manual, hosts: list[Host], settings: dict[str, str], ttl_s: int, peers: pathlib.Path) -> None:
         self.manual, self.hosts, self.settings, self.ttl_s, self.peers = manual, hosts, settings, ttl_s, peers
@@ -42,7 +43,10 @@ class Database(abc.ABC):
         self.has_virtual_address = settings["address"] == "virtual"
         for host in hosts:
             (host.folder / self.directory).mkdir()
-            mount("-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "disk", host.folder / self.directory)
+            if settings["disk"] == "ext4":
+                disks.mount_ext4(host.folder / "disk", host.folder / self.directory, DISK_SIZE)
+            elif settings["disk"] == "memory":
+                mount("-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "disk", host.folder / self.directory)
 
     def resize_disk(self, host: Host, size: object = DISK_SIZE) -> None:
         mount("-o", f"remount,size={size}", host.folder / self.directory)
@@ -52,14 +56,17 @@ class Database(abc.ABC):
 
     def campaign(self, host: Host, page: str) -> None:
         line = self.manual.command(page, f"conclave elect {self.name} 10.0.0.7:{self.port}")
-        line = re.sub(r" --ttl \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
-        if self.settings["failsafe"] == "on" and "--failsafe" not in line:
+        line = re.sub(r" --(ttl|copies|failsafe) \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
+        if self.settings["failsafe"] == "on" and self.disabled != "failsafe":
             line += f" --failsafe {host.address}:2391"
+        if self.disabled == "failover" and host is not self.hosts[0]:
+            line += " --never-lead"
+        flags = self.flags.replace("--copies 2", "") if self.disabled == "copies" else self.flags
         variables = self.variables
         if self.has_virtual_address:
             variables += f" VIRTUAL_IP={VIRTUAL_ADDRESS}"
             line += " --hooks /usr/share/conclave/hooks/virtual-ip"
-        host.enable("elect", Unit(f"{variables} exec {line} --ttl {self.ttl_s} {self.flags}"))
+        host.enable("elect", Unit(f"{variables} exec {line} --ttl {self.ttl_s} {flags}"))
 
     def holders_of_address(self) -> list[Host]:
         return [host for host in self.hosts if f" {VIRTUAL_ADDRESS}/" in host.run("ip -o address")[1]]
@@ -82,6 +89,14 @@ class Database(abc.ABC):
     @abc.abstractmethod
     def connect_to_primary(self, discover) -> tuple[Connection, str]:
         """Finds the primary as the manual tells an application to. Also returns the address that it has found."""
+
+    @abc.abstractmethod
+    def load(self, host: Host) -> None:
+        """Writes some megabytes that no client waits for."""
+
+    @abc.abstractmethod
+    def erase(self, host: Host) -> None:
+        """Leaves a host that is off as a new machine would be."""
 
     @abc.abstractmethod
     def change_setting(self, site, chance: random.Random) -> None:

@@ -1,6 +1,8 @@
 """Everything that can happen to the site. An event returns when it has undone its fault, but repairs nothing else."""
 import contextlib
 import dataclasses
+import itertools
+import os
 import random
 import re
 import shutil
@@ -9,6 +11,9 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
+from ..support.system_postgresql import BIN
+from . import disks
+from .checks import faults
 from .history import Effect, Kind, Remark
 from .host import Host, send
 from .network import both_ways, dropping, one_way
@@ -41,7 +46,7 @@ class EventType:
     targets: tuple[str, ...]  # names of Site.pick()
     effects: frozenset[Effect]
     lane: str  # events of one lane wait for each other, as one operator's tasks do
-    weight: int  # how often a seed picks it, compared with the others of its kind
+    weight: int  # how often a seed picks it, compared with the others of its kind; 0: only by its name
     needs: dict[str, str]  # settings
 
 
@@ -67,12 +72,12 @@ def hand_over(site, act):
     site.operator.do(f"elect {site.database.name} --hand-over {site.database.value(act.host)}")
 
 
-@event(Kind.ROUTINE, "primary replica", lane="database")
+@event(Kind.ROUTINE, "primary replica", Effect.PAUSES, lane="database")
 def restart_database(site, act):
     site.restart_database(act.host)
 
 
-@event(Kind.ROUTINE, "databases", lane="database")
+@event(Kind.ROUTINE, "databases", Effect.PAUSES, lane="database")
 def change_setting(site, act):
     site.database.change_setting(site, act.chance)
 
@@ -91,6 +96,35 @@ def vacuum(site, act):
 @event(Kind.ROUTINE, "replica", database="postgresql")
 def run_report(site, act):
     site.database.sql(act.host, f"SET statement_timeout = 0; SELECT count(*), pg_sleep({act.duration_s}) FROM reports", act.duration_s)
+
+
+@event(Kind.ROUTINE, "primary", Effect.LOADS)
+def bulk_load(site, act):
+    for _ in range(3):
+        site.database.load(site.primary())
+        time.sleep(act.duration_s / 3)
+
+
+@event(Kind.ROUTINE, "databases", lane="database")
+def restart_replicas_in_pause(site, act):
+    with site.paused() as is_paused:
+        for host in [host for host in act.hosts if is_paused and host is not site.primary()]:
+            host.restart(site.database.unit)
+            site.await_database()
+
+
+@event(Kind.ROUTINE, "replica", lane="database", weight=2, database="postgresql", replication="synchronous")
+def forget_setting(site, act):
+    """A new machine has Debian's configuration. The operator mends it when `status` asks for that."""
+    began = site.history.now()
+    site.database.set_synchronous(act.host, False)
+    act.host.reload(site.database.unit)
+    is_noticed = site.wait_until(lambda: "synchronous_standby_names" in str(site.history.statuses[-1].problems), ttls=3)
+    if not is_noticed and not faults(site.history, began - 2 * site.ttl_s, site.history.now()):
+        site.history.add(site.history.unmended, Remark, f"status does not say that {act.host.name} would commit without a replica")
+    site.database.set_synchronous(act.host, True)
+    site.wait_until(lambda: act.host.is_running, ttls=10)
+    act.host.reload(site.database.unit)
 
 
 @event(Kind.ROUTINE, "all", Effect.DRAINS, lane="database")
@@ -212,6 +246,15 @@ def reboot(site, act):
     act.host.reboot()
 
 
+@event(Kind.LOUD, "primary replica", Effect.RESTARTS, lane="database", weight=2, database="postgresql")
+def upgrade_package(site, act):
+    """An unattended upgrade stops the server, unpacks for a while, and starts the server unless it runs."""
+    act.host.stop(site.database.unit)
+    act.hold()
+    act.host.run(f"cd {BIN}; cp -p postgres postgres.dpkg-new; mv postgres.dpkg-new postgres")
+    act.host.start(site.database.unit)
+
+
 @event(Kind.LOUD, "web most-webs", Effect.RESTARTS, lane="web")
 def reschedule(site, act):
     """Containers die. Their addresses go to another service at once, and they come back under new ones."""
@@ -224,14 +267,14 @@ def reschedule(site, act):
         host.start("web")
 
 
-@event(Kind.LOUD, "primary replica", Effect.UNSEEN, Effect.RESTARTS, lane="disk")
+@event(Kind.LOUD, "primary replica", Effect.BLOCKS, Effect.UNSEEN, Effect.RESTARTS, lane="disk", disk="memory")
 def fill_disk(site, act):
     site.database.resize_disk(act.host, shutil.disk_usage(act.host.folder / site.database.directory).used + 4096)
     act.hold()
     site.database.resize_disk(act.host)
 
 
-@event(Kind.LOUD, "primary replica", Effect.UNSEEN)
+@event(Kind.LOUD, "primary replica", Effect.BLOCKS, Effect.UNSEEN)
 def leak_connections(site, act):
     with contextlib.ExitStack() as leaked:
         with contextlib.suppress(*site.database.errors):
@@ -251,6 +294,55 @@ def power_off(site, act):
         host.boot()
 
 
+@event(Kind.SILENT, "replica", Effect.RESTARTS, lane="database")
+def replace_machine(site, act):
+    """The new machine has the name and the address of the old one."""
+    site.await_database()
+    is_spare = act.host is not site.primary() and not any(text.startswith(("no server", "db-")) for text in site.impairments())
+    with act.host.lock:
+        act.host.power_off()
+        if is_spare:
+            site.database.erase(act.host)
+            act.host.make_identity()
+    act.hold()
+    act.host.boot()
+    site.await_database()
+
+
+@event(Kind.SILENT, "primary-and-replica", Effect.RESTARTS, replication="synchronous")
+def lose_both_copies(site, act):
+    """The third server lacks the last writes."""
+    cut = [host.address for host in site.database.hosts if host not in act.hosts]
+    with dropping(*(f"{match} tcp sport {site.database.port}" for match in both_ways(cut, act.addresses))):
+        time.sleep(2)
+        power_off(site, act)
+
+
+@event(Kind.SILENT, "primary", Effect.RESTARTS, weight=2, database="postgresql", replication="synchronous")
+def die_in_bulk_load(site, act):
+    """The network is slower than the load."""
+    replicas = [host.address for host in site.database.hosts if host is not act.host]
+    with dropping(f"{one_way(act.addresses, replicas)} tcp sport {site.database.port}"):
+        site.database.load(act.host)
+        time.sleep(1.5)
+        act.host.power_off()
+    act.hold()
+    act.host.boot()
+
+
+@event(Kind.SILENT, "primary primary replica", Effect.HANGS, Effect.FREEZES, lane="disk", weight=3, disk="ext4")
+def hang_disk(site, act):
+    disks.freeze(act.host.folder / site.database.directory, 2.5 * act.duration_s)
+    time.sleep(2.5 * act.duration_s + 1)
+
+
+@event(Kind.SILENT, "databases databases primary replica", Effect.SEVERS, weight=2)
+def flap_links(site, act):
+    for _ in range(3):
+        cut_from_cluster(site, dataclasses.replace(act, duration_s=min(act.duration_s, 1.8 * site.ttl_s)))
+        time.sleep(act.chance.uniform(0.05, 0.25) * site.ttl_s)
+
+
 @event(Kind.SILENT, "primary replica web member")
 def isolate(site, act):
     """Only the clients of the database still reach the host."""
@@ -258,7 +350,7 @@ def isolate(site, act):
         act.hold()
 
 
-@event(Kind.SILENT, "primary replica databases web bridge")
+@event(Kind.SILENT, "primary replica databases web bridge", Effect.SEVERS)
 def cut_from_cluster(site, act):
     with dropping(*both_ways(act.addresses, [host.address for host in site.cluster.members])):
         act.hold()
@@ -278,7 +370,7 @@ def cut_replication(site, act):
         act.hold()
 
 
-@event(Kind.SILENT, "primary")
+@event(Kind.SILENT, "primary", Effect.BLOCKS)
 def close_port(site, act):
     """A wrong rule in a firewall lets nobody reach the database, while `conclave` still reaches the cluster."""
     with dropping(f"{one_way(['10.0.0.0/24'], act.addresses)} tcp dport {site.database.port}"):
@@ -294,7 +386,7 @@ def stopped(pids: list[int]) -> Iterator[None]:
         send(pids, signal.SIGCONT)
 
 
-@event(Kind.SILENT, "primary replica web member bridge", Effect.FREEZES)
+@event(Kind.SILENT, "primary replica web member bridge", Effect.HANGS, Effect.FREEZES)
 def freeze_service(site, act):
     with stopped(site.service_of(act.host)):
         act.hold()
@@ -318,7 +410,7 @@ def freeze_host(site, act):
         act.hold()
 
 
-@event(Kind.SILENT, "primary replica member", Effect.UNSEEN, lane="disk")
+@event(Kind.SILENT, "primary replica member", Effect.BLOCKS, Effect.UNSEEN, lane="disk")
 def slow_disk(site, act):
     calls = "fsync,fdatasync,pwrite64,pwritev"
     delay = f"--trace={calls} --inject={calls}:delay_enter={act.chance.choice((50, 500))}ms"
@@ -328,7 +420,7 @@ def slow_disk(site, act):
         tracer.terminate()
 
 
-@event(Kind.SILENT, "primary replica databases", database="postgresql")
+@event(Kind.SILENT, "primary replica databases", Effect.BLOCKS, database="postgresql")
 def slow_login(site, act):
     for delay_s in 3, 0:
         for host in act.hosts:
@@ -339,7 +431,7 @@ def slow_login(site, act):
 
 # The cluster
 
-@event(Kind.CLUSTER, "member majority members", lane="cluster")
+@event(Kind.CLUSTER, "member majority members", Effect.RESTARTS, lane="cluster")
 def lose_members(site, act):
     power_off(site, act)
 
@@ -355,6 +447,21 @@ def cold_start(site, act):
         time.sleep(act.chance.uniform(0, min(site.ttl_s, 8) / 2 / len(act.hosts)))
 
 
+@event(Kind.CLUSTER, "databases", Effect.RESTARTS, lane="cluster", weight=2, database="redis", persistence="append-only")
+def load_slowly(site, act):
+    """All servers lose power, and then need two TTLs to load their data."""
+    site.database.load(site.primary())
+    time.sleep(1)
+    for host in act.hosts:
+        site.database.slow_down_next_start(host, 2 * site.ttl_s)
+    time.sleep(3)
+    power_off(site, dataclasses.replace(act, duration_s=1))
+    time.sleep(2 * site.ttl_s)
+    for host in act.hosts:
+        site.wait_until(lambda host=host: host.is_running, ttls=5)
+        site.database.command(host, "CONFIG", "SET", "key-load-delay", 0)
+
+
 @event(Kind.CLUSTER, "members", Effect.FORGETS, lane="cluster")
 def wipe(site, act):
     site.cluster.wipe()
@@ -363,3 +470,44 @@ def wipe(site, act):
 @event(Kind.CLUSTER, "members", Effect.FORGETS, lane="cluster")
 def restore(site, act):
     site.cluster.restore()
+
+
+# Whether a TTL is safe on a machine that is saturated. Use these with --set disk=real.
+
+@contextlib.contextmanager
+def saturated(site) -> Iterator[None]:
+    lines = ["while :; do :; done"] * 2 * os.cpu_count() + [
+        f"while :; do dd if=/dev/zero of={host.folder}/ballast bs=1M count=64 conv=fsync status=none; done" for host in site.database.hosts]
+    workers = [subprocess.Popen(["sh", "-c", line], process_group=0) for line in lines]
+    try:
+        yield
+    finally:
+        for worker in workers:
+            os.killpg(worker.pid, signal.SIGKILL)
+            worker.wait()
+
+
+@event(Kind.CLUSTER, "members", weight=0)
+def restart_members_under_load(site, act):
+    question = f"elect {site.database.name} --history -w json"
+    terms, until = site.operator.ask(question)[1].count('"fence"'), site.history.now() + act.duration_s
+    with saturated(site):
+        for member in itertools.takewhile(lambda _: site.history.now() < until, itertools.cycle(act.hosts)):
+            member.restart("conclaved")
+            time.sleep(3 * site.ttl_s)
+    if site.operator.ask(question)[1].count('"fence"') != terms:
+        site.history.add(site.history.unmended, Remark, "the load has caused a failover")
+
+
+@event(Kind.SILENT, "databases", Effect.BLOCKS, weight=0)
+def cut_primary_under_load(site, act):
+    """Ten times. A lease is renewed every tenth of its TTL, so it lasts for nine tenths after the cut."""
+    with saturated(site):
+        for _ in range(10):
+            site.await_database()
+            primary, cut_at = site.primary(), site.history.now()
+            cut_from_cluster(site, Act([primary], 1.5 * site.ttl_s, act.chance))
+            stopped_s = max(write.ended for write in site.history.writes if write.server == primary.name) - cut_at
+            site.note(f"the writes of {primary.name} have stopped {stopped_s:.1f} s after the cut")
+            if stopped_s >= 0.9 * site.ttl_s:
+                site.history.add(site.history.unmended, Remark, "a primary has outlasted its lease")

@@ -20,6 +20,11 @@ class Effect(enum.Enum):
     FORGETS = "the store loses what was written to it"
     DRAINS = "web servers are taken out of service"
     UNSEEN = "the manual says that no check notices it"
+    BLOCKS = "the manual promises no failover, so writes may stop for as long as it lasts"
+    HANGS = "the service does not answer, and gets the patience that a slow one gets"
+    LOADS = "the database is busy, and its replicas lag"
+    SEVERS = "the hosts cannot reach the cluster, but still each other"
+    PAUSES = "the operator restarts the primary in place"
 
 
 @dataclasses.dataclass

@@ -68,16 +68,19 @@ class Host:
         self.pid: int | None = None  # of its first process, while it has power
         self.freezes = 0
         self.is_shutting_down = False
-        for path in ("etc", "etc.work", "postgresql", "root", "usr/local/bin", "usr/share/conclave",
+        for path in ("etc", "etc.work", "package", "package.work", "postgresql", "root", "usr/local/bin", "usr/share/conclave",
                      "var/lib/out-of-service", "var/log", "var/backups"):
             (self.folder / path).mkdir(parents=True)
-        (self.folder / "etc/machine-id").write_text(uuid.uuid4().hex + "\n")
+        self.make_identity()
         shutil.copytree(GUEST, self.folder / "usr/local/sbin")
         self.add_script("reboot", "exec systemctl --no-block reboot")
         self.add_script("apt-get", "true")
         lines, self.output = os.pipe()
         threading.Thread(target=lambda: [self.log(line) for line in open(lines, errors="replace")], daemon=True).start()
         threading.Thread(target=self.supervise, daemon=True).start()
+
+    def make_identity(self) -> None:
+        (self.folder / "etc/machine-id").write_text(uuid.uuid4().hex + "\n")
 
     def add_script(self, name: str, text: str) -> None:
         (self.folder / "usr/local/sbin" / name).write_text(f"#!/bin/sh -e\n{text}\n")

@@ -109,9 +109,10 @@ class Newcomer:
         self.take_out(primary)
 
 
-def main() -> int:
+def run_isolated(work: Callable[[], None]) -> int:
+    """Runs this program again in namespaces of its own, and does the work there."""
     if os.getpid() == 1 and os.environ.get("CHAOS_IS_ISOLATED"):
-        Newcomer(Release(pathlib.Path(sys.argv[1]).resolve(), TREE)).follow_the_manual()
+        work()
         return 0
     if os.geteuid() != 0 or subprocess.run([*ISOLATED, "true"]).returncode != 0:
         print("skipped: this test needs root and namespaces")
@@ -120,4 +121,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_isolated(lambda: Newcomer(Release(pathlib.Path(sys.argv[1]).resolve(), TREE)).follow_the_manual()))

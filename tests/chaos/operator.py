@@ -26,7 +26,8 @@ class Operator:
 
     def insist(self, words: str) -> None:
         """Repeats a command that a fault may hold up."""
-        while not self.do(words) and not self.site.is_overdue():
+        began = self.site.history.now()
+        while not self.do(words) and not self.site.is_overdue(began):
             time.sleep(self.site.ttl_s / 4)
 
     def status(self, user: str = "root") -> Status:
@@ -56,6 +57,8 @@ class Operator:
                 self.do(f"elect {name} --resume")
             elif re.match(rf"elections? {name}:.*wiped or restored.*--force", text):
                 self.do(f"elect {name} --hand-over {self.site.database.value(self.site.primary())} --force")
+            elif "program that has been replaced; restart" in text:
+                self.do(f"elect {name} --step-down")
             elif found := re.search(r"(10\.0\.0\.\d+).*runs with max_connections", text):
                 self.site.note(f"restarts PostgreSQL at {found[1]}")
                 self.host_at(found[1]).restart(self.site.database.unit)

@@ -19,9 +19,13 @@ SETTINGS = {
         "overdue": ("hold", "release"),
         "failsafe": ("off", "on"),
         "address": ("own", "own", "virtual"),
+        "replication": ("asynchronous", "synchronous"),
+        "disk": ("memory", "ext4", "real"),
+        "odd-host": ("no", "no", "yes"),
+        "history": ("long", "short"),
+        "members": ("apart", "apart", "with-databases"),
     },
     "postgresql": {
-        "replication": ("asynchronous", "synchronous"),
         "archive": ("off", "on", "restoring"),
         "isolation": ("read-committed", "read-committed", "repeatable-read", "serializable"),
         "timeouts": ("none", "strict"),
@@ -30,7 +34,7 @@ SETTINGS = {
         "slots": ("none", "none", "physical"),
     },
     "redis": {
-        "persistence": ("append-only", "dump", "none"),
+        "persistence": ("append-only", "append-only", "dump", "none"),
         "lag": ("any", "limited"),
         "login": ("password", "user", "tls"),
         "backlog": ("large", "small"),
@@ -42,6 +46,8 @@ OFFERED_BY = {("address", "virtual"): "--hooks $hooks/virtual-ip",
               ("registration", "agent"): "catalog --agent",
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
+# No seed picks these, because their speed is that of the machine.
+ON_REQUEST = {("disk", "real")}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.
 MIXES = ([Kind.ROUTINE], *([Kind.ROUTINE, kind] for kind in (Kind.LOUD, Kind.SILENT, Kind.CLUSTER)), list(Kind), list(Kind))
@@ -70,7 +76,7 @@ def pick_settings(seed: int | None, given: dict[str, str], manual: Manual) -> di
         for name, values in choices.items():
             if name in given and given[name] not in values:
                 raise ValueError(f"{name} must be one of {', '.join(dict.fromkeys(values))}")
-            offered = [value for value in values if manual.says(OFFERED_BY.get((name, value), ""))]
+            offered = [value for value in values if manual.says(OFFERED_BY.get((name, value), "")) and (name, value) not in ON_REQUEST]
             settings[name] = given.get(name, offered[0] if seed is None else random.Random(f"{seed} {name}").choice(offered))
 
     pick(SETTINGS[""])
@@ -91,7 +97,7 @@ def pick_steps(seed: int, settings: dict[str, str], ttl_s: int, length_s: float)
         lots = []
         for name, each in EVENTS.items():
             own, targets = random.Random(f"{seed} {number} {name}"), [target for target in each.targets if target not in spared]
-            if each.kind is kind and targets and each.needs.items() <= settings.items():
+            if each.weight and each.kind is kind and targets and each.needs.items() <= settings.items():
                 lots.append((own.random() ** (1 / each.weight), name, own.choice(targets)))
         steps.append(Step(number, start_s, *max(lots)[1:], chance.choice(DURATIONS_TTLS) * ttl_s, chance.getrandbits(32)))
         start_s += chance.choice((0.3, 1, 2, 3)) * ttl_s

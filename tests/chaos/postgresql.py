@@ -1,6 +1,7 @@
 """Debian's PostgreSQL, set up as docs/postgresql.md says, and its usual Python client."""
 import random
 import re
+import shutil
 
 import psycopg2
 
@@ -70,6 +71,8 @@ class PostgreSQL(Database):
         self.is_synchronous = self.settings["replication"] == "synchronous"
         if self.is_synchronous and self.manual.says("--copies 2"):
             self.flags = "--copies 2"
+        elif "--max-lag" not in self.manual.command(PAGE, "conclave elect db 10.0.0.7:5432"):
+            self.flags = "--max-lag 1048576"
         (ROOT / "archive").mkdir()
         (ROOT / "archive").chmod(0o777)
         for host in self.hosts:
@@ -88,9 +91,11 @@ class PostgreSQL(Database):
         if host is self.hosts[0]:
             host.do(self.manual.block(PAGE, "CREATE DATABASE app") + "sudo -u postgres psql -d app -c \"CREATE USER app PASSWORD 'app';"
                     "CREATE TABLE writes (id int PRIMARY KEY); GRANT ALL ON writes TO app; CREATE TABLE reports (id int)\"")
-        if self.is_synchronous:
-            names = re.search(r"^synchronous_standby_names = .*", self.manual.block(PAGE, "synchronous_standby_names ="), re.M)
-            host.write(f"{CONFIGURATION}/conf.d/synchronous.conf", names[0])
+        self.set_synchronous(host, self.is_synchronous)
+        if self.settings["odd-host"] == "yes" and host is self.hosts[-1]:
+            # Patroni leaves its configuration like this.
+            host.do(f"cd {CONFIGURATION}; cp -p postgresql.conf postgresql.base.conf; "
+                    "echo \"include 'postgresql.base.conf'\" > postgresql.conf")
         host.do(self.manual.block(PAGE, "wal_log_hints = on"))
         self.campaign(host, PAGE)
 
@@ -104,6 +109,17 @@ class PostgreSQL(Database):
     def configure(self, host: Host, name: str, value: object) -> None:
         """It writes past the host, so that one which is down gets the setting too."""
         (host.folder / f"postgresql/{VERSION}/main/conf.d/{name}.conf").write_text(f"{name} = {value}\n")
+
+    def set_synchronous(self, host: Host, is_on: bool) -> None:
+        names = re.findall(r"^synchronous_standby_names = (.*)", self.manual.block(PAGE, "synchronous_standby_names ="), re.M)
+        self.configure(host, "synchronous_standby_names", names[0] if is_on else "''")
+
+    def load(self, host: Host) -> None:
+        self.sql(host, "SET statement_timeout = 0; BEGIN; CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 6000); ROLLBACK")
+
+    def erase(self, host: Host) -> None:
+        for path in (host.folder / self.directory / str(VERSION)).iterdir():
+            shutil.rmtree(path)
 
     def change_setting(self, site, chance: random.Random) -> None:
         """A standby needs at least the primary's value. So the primary is restarted first for less, and last for more."""

@@ -1,6 +1,8 @@
 """Debian's Redis, set up as the manual says, and its usual Python client."""
+import contextlib
 import random
 import shlex
+import shutil
 
 import redis
 
@@ -8,6 +10,7 @@ from .database import Database
 from .host import Host, Unit
 
 PASSWORD = "choose-a-password"
+BULK_KEYS = 3000
 LINES = {
     ("persistence", "none"): 'save ""',
     ("persistence", "dump"): "save 10 1",
@@ -21,7 +24,8 @@ LINES = {
 
 
 class Connection:
-    def __init__(self, address: str, **login: object) -> None:
+    def __init__(self, address: str, waits: bool, **login: object) -> None:
+        self.waits = waits
         self.client = redis.Redis(address, socket_connect_timeout=2, socket_timeout=4, single_connection_client=True, **login)
 
     def write(self, number: int) -> bool:
@@ -29,6 +33,8 @@ class Connection:
             self.client.zadd("writes", {number: number})
         except redis.ReadOnlyError:
             return False
+        if self.waits and not self.client.wait(1, 1000):
+            raise redis.TimeoutError("no replica has confirmed the write")
         return True
 
     def read(self, above: int) -> set[int]:
@@ -54,7 +60,11 @@ class Redis(Database):
         elif self.settings["login"] == "tls":
             self.variables += " REDIS_CLI_ARGS=" + shlex.quote(self.manual.block(self.page, "--tls").strip().partition("=")[2])
             self.login |= {"ssl": True, "ssl_cert_reqs": "none"}
-        if self.settings["lag"] == "limited":
+        # Without append-only files, a cold start destroys all copies.
+        self.is_synchronous = self.is_durable and self.settings["replication"] == "synchronous"
+        if self.is_synchronous:
+            self.flags = "--copies 2"
+        elif self.settings["lag"] == "limited":
             self.flags = "--max-lag 1048576"
         for host in self.hosts:
             host.add_program("redis-server", self.peers / "bin/redis-server")
@@ -62,13 +72,16 @@ class Redis(Database):
 
     def set_up(self, host: Host) -> None:
         lines = [text for (name, value), text in LINES.items() if self.settings[name] == value]
+        if self.settings["odd-host"] == "yes" and host is self.hosts[0]:
+            lines += ['save ""', "appendonly no"]
         if self.settings["login"] == "user":
             lines.append(self.manual.block(self.page, "masteruser"))
         host.write("/etc/redis/redis.conf", "\n".join(
             ["dir /var/lib/redis", "maxclients 100", "loglevel warning", "repl-diskless-sync-delay 1", *lines]))
         host.do("cd /etc/conclave; cp ca.pem ../redis; cp app.pem ../redis/client.pem; cp app.key ../redis/client-key.pem\n"
                 "id redis || useradd --system --no-log-init redis; chown -R redis: /etc/redis /var/lib/redis")
-        host.units[self.unit] = Unit("exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf",
+        host.units[self.unit] = Unit("flags=$(cat start-flags 2> /dev/null || true); rm -f start-flags\n"
+                                     "exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf $flags",
                                      restart_s=0.1, restarts_after_success=True)
         if self.page == "redis.md":
             listens = "* -::*" if self.has_virtual_address else f"127.0.0.1 {host.address}"
@@ -80,12 +93,30 @@ class Redis(Database):
         self.campaign(host, self.page)
 
     def connect_to(self, address: str) -> Connection:
-        return Connection(address, **self.login)
+        return Connection(address, self.is_synchronous, **self.login)
 
     def connect_to_primary(self, discover) -> tuple[Connection, str]:
         if not (address := discover().partition(":")[0]):
             raise redis.ConnectionError("the registry lists no master")
-        return Connection(address, **self.login), address
+        return Connection(address, self.is_synchronous, **self.login), address
+
+    def command(self, host: Host, *words: object) -> None:
+        with contextlib.suppress(redis.RedisError), contextlib.closing(self.connect(host)) as connection:
+            connection.client.execute_command(*words)
+
+    def load(self, host: Host) -> None:
+        self.command(host, "EVAL", f"for i = 1, {BULK_KEYS} do redis.call('set', 'bulk' .. i, string.rep('x', 1000)) end", 0)
+
+    def erase(self, host: Host) -> None:
+        for folder in self.directory, "var/lib/conclave-redis":
+            for path in (host.folder / folder).glob("*"):
+                shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+    def slow_down_next_start(self, host: Host, duration_s: float) -> None:
+        """The delay stands for gigabytes. It applies to each key of the dump, which is written now."""
+        self.command(host, "BGREWRITEAOF")
+        (host.folder / "root/start-flags").write_text(
+            f"--key-load-delay {int(duration_s * 1e6 / BULK_KEYS)} --loading-process-events-interval-bytes 1024")
 
     def change_setting(self, site, chance: random.Random) -> None:
         for host in self.hosts:

@@ -2,6 +2,7 @@
 import collections
 import contextlib
 import functools
+import os
 import random
 import threading
 import time
@@ -9,7 +10,7 @@ from collections.abc import Callable
 
 from .checks import between
 from .events import EVENTS, Act
-from .history import Event, Remark
+from .history import Effect, Event, Kind, Remark
 from .plan import Step
 from .site import Site
 
@@ -31,16 +32,29 @@ class Run:
         for thread in threads:
             thread.join()
         self.recover()
+        self.lose_primary()
         history.ended = history.now()
         site.clients.stopping.set()
         # Only now are the writes read, so that none is acknowledged later.
         writes = list(history.writes)
         history.stored, history.writes = site.clients.read_everything(), writes
 
+    def lose_primary(self) -> None:
+        """All other faults end, so a site could get through them without any failover."""
+        site, host = self.site, self.site.primary()
+        event = Event("the primary dies for good", Kind.SILENT, [host.name], {Effect.RESTARTS}, self.history.now())
+        self.history.events.append(event)
+        self.tell(f"{event.name} ({host.name})")
+        host.power_off()
+        site.wait_until(lambda: site.primary() is not host, ttls=5)
+        event.ended = self.history.now()
+
     def play(self, step: Step) -> None:
         site, kind, chance = self.site, EVENTS[step.name], random.Random(step.seed)
         # Two faults of members would be the loss of the majority, which has its own event.
         lane = kind.lane or ("cluster" if step.target == "member" else "")
+        if site.database.hosts is site.cluster.members and kind.kind is not Kind.ROUTINE and "web" not in step.target:
+            lane = "cluster"
         with self.lanes[lane] if lane else contextlib.nullcontext():
             if self.history.unmended:
                 return  # The run has failed, and each further rollout would wait as long.
@@ -66,6 +80,10 @@ class Run:
         for service, hosts in (database.name, [primary]), (f"{database.name}-replica", set(database.hosts) - {primary}):
             if set(site.operator.ask(f"discover {service} -w addr")[1].split()) != set(map(database.value, hosts)):
                 found.add(f"the registry has the wrong servers as {service}")
+        for host in database.hosts:
+            with contextlib.suppress(OSError):
+                if any(os.readlink(f"/proc/{pid}/exe").endswith(" (deleted)") for pid in host.processes("postgres")[:1]):
+                    found.add(f"{host.name} runs a program that has been replaced")
         if database.has_virtual_address and database.holders_of_address() != [primary]:
             found.add("the primary is not the one holder of the virtual address")
         return found

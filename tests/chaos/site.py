@@ -9,7 +9,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 
-from . import network
+from . import disks, network
 from .checks import Rules, impairments
 from .clients import Clients
 from .cluster import Cluster, on_all
@@ -33,10 +33,13 @@ class Programs:
     etcd: pathlib.Path | None
 
 
-def prepare_machine() -> None:
+def prepare_machine(on_disk: pathlib.Path | None = None) -> None:
     """Call it in namespaces of your own, before the first host is made."""
     mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     ROOT.mkdir()
+    if on_disk:
+        disks.mount_ext4(on_disk / "disk", ROOT, "8g")
+        (on_disk / "disk").unlink()
     # The hosts need a place on which to mount their hooks.
     for name in "share", "share.work":
         (ROOT / name).mkdir()
@@ -51,15 +54,17 @@ class Site:
         self.history = History()
         self.errors: list[str] = []  # of the test itself
         self.log_file = open(output / "site.log", "w", buffering=1)
-        prepare_machine()
+        prepare_machine(output if settings["disk"] == "real" else None)
 
         self.hosts: list[Host] = []
-        members = [self.add_host(f"member-{name}", 1 + index) for index, name in enumerate("abc")]
-        servers = [self.add_host(f"db-{number}", 6 + number) for number in (1, 2, 3)]
+        shares = settings["members"] == "with-databases"
+        members = [self.add_host(f"{'db' if shares else 'member'}-{name}", 1 + index) for index, name in enumerate("abc")]
+        servers = members if shares else [self.add_host(f"db-{number}", 6 + number) for number in (1, 2, 3)]
         backends = [self.add_host(f"web-{number}", 10 + number) for number in (1, 2, 3, 4)]
         gateway, spare = self.add_host("gateway-1", 21), self.add_host("gateway-2", 22)
         self.workstation = self.add_host("workstation", 100)
         self.cluster = Cluster(self.manual, members, self.workstation, programs.etcd)
+        self.cluster.keeps_history = settings["history"] == "long"
         kind = {"postgresql": PostgreSQL, "redis": Redis}[settings["database"]]
         self.database = kind(self.manual, servers, settings, ttl_s, programs.peers)
         self.web = Web(self.manual, backends, gateway, spare, settings, ttl_s, programs.peers)
@@ -67,6 +72,7 @@ class Site:
         self.rules = Rules(
             ttl_s, self.web.drain_s, tuple(host.name for host in servers), tuple(host.name for host in backends),
             tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
+            members=tuple(host.name for host in members), has_failsafe=settings["failsafe"] == "on",
             counts_copies="--copies" in self.database.flags,
             closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"),
             new_id_grace_s=(ttl_s / 2 if settings["upgrade"] == "reboot" else 1)
@@ -169,19 +175,21 @@ class Site:
     def pick(self, target: str, chance: random.Random) -> list[Host]:
         primary, members = self.primary(), self.cluster.members
         replica = chance.choice([host for host in self.database.hosts if host is not primary])
-        return {
+        return list(dict.fromkeys({
             "primary": [primary], "replica": [replica], "primary-and-replica": [primary, replica], "databases": self.database.hosts,
             "web": chance.sample(self.web.servers, 1), "most-webs": chance.sample(self.web.servers, 3), "webs": self.web.servers,
             "member": chance.sample(members, 1), "majority": chance.sample(members, 2), "members": members,
             "bridge": chance.sample(self.web.bridges, 1), "databases-and-members": self.database.hosts + members,
             "all": self.database.hosts + members + self.web.servers + self.web.bridges,
-        }[target]
+        }[target]))
 
     def service_of(self, host: Host) -> list[int]:
         """The processes of the program that the host is there for. The main one comes first."""
         if host in self.web.bridges:
             return host.main_process("bridge")
-        return host.processes(self.database.program, "serve", "conclaved", "etcd")
+        if host in self.database.hosts:
+            return host.processes(self.database.program)
+        return host.processes("serve", "conclaved", "etcd")
 
     def conclave_of(self, host: Host) -> list[int]:
         return host.main_process("elect") + host.main_process("agent" if self.web.has_agents else "web")

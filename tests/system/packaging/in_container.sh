@@ -53,9 +53,9 @@ apt_get install postgresql
 # The container has no /sbin/init, so the package does not start its cluster.
 systemctl start "postgresql@$(ls /etc/postgresql)-main"
 runuser -u postgres -- createdb app
-sed 's/10.0.0.7/127.0.0.1/' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
+sed 's/10.0.0.7/127.0.0.1/g' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
 systemctl stop db-master
-# That unit has led the election db, so --max-lag would wait for it.
+# That unit has led the election db, so --copies would wait for it.
 conclave elect db --forget "$(uname -n):6379"
 systemctl enable --now conclave-elect@db
 is_primary() { says f runuser -u postgres -- psql -Atc 'SELECT pg_is_in_recovery()'; }
