@@ -48,6 +48,7 @@ case "$what" in
     packages+=(postgresql iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     packages+=(python3-pip python3-venv python3-pytest) # for the Python package
+    optional+=(tzdata-legacy) # since Debian 13, it has names such as CET
     optional+=(python3-etcd3gw) # for the manual
     packages+=(universal-ctags) # to compare the public headers with those of the releases
     command -v node >/dev/null || optional+=(nodejs)

@@ -30,7 +30,6 @@ bool has_field(const std::string& info, const std::string& field) {
 }  // namespace
 
 bool RedisDirector::play() {
-  set_step_timeout(std::chrono::seconds(60));  // hooks are slow on a busy machine
   is_played_ = gather() && kill_master() && freeze_master() && cut_off_master() && hand_over();
   if (is_played_) dismiss();
   return is_played_;

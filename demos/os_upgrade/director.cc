@@ -29,7 +29,6 @@ std::string host_of_process(const std::string& who) {
 }  // namespace
 
 bool Director::play() {
-  set_step_timeout(std::chrono::seconds(60));
   return begin() && stop_bad_release() && start_good_release() && lose_host() && finish();
 }
 

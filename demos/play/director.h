@@ -45,7 +45,6 @@ class Director {
   // Kills the cluster's leader, which it finds with the `conclave` binary beside this program.
   bool kill_leading_server();
   bool wait_for(const std::string& what, const std::function<bool()>& has_come);
-  void set_step_timeout(std::chrono::seconds timeout) { step_timeout_ = timeout; }
   // Waits for new lines until `timeout` has passed, and gives each to hear().
   void listen(std::chrono::milliseconds timeout);
   bool fail(const std::string& why);
@@ -68,7 +67,7 @@ class Director {
 
   const std::string server_;
   const conclave::Instant began_;
-  std::chrono::seconds step_timeout_{20};
+  std::chrono::seconds step_timeout_{60};
   std::string endpoint_;
   std::map<std::string, std::string> servers_;  // names, by endpoint
   Screen screen_;

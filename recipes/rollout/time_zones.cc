@@ -43,7 +43,8 @@ Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_v
   absl::TimeZone zone;
   if (plain && absl::LoadTimeZone(std::string(name), &zone)) return zone;
   return "this machine knows no time zone " + std::string(name) +
-         " (names such as Europe/Berlin come from the package tzdata)";
+         " (names such as Europe/Berlin come from the package tzdata; old ones such as CET may "
+         "need tzdata-legacy)";
 }
 
 std::string local_zone_name() {

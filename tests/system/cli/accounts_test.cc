@@ -26,7 +26,8 @@ class AccountsTest : public CommandTest {
     succeed({"auth", "enable"});
   }
   void TearDown() override {
-    if (IsSkipped()) return;
+    // A case that skips itself has been set up all the same.
+    if (!server_) return;
     as_root({"user", "delete", "ann"});
     as_root({"role", "delete", "deployer"});
     EXPECT_EQ(as_root({"auth", "disable"}).status, 0);

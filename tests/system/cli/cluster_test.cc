@@ -89,7 +89,10 @@ class ClusterTest : public ::testing::Test {
   // Each server's file is judged by its own command.
   json snapshot_status(const std::string& path) {
     const Words words{"snapshot", "status", path, "-w", "json"};
-    return parsed(is_ours() ? run(words).output : etcdctl(words));
+    if (is_ours()) return parsed(run(words).output);
+    // etcdctl 3.5 first says that this command is deprecated.
+    const std::string text = etcdctl(words);
+    return parsed(text.substr(std::min(text.find('{'), text.size())));
   }
 
   struct Standing {

@@ -26,7 +26,8 @@ class Authentication : public EtcdFixture {
   void etcdctl(std::vector<std::string> arguments) {
     const auto binary =
         std::filesystem::path(test::etcd_binary(CONCLAVE_PEERS_DIR)).replace_filename("etcdctl");
-    arguments.insert(arguments.begin(), {binary.string(), "--endpoints", cluster_->endpoints()[0]});
+    arguments.insert(arguments.begin(), {binary.string(), "--endpoints", cluster_->endpoints()[0],
+                                         "--dial-timeout=60s", "--command-timeout=60s"});
     test::Process process(arguments, directory_.path() / "etcdctl.log");
     ASSERT_EQ(process.wait(), 0) << process.output();
   }

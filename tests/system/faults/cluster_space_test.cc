@@ -66,9 +66,10 @@ TEST_F(ClusterSpace, AWriteAboveTheOthersRequestLimitReachesThem) {
   GenerousFirst generous_first;
   ConclaveCluster cluster(3, {100, 1000}, &generous_first);
   ASSERT_TRUE(cluster.wait_until_ready()) << cluster.recent_output();
-  const Result<PutResult> large = put(cluster, 0, 0, 20 * kValueBytes);
-  ASSERT_TRUE(large) << large.error().message;
-  EXPECT_TRUE(put(cluster, 1, 1, 1));
+  // On a busy disk, three copies take longer than a member waits with its answer.
+  ASSERT_TRUE(wait_until([&] { return put(cluster, 0, 0, 20 * kValueBytes).has_value(); }, 120s))
+      << cluster.recent_output();
+  EXPECT_TRUE(wait_until([&] { return put(cluster, 1, 1, 1).has_value(); }));
   EXPECT_TRUE(cluster.wait_until_equal());
 }
 

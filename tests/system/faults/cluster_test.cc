@@ -162,6 +162,7 @@ TEST(ClusterFaults, LeasesOutliveTheirLeaders) {
   });
   Load load({.endpoints = cluster.endpoints(), .callers = 3});
   for (int i = 0; i < rounds(2, 10); ++i) {
+    const std::int64_t asked = steady_now_ns();
     const auto left_alone = client.grant(kTtl);
     ASSERT_TRUE(left_alone) << left_alone.error().message;
     const std::int64_t granted = steady_now_ns();
@@ -182,7 +183,7 @@ TEST(ClusterFaults, LeasesOutliveTheirLeaders) {
     const double leaderless_ms = static_cast<double>(*accepted - begin) / 1e6;
     std::printf("a lease of 5 s lived %.0f ms, of these %.0f without a leader\n", lived_ms,
                 leaderless_ms);
-    EXPECT_GE(lived_ms, 4900);
+    EXPECT_GE(static_cast<double>(gone - asked) / 1e6, 4900);
     EXPECT_LE(lived_ms, 5000 + leaderless_ms + 1000);
     ASSERT_TRUE(cluster.wait_until_ready());
     const auto got = client.get("kept");

@@ -14,7 +14,7 @@ from rig import BIN, Rig, get
 class Serving(Rig):
     def certify(self, name: str, authority: str | None) -> None:
         signed = ("-CA", f"{authority}.crt", "-CAkey", f"{authority}.key", "-addext", "basicConstraints=CA:FALSE",
-                  "-addext", "subjectAltName=IP:127.0.0.1") if authority else ()
+                  "-addext", "subjectAltName=IP:127.0.0.1") if authority else ("-addext", "keyUsage=keyCertSign")
         made = self.start("/usr/bin/openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
                           "ec_paramgen_curve:prime256v1", "-nodes", "-subj", f"/CN={name}",
                           "-keyout", f"{name}.key", "-out", f"{name}.crt", *signed)
