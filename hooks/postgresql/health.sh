@@ -26,12 +26,14 @@ IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replic
     ELSE pg_current_wal_lsn() - restart_lsn >
       greatest(pg_size_bytes(current_setting('wal_keep_size')), pg_size_bytes(current_setting('max_wal_size'))) END"
 
-# What changes slowly. `read_details` parses the row.
+# What changes slowly. The connection of a dead replica stays for a minute, but a live one replies every 10 s.
+# `read_details` parses the row.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
   (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
-    FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL),
+    FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
+      AND reply_time > now() - interval '15 s'),
   current_setting('synchronous_commit'), translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')"
 read_details() {
   IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count commit_level standby_names <<< "$1"

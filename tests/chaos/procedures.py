@@ -36,13 +36,14 @@ class Procedures:
     def confirmed(self) -> set[int]:
         return {write.number for write in self.site.history.writes}
 
+    def await_content_status(self) -> None:
+        operator = self.site.operator
+        assert self.site.wait_until(lambda: not operator.status().problems, ttls=18), operator.status().problems
+
     def settle(self) -> None:
         self.site.await_database()
         until("a whole site", lambda: not self.site.impairments())
-        try:
-            until("a content status", lambda: not self.site.operator.status().problems)
-        finally:
-            print(*self.site.history.statuses[-1].problems, sep="\n", end="")
+        self.await_content_status()
         assert self.confirmed() - self.given_up <= self.site.clients.read_everything()
 
     def reboot_primary(self) -> None:
@@ -85,7 +86,7 @@ class Procedures:
         host = self.replicas()[0]
         host.power_off()
         self.elect(f"--forget {self.database.value(host)}")
-        until("a content status", lambda: not self.site.operator.status().problems)
+        self.await_content_status()
         self.database.erase(host)
         host.make_identity()
         host.boot()

@@ -37,7 +37,8 @@ class Machines(Hooks):
         self.assertIn("is full", self.warnings(server, server))
 
     def test_a_relative_socket_directory_and_included_files_outlast_a_rewind(self) -> None:
-        old, new = self.diverge(f"unix_socket_directories = '., {self.folder}'")
+        old, new = self.diverge()
+        old.append("postgresql.auto.conf", f"unix_socket_directories = '., {self.folder}'")
         old.as_owner("sh", "-ec", "mkdir data/own; echo work_mem = 7MB > data/own/memory.conf")
         old.append("postgresql.conf", "include_dir 'own'")
         self.assertIn("is rewound", self.follow(old, new))

@@ -423,7 +423,7 @@ class Health(RedisRig):
         self.assertEqual(self.round(monitor, "follower", master), "check -")
         self.boot(replica)
         self.assertRegex(self.round(monitor, "follower", master), r"error is not a replica of .*\nfail \d+$")
-        self.assertRegex(self.round(monitor, "none"), r"^ok \d+$")
+        self.assertRegex(self.round(monitor, "none", master), r"^ok \d+$")
 
 
 class Settings(RedisRig):
