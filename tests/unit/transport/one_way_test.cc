@@ -105,7 +105,9 @@ using MovingTest = OneWayTest;
 TEST_F(MovingTest, ANewAddressThatDoesNotAnswerYetBreaksNothing) {
   a_.start();
   b_.start();
-  connect(a_, b_);
+  // Only A dials, because it remembers an address once a link of its own has worked there.
+  a_.links->set_peers({b_.as_peer()});
+  a_.reach(b_);
   const int losses = a_.events.look([&] { return a_.events.losses[2]; });
   a_.links->set_peers({{2, {kNobody}}});
   a_.reach(b_);
