@@ -61,6 +61,7 @@ std::string encode(const JobRun& run) {
   Fields fields = Fields::of(run.info.encode());
   fields.set("tick_ms", run.tick_ms);
   fields.set("regular_ms", run.regular_ms);
+  if (run.every_ms != 0) fields.set("every_ms", run.every_ms);
   fields.set("attempt", run.attempt);
   fields.set("state", std::string(text_of(run.state)));
   if (run.state != JobRun::State::running) {
@@ -99,7 +100,8 @@ std::optional<JobRun> decode(const KeyValue& kv) {
              .status = static_cast<int>(*status),
              .duration = std::chrono::milliseconds(*duration_ms),
              .info = *std::move(info),
-             .lock = Guard(fields->text("lock"), {.revision = *fence})};
+             .lock = Guard(fields->text("lock"), {.revision = *fence}),
+             .every_ms = fields->bounded_number("every_ms")};
   for (const JobRun::State state : {JobRun::State::succeeded, JobRun::State::failed}) {
     if (fields->text("state") == text_of(state)) run.state = state;
   }

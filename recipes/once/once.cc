@@ -232,12 +232,14 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   if (decision.state != TickState::due) {
     return not_here(store, keys, std::move(newest), asked, decision.state);
   }
-  JobRun run{.number = number,
-             .tick_ms = decision.tick_ms,
-             .regular_ms = decision.regular_ms,
-             .attempt = decision.attempt,
-             .info = HolderInfo::of_this_process(options_.label),
-             .lock = lock.guard()};
+  JobRun run{
+      .number = number,
+      .tick_ms = decision.tick_ms,
+      .regular_ms = decision.regular_ms,
+      .attempt = decision.attempt,
+      .info = HolderInfo::of_this_process(options_.label),
+      .lock = lock.guard(),
+      .every_ms = std::chrono::duration_cast<std::chrono::milliseconds>(options_.every).count()};
   KeyValue stored{.key = keys.run(number), .value = once::encode(run)};
   GuardedTxn txn = lock.txn();
   txn.when(absent(stored.key)).then(Put{.key = stored.key, .value = stored.value});
@@ -255,6 +257,20 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   if (!begun) return begun.error();
   stored.create_revision = begun->revision;
   return TickAnswer{.run = ActiveRun(store, std::move(lock), std::move(run), std::move(stored))};
+}
+
+Result<void> Once::retire(Store& store, const std::string& name) {
+  if (Result<void> good = session::check_part("name", name); !good) return good;
+  const Keys keys(name);
+  Compare is_idle = absent(keys.lock + "/");
+  is_idle.range_end = prefix_end(is_idle.key);
+  const Result<TxnResult> answer = session::commit(
+      store, {.compares = {is_idle},
+              .success = {Delete{.key = keys.root, .range_end = prefix_end(keys.root)}}});
+  if (!answer) return answer.error();
+  if (!answer->succeeded) return Error{Errc::refused, "the job " + name + " is running"};
+  if (std::get<DeleteResult>(answer->results.at(0)).deleted > 0) return {};
+  return Error{Errc::not_found, "there is no job " + name};
 }
 
 Result<JobList> Once::list(Store& store, const std::string& name) {

@@ -112,6 +112,10 @@ class Once {
   // The job with that name or, if it is empty, all jobs. `store` may be a Client. Errors: those of
   // a read.
   static Result<JobList> list(Store& store, const std::string& name = {});
+  // Forgets the runs of a job, so that `conclave status` no longer expects it. A machine that asks
+  // afterwards finds the job due. Blocks for 5 s at most in each request. Errors: not_found;
+  // refused: it is running; those of a transaction.
+  static Result<void> retire(Store& store, const std::string& name);
 
  private:
   Result<TickAnswer> ask(const AcquireOptions& wait, bool for_the_last_time);

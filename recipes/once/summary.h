@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/display.h"
 #include "conclave/once/entries.h"
 #include "conclave/once/once.h"
 #include "conclave/session/summary.h"
@@ -50,9 +51,33 @@ inline summary::Summary summarize(JobRecord job) {
   return out;
 }
 
+// Reports a job that no machine has started for much longer than usual. A crontab may leave out
+// nights and weekends, so that is only a notice during the first four days.
+inline void add_missed_periods(summary::Summary& out, const std::string& name,
+                               std::int64_t now_ms) {
+  constexpr std::int64_t kSlackMs = 10'000;
+  constexpr std::int64_t kLongWeekendMs = 4 * 86'400'000LL;
+  const std::vector<JobRun>& runs = out.as<JobRecord>().runs;
+  const JobRun& last = runs.front();
+  std::int64_t usual_ms = last.every_ms;
+  for (std::size_t i = 1; i < runs.size(); ++i) {
+    usual_ms = std::max(usual_ms, runs[i - 1].tick_ms - runs[i].tick_ms);
+  }
+  if (usual_ms == 0 || last.state == JobRun::State::running) return;
+  const std::int64_t end_ms = JobRecord::end_ms(last);
+  const std::int64_t missed_ms = end_ms + usual_ms + (usual_ms / 2) + kSlackMs;
+  out.changes_at(missed_ms, now_ms);
+  out.changes_at(end_ms + kLongWeekendMs, now_ms);
+  if (now_ms < missed_ms) return;
+  out.findings.push_back({now_ms >= end_ms + kLongWeekendMs, "missed",
+                          "has stopped starting; if that is intended, run conclave once " +
+                              shell_word(name) + " --retire",
+                          end_ms});
+}
+
 inline Result<summary::Summary> read_job_summary(Store& store, const std::string& name,
                                                  const summary::Summary* earlier,
-                                                 std::int64_t /*now_ms*/) {
+                                                 std::int64_t now_ms) {
   Result<JobList> list = Once::list(store, name);
   if (!list || list->jobs.empty()) return Error{Errc::not_found, name + " has not run"};
   // The store keeps only the newest runs, all of which may have failed.
@@ -60,7 +85,9 @@ inline Result<summary::Summary> read_job_summary(Store& store, const std::string
                 earlier == nullptr ? 0 : earlier->as<JobRecord>().last_success_ms};
   const auto success = std::ranges::find(job.runs, JobRun::State::succeeded, &JobRun::state);
   if (success != job.runs.end()) job.last_success_ms = JobRecord::end_ms(*success);
-  return summarize(std::move(job));
+  summary::Summary out = summarize(std::move(job));
+  add_missed_periods(out, name, now_ms);
+  return out;
 }
 
 inline constexpr summary::Gauge kJobGauges[] = {

@@ -18,6 +18,7 @@ namespace {
 struct OnceFlags {
   std::string name{};  // empty only for --list
   bool lists = false;
+  bool retires = false;
   bool in_json = false;
   OnceOptions job{};
 };
@@ -30,6 +31,7 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
     return OnceFlags{.name = name, .lists = true, .in_json = *json};
   }
   if (arguments.operands.empty()) return usage_error("once needs a NAME, or --list");
+  if (arguments.is_set("retire")) return OnceFlags{.name = name, .retires = true};
   if (!arguments.has("every")) {
     return usage_error("--every is missing: the time from one run to the next, as in --every 1h");
   }
@@ -47,6 +49,12 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
 int run_once(const Arguments& arguments) {
   const auto flags = once_flags(arguments);
   if (!flags) return fail(flags.error());
+  if (flags->retires) {
+    auto client = connect(arguments);
+    if (!client) return fail(client.error());
+    const Result<void> retired = Once::retire(*client, flags->name);
+    return retired ? 0 : fail(retired.error());
+  }
   if (flags->lists) {
     auto client = connect(arguments);
     if (!client) return fail(client.error());
@@ -91,6 +99,10 @@ constexpr Flag kOnceFlags[] = {
      .help = "show the latest runs, with their start, result, duration and machine",
      .acts_on_existing = true,
      .excludes = "COMMAND"},
+    {.name = "retire",
+     .help = "forget a job that no machine starts any more",
+     .acts_on_existing = true,
+     .excludes = "COMMAND list"},
 };
 
 constexpr std::string_view kOnceDetails =
