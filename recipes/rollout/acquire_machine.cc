@@ -21,6 +21,8 @@ using machine::Clocks;
 constexpr Duration kHeadPollInterval = std::chrono::seconds(10);
 constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
 constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
+constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
+constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
 // The slots of the watches before it are for the plan and for what the host waits behind.
 constexpr std::size_t kFirstServiceSlot = 2;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
@@ -34,10 +36,11 @@ const RolloutRefusal* AcquireMachine::Reading::find(RolloutReason reason) const 
 }
 
 AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
-                               std::uint64_t seed)
+                               std::uint64_t seed, bool surveys)
     : keys_(rollout),
       request_(std::move(request)),
       waits_(waits),
+      surveys_(surveys),
       random_(seed),
       token_(session::hex16(random_.next())),
       own_zone_(request_.zone) {}
@@ -100,7 +103,7 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   const std::size_t last = answer.results.size() - 1;
   Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
   if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
-  reading.capacity = services_.take(reading.snapshot, answer, request_.drain_host);
+  reading.capacity = services_.take(reading.snapshot, answer, request_);
   reading.follows_note = sent == Request::read_after_note;
   decide(clocks, reading);
 }
@@ -123,8 +126,9 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     return refuse(clocks, reading, *std::move(refusal));
   }
   if (request_.rechecks_only) {
-    return end(clocks, RolloutAdmission{
-                           .refusal = {RolloutReason::done, request_.id + " owes no recheck"}});
+    return end(clocks,
+               RolloutAdmission{.refusal = {RolloutReason::done, request_.id + " owes no recheck"},
+                                .is_due = true});
   }
   const StoredPlan& plan = snapshot.plan.value();
   if (const Holder* own = snapshot.own()) {
@@ -147,22 +151,24 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   const Result<Windows> windows = Windows::parse(plan.terms.windows, plan.terms.blackouts,
                                                  request_.use_plan_zone ? plan.local_zone : "");
   if (!windows) return end(clocks, Error{Errc::refused, windows.error().message});
+  reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
   reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms);
   if (auto lack =
           reading.capacity ? reading.capacity->obstacle(request_.drain_host) : std::nullopt) {
     reading.obstacles.push_back(*std::move(lack));
   }
+  if (!reading.obstacles.empty()) is_needed_by_group_ = false;
+  if (is_needed_by_group_) return survey_groups(clocks, reading);
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
   if (lease_ == 0 && alone && reading.obstacles.empty() && (phase_ == Phase::direct || !waits_) &&
       clocks.now >= grace_until_) {
-    return admit(clocks, reading);
+    return survey_groups(clocks, reading);
   }
   if (leave_note(clocks, reading)) return;
   if (!waits_) {
     report_waiting(clocks, reading);
     return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
   }
-  reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
   // The queue is left, so that a host with a wrong clock or another time zone holds nobody up.
   if ((reading.find(RolloutReason::window_closed) != nullptr &&
        !CONCLAVE_PLANTED(closed_window_blocks)) ||
@@ -260,14 +266,15 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   if (!reading.obstacles.empty() || clocks.now < grace_until_) {
     return wait(clocks, reading, keys_.shared, true);
   }
-  admit(clocks, reading);
+  survey_groups(clocks, reading);
 }
 
 void AcquireMachine::enter(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
   if (ticket.key.empty()) {
     ticket.key = ticket.queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
   }
-  const Waiter waiter{request_.id, request_.zone, since_ms_, 0, request_.drain_host};
+  const Waiter waiter{request_.id, request_.zone,       since_ms_,
+                      0,           request_.drain_host, request_.drain_aliases};
   send(clocks, Request::update,
        {.success = {Put{ticket.key, session::encode_record(waiter), lease_}}});
 }
@@ -312,6 +319,7 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
                                       random_.below(kQueuePollIntervalSeconds));
   read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
   if (done_) read_at_ = clocks.now + kRecheckPollInterval;
+  if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
   if (is_first || done_) read_at_ = std::min(read_at_, timers_.next_end());
   if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
   alarm_.set(clocks, wake_ms);
@@ -368,16 +376,50 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
   if (watched != keys_.holders || std::ranges::any_of(notice.events, frees_zone)) read(clocks);
 }
 
-void AcquireMachine::admit(Clocks clocks, const Reading& reading) {
+void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
+  if (!surveys_) return admit(clocks, reading, {});
+  pending_ = Request::survey;
+  surveyed_ = reading;
+  read_at_ = clocks.now + kSurveyPollInterval;
+  actions_.emplace_back(Fact(SurveyWanted{}));
+}
+
+void AcquireMachine::judge_groups(Clocks clocks) {
+  if (!survey_) {
+    read_at_ = clocks.now + kSurveyPollInterval;
+    return;
+  }
+  pending_ = Request::none;
+  const Result<GroupSurvey> survey = std::exchange(survey_, std::nullopt).value();
+  Reading reading = std::exchange(surveyed_, std::nullopt).value();
+  if (!survey) return on_error(clocks, survey.error());
+  auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
+  const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
+  if (!refusal) {
+    // The survey has taken time, in which the window may have closed.
+    const bool is_late =
+        reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
+    if (has_left_queue || is_late || had_outage_) return read(clocks);
+    return admit(clocks, reading, *survey);
+  }
+  if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(refusal)});
+  reading.obstacles = {*std::move(refusal)};
+  drop_lease(clocks);
+  wait(clocks, reading, "", false);
+}
+
+void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSurvey& survey) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
   // An earlier admission may have taken effect unheard, and been taken away since.
   token_ = session::hex16(random_.next());
-  attempt_ = {{change.admit(request_, token_), snapshot.plan.value()}, snapshot.tally_revision};
+  attempt_ = {{change.admit(request_, token_, survey.lines()), snapshot.plan.value()},
+              snapshot.tally_revision};
   for (const std::string& key : {gate_.key, zone_.key}) {
     if (!key.empty()) change.erase(key);
   }
   Txn txn = change.txn();
+  txn.compares.insert(txn.compares.end(), survey.guards.begin(), survey.guards.end());
   if (reading.capacity) reading.capacity->guard(request_.drain_host, txn.compares);
   send(clocks, Request::admission, std::move(txn));
 }
@@ -450,10 +492,13 @@ void AcquireMachine::on_timer(Clocks clocks) {
   }
   if (!alarm_.rings(clocks) && clocks.now < read_at_) return;
   read_at_ = Instant::max();
+  if (pending_ == Request::survey) return judge_groups(clocks);
   if (pending_ == Request::none) read(clocks);
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
+  // A dead member can make a survey outlast a short deadline every time.
+  if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) judge_groups(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
   if (pending_ != Request::admission && !attempt_.is_in_doubt) end(clocks, answer_without_permit());

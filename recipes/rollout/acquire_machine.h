@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -14,6 +15,7 @@
 #include "conclave/machine/store_timer.h"
 #include "conclave/rollout/capacity.h"
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/groups.h"
 #include "conclave/rollout/waiting.h"
 
 namespace conclave::rollout {
@@ -28,6 +30,7 @@ namespace conclave::rollout {
 //   first in a zone that is full      the permits of the zone
 //   first at the gate                 all that admission depends on
 //   held, or the window is closed     nothing: it is in no queue, and has no lease
+//   a group cannot spare it           nothing either; it surveys its groups again and again
 //   done, and owes a recheck          the soak's timer; it is in no queue either
 //
 // The queues only give order, and keep hosts from racing. The admission's own compares keep the
@@ -35,15 +38,17 @@ namespace conclave::rollout {
 class AcquireMachine {
  public:
   using Value = RolloutAdmission;
+  // The caller has to answer with on_survey().
+  struct SurveyWanted {};
   // A refusal says why the host waits, and is reported whenever that changes.
-  using Fact =
-      std::variant<RolloutRefusal, machine::Outage, machine::OutageOver, machine::Ended<Value>>;
+  using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
+                            machine::Ended<Value>>;
   using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
                               machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
 
   // `seed` must differ for all requests. Unless it `waits`, any obstacle is a refusal.
-  AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
-                 std::uint64_t seed);
+  AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
+                 bool surveys = false);
 
   void start(machine::Clocks clocks);
   void give_up(machine::Clocks clocks, bool cancelled);
@@ -54,6 +59,8 @@ class AcquireMachine {
   void on_revoke(machine::Clocks clocks, const Result<void>& answer);
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
+  // It causes no action. The machine takes the survey up at its next timer.
+  void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const;
@@ -66,7 +73,16 @@ class AcquireMachine {
     yielding,  // keep_up has kept it out although no host was at work, so it queues at the back
     ended,     // it has its answer, and waits at most for the end of its lease
   };
-  enum class Request : std::uint8_t { none, read, lease, update, note, read_after_note, admission };
+  enum class Request : std::uint8_t {
+    none,
+    read,
+    lease,
+    update,
+    note,
+    read_after_note,
+    survey,
+    admission
+  };
   // The admission that was sent last.
   struct Attempt {
     SavedPermit permit{};
@@ -100,7 +116,9 @@ class AcquireMachine {
   bool leave_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void enter(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
-  void admit(machine::Clocks clocks, const Reading& reading);
+  void survey_groups(machine::Clocks clocks, const Reading& reading);
+  void judge_groups(machine::Clocks clocks);
+  void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
   void watch(std::size_t slot, const std::string& key, std::int64_t revision);
@@ -115,6 +133,7 @@ class AcquireMachine {
   Keys keys_;
   RolloutRequest request_;
   const bool waits_;
+  const bool surveys_;
   Random random_;
   std::string token_;
   std::string own_zone_;  // the list of hosts may replace it in `request_`
@@ -134,6 +153,10 @@ class AcquireMachine {
   // Since the latest read the store was unreachable or has lost our lease, and perhaps permits.
   bool had_outage_ = false;
   Instant grace_until_ = Instant::min();  // see kReinstatementGrace
+
+  std::optional<Reading> surveyed_{};  // the reading for which a survey is under way
+  std::optional<Result<GroupSurvey>> survey_{};
+  bool is_needed_by_group_ = false;
 
   RestoreDetector restores_{};
   machine::TimerWatch timers_{};
@@ -155,5 +178,11 @@ class AcquireMachine {
   std::optional<machine::Ended<Value>> deferred_end_{};  // is reported once the lease is revoked
   std::vector<Action> actions_{};
 };
+
+// As Rollout::acquire(), or try_acquire() unless it `waits`. If there is a `survey`, it is called
+// on this thread before each admission, and may block.
+Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
+                                        const RolloutRequest& request, bool waits, RolloutWait wait,
+                                        const std::function<Result<GroupSurvey>()>& survey = {});
 
 }  // namespace conclave::rollout

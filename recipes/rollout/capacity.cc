@@ -24,6 +24,13 @@ std::string machine_named(const std::string& drain_host) {
 
 }  // namespace
 
+void Aliases::add(const std::string& drain_host, const std::vector<std::string>& aliases) {
+  if (aliases.empty()) return;
+  const std::string machine = machine_named(drain_host);
+  machines_[machine] = machine;
+  for (const std::string& alias : aliases) machines_.emplace(machine_named(alias), machine);
+}
+
 void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) {
   for (const RolloutPlan::KeepUp& term : terms) {
     const std::string prefix = registry::service_prefix(term.service);
@@ -32,10 +39,11 @@ void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) 
 }
 
 Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
-                   const std::vector<Holder>& holders, const TxnResult& answer) {
+                   const std::vector<Holder>& holders, const TxnResult& answer, Aliases aliases) {
+  for (const Holder& holder : holders) aliases.add(holder.drain_host, holder.drain_aliases);
   for (const RolloutPlan::KeepUp& term : terms) services_.push_back({term});
   for (const OpResult& result : answer.results) {
-    if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs);
+    if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs, aliases);
   }
   for (const Holder& holder : holders) {
     const std::string name = machine_named(holder.drain_host);
@@ -50,7 +58,7 @@ Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
 }
 
 // The keys are sorted, so an override follows its instance.
-void Capacity::take(const std::vector<KeyValue>& kvs) {
+void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
   for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
     if (!name) continue;
@@ -62,7 +70,7 @@ void Capacity::take(const std::vector<KeyValue>& kvs) {
         services_, [&name](const Service& one) { return one.term.service == name->service; });
     const Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (service == services_.end() || !instance) continue;
-    const std::string machine = machine_of(*instance);
+    const std::string machine = aliases.machine_of(machine_of(*instance));
     known_machines_.insert(machine);
     UpInstance up{name->id, kv->mod_revision};
     std::optional<InstanceOverride> decided;
@@ -156,13 +164,15 @@ void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compar
 }
 
 std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const TxnResult& answer,
-                                             const std::string& drain_host) {
+                                             const RolloutRequest& request) {
   if (!snapshot.plan || requested_.empty() || requested_ != snapshot.plan->terms.keep_up) {
     return std::nullopt;
   }
-  Capacity capacity(requested_, snapshot.holders, answer);
+  Aliases aliases;
+  aliases.add(request.drain_host, request.drain_aliases);
+  Capacity capacity(requested_, snapshot.holders, answer, std::move(aliases));
   known_ = requested_;
-  own_instance_ = capacity.instance_on(drain_host);
+  own_instance_ = capacity.instance_on(request.drain_host);
   revision_ = answer.revision;
   return capacity;
 }

@@ -11,6 +11,19 @@
 
 namespace conclave::rollout {
 
+// Tells which addresses are one machine's; see RolloutRequest::drain_aliases.
+class Aliases {
+ public:
+  void add(const std::string& drain_host, const std::vector<std::string>& aliases);
+  bool has(const std::string& host) const { return machines_.contains(host); }
+  std::string machine_of(const std::string& host) const {
+    return has(host) ? machines_.at(host) : host;
+  }
+
+ private:
+  std::map<std::string, std::string> machines_;
+};
+
 // The rule of RolloutPlan::keep_up, for the instances that one read has returned. Pure. An instance
 // is up if it gets requests: with its override, it has the status `up` and a weight above 0.
 class Capacity {
@@ -20,7 +33,7 @@ class Capacity {
 
   // `answer` has the services of `terms`. The machines of the `holders` count as down.
   Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
-           const TxnResult& answer);
+           const TxnResult& answer, Aliases aliases = {});
 
   // How many instances of each service are up, also on machines that hold a permit.
   std::vector<std::int64_t> instances_up() const;
@@ -57,7 +70,7 @@ class Capacity {
     std::int64_t staying = 0;  // the instances on machines without a permit
   };
 
-  void take(const std::vector<KeyValue>& kvs);
+  void take(const std::vector<KeyValue>& kvs, const Aliases& aliases);
   std::optional<RolloutRefusal> obstacle(const Service& service, const Machine& machine) const;
 
   std::vector<Service> services_;
@@ -73,7 +86,7 @@ class CapacityReader {
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
   // nullopt: `answer` does not have the services of the snapshot's plan.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
-                               const std::string& drain_host);
+                               const RolloutRequest& request);
   // Whether the host needs the plan's `services` to decide. The next request then reads them.
   // `is_stale`: a watch has fired since the last request.
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);

@@ -124,7 +124,8 @@ void Change::count_begun(Holder& holder) {
   if (holder.first_wave && !tally_.past_first) ++tally_.first;
 }
 
-Holder Change::admit(const RolloutRequest& request, const std::string& token) {
+Holder Change::admit(const RolloutRequest& request, const std::string& token,
+                     std::vector<std::string> groups) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   // A new machine takes the place of the one that it replaces, so it opens no wave.
@@ -150,7 +151,9 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token) {
                 .first_wave = !tally_.past_first,
                 .approval = snapshot_.plan.value().approval(),
                 .drain_host = request.drain_host,
-                .address = request.address};
+                .address = request.address,
+                .drain_aliases = request.drain_aliases,
+                .groups = std::move(groups)};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
   start_deadline(holder, plan.deadline);
   admits_ = true;
@@ -243,7 +246,11 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
     broken.failure = reason;
     return write(broken);
   }
-  if (!holder.machine.empty()) erase(keys_.receipt(holder.id, holder.token));
+  if (!holder.machine.empty()) {
+    erase(keys_.receipt(holder.id, holder.token));
+    erase(Keys::of(keys_.reports, holder.id));
+    if (result.kind != ResultKind::postponed) erase(Keys::of(keys_.postponements, holder.id));
+  }
   if (result.kind == ResultKind::failure) return free_permit(holder, HostState::failed, reason);
   if (result.kind == ResultKind::success) {
     const std::string key = Keys::of(keys_.warnings, holder.id);

@@ -19,7 +19,8 @@ class Change {
   Change(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
 
   // The caller has found no obstacle. Returns the new holder.
-  Holder admit(const RolloutRequest& request, const std::string& token);
+  Holder admit(const RolloutRequest& request, const std::string& token,
+               std::vector<std::string> groups = {});
   // Makes sure that no admission which was made from this snapshot takes effect any more.
   void fence() { rewrites_tally_ = true; }
   // The result that the holder reports.

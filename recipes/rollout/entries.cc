@@ -97,6 +97,7 @@ void StoredPlan::describe(FieldCodec& codec) {
   codec.if_set("blackouts", terms.blackouts);
   codec.if_set("release_overdue", terms.release_overdue);
   codec.if_set("recheck", terms.recheck);
+  codec.if_set("ignore_groups", terms.ignore_groups);
   codec.if_set("paused", paused, pause_reason);
   codec.if_set("aborted", aborted, abort_reason);
   codec.if_set("has_list", has_list);
@@ -240,7 +241,9 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("approval", approval);
   codec.if_set("serial", serial);
   codec.if_set("drain_host", drain_host);
+  codec.if_set("drain_aliases", drain_aliases);
   codec.if_set("address", address);
+  codec.if_set("groups", groups);
   codec.if_set("timer", timer);
   codec.if_set("timer_ms", timer_ms);
 }
@@ -294,6 +297,7 @@ void Waiter::describe(FieldCodec& codec) {
   codec.if_set("zone", zone);
   codec.if_set("until_ms", until_ms);
   codec.if_set("drain_host", drain_host);
+  codec.if_set("drain_aliases", drain_aliases);
 }
 
 void Warning::describe(FieldCodec& codec) {

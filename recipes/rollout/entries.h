@@ -48,6 +48,10 @@ struct Keys {
   std::string rechecks = root + "k/";  // <id>: a host that is done, and still owes its recheck
   std::string serials = root + "m/";   // <id>: of the latest pinned admission; outlasts the round
   std::string notes = root + "n/";     // <id>: the host has asked, and for which window it waits
+  // <id>: each is a HostReport; see host_reports.h.
+  std::string reports = root + "p/";
+  std::string postponements = root + "q/";
+  std::string successes = root + "l/";
   std::string warnings = root + "w/";  // <id>: see RolloutResult::warning
   std::string zones = root + "z/";     // <zone>/<ticket>: the zones' queues, as in a semaphore
   std::string gate = root + "g/";      // <ticket>: the queue that follows them; both have leases
@@ -155,6 +159,8 @@ struct Holder {
   std::int64_t timer_ms = 0;   // its length
   bool timer_running = false;  // not stored: Snapshot::read() finds it out
   bool is_recheck = false;     // not stored: it is one of Snapshot::owed_rechecks, and no permit
+  std::vector<std::string> drain_aliases{};
+  std::vector<std::string> groups{};  // see groups.h
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // `now_ms` counts only for a permit without a timer, which release 0.2.0 has written.
@@ -195,6 +201,7 @@ struct Waiter {
   std::int64_t since_ms = 0;
   std::int64_t until_ms = 0;  // of a note: when the window opens
   std::string drain_host{};
+  std::vector<std::string> drain_aliases{};
 
   void describe(session::FieldCodec& codec);
 };

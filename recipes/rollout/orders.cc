@@ -16,9 +16,9 @@ namespace {
 using OrderKind = RolloutOrder::Kind;
 
 // In the order of RolloutOrder::Kind.
-constexpr std::array<const char*, 12> kOrderEvents{"plan",    "set",     "pause",  "resume",
-                                                   "forgive", "hold",    "unhold", "skip",
-                                                   "retry",   "release", "abort",  "delete"};
+constexpr std::array<const char*, 13> kOrderEvents{"plan",  "set",    "pause", "resume", "forgive",
+                                                   "hold",  "unhold", "skip",  "retry",  "release",
+                                                   "abort", "delete", "retire"};
 
 Error does_not_fit(std::string why) {
   return {Errc::refused, std::move(why)};
@@ -103,6 +103,23 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
   return {};
 }
 
+Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrder order,
+                         Change& change) {
+  for (const std::string& prefix :
+       {keys.holds, keys.notes, keys.warnings, keys.reports, keys.postponements, keys.successes}) {
+    change.erase(Keys::of(prefix, snapshot.id));
+  }
+  if (order.reason.empty()) order.reason = "retired";
+  if (snapshot.plan.value().terms.is_standing()) {
+    if (const Holder* own = snapshot.own()) change.free_permit(*own, RolloutHost::State::due, "");
+    change.erase(Keys::of(keys.records, snapshot.id));
+    return {};
+  }
+  if (snapshot.record.state != RolloutHost::State::done) return skip_host(snapshot, order, change);
+  change.waive_recheck();
+  return {};
+}
+
 Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   using State = RolloutHost::State;
   if (const Holder* own = snapshot.own()) {
@@ -184,6 +201,8 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
       plan.aborted = true;
       plan.abort_reason = order.reason;
       break;
+    case OrderKind::retire:
+      return retire_host(keys, snapshot, order, change);
     case OrderKind::erase:
       break;
   }
@@ -220,7 +239,8 @@ Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
   if (!order.reason.empty()) {
     if (Result<void> good = session::check_part("the reason", order.reason); !good) return good;
   }
-  if (order.kind >= OrderKind::hold && order.kind <= OrderKind::release) {
+  if ((order.kind >= OrderKind::hold && order.kind <= OrderKind::release) ||
+      order.kind == OrderKind::retire) {
     return session::check_part("the host", order.host);
   }
   if (!order.host.empty()) return Error{Errc::invalid_argument, "this action takes no host"};
@@ -254,6 +274,8 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
     change.erase(keys.records, prefix_end(keys.records));
     change.erase(keys.notes, prefix_end(keys.notes));
     change.erase(keys.warnings, prefix_end(keys.warnings));
+    change.erase(keys.reports, prefix_end(keys.reports));
+    change.erase(keys.postponements, prefix_end(keys.postponements));
     change.erase(keys.failures);
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();

@@ -75,6 +75,9 @@ struct RolloutPlan {
   // If there are any, only these hosts are admitted, and their number replaces `fleet`. The ids and
   // zones may have 1.4 MB together. The store returns them sorted by id.
   std::vector<Host> hosts{};
+  // `conclave rollout run` waits until the cluster and the host's elections can spare the host.
+  // This turns that off. Rollout::acquire() does not look at those groups in any case.
+  bool ignore_groups = false;
 
   // invalid_argument, naming what is wrong. `now_ms`, since 1970, is for windows that never open.
   Result<void> check(std::int64_t now_ms) const;

@@ -28,6 +28,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
   if (starts && inherits_from(stored)) {
     // Their defaults are the safest values.
     plan.limit = RolloutPlan().limit;
+    plan.ignore_groups = false;
     plan.failure_budget = RolloutPlan().failure_budget;
   } else if (starts) {
     plan = {.windows = stored.plan.windows, .blackouts = stored.plan.blackouts};

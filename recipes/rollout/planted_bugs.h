@@ -40,6 +40,8 @@ struct PlantedBugs {
   bool new_machine_stays_done = false;  // a re-imaged host counts as done
   bool due_host_ignored = false;        // a rollout succeeds while a known host is due
   bool canary_queues_last = false;      // a canary is behind the hosts that wait for it
+  bool group_ignores_permits = false;   // a member counts as staying although its host is admitted
+  bool dead_member_counts = false;      // or although it is down
 };
 
 inline thread_local PlantedBugs planted_bugs;

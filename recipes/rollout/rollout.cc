@@ -11,9 +11,12 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/machine/blocking_follower.h"
+#include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/acquire_machine.h"
 #include "conclave/rollout/change.h"
+#include "conclave/rollout/drains.h"
+#include "conclave/rollout/host_reports.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
 #include "conclave/rollout/rollout_keeper.h"
@@ -28,7 +31,6 @@ namespace {
 constexpr std::chrono::seconds kTryTimeout(5);
 constexpr int kMostConflicts = 100;
 
-using rollout::AcquireMachine;
 using rollout::Holder;
 using rollout::Keys;
 using rollout::SeenTimers;
@@ -41,31 +43,6 @@ Result<void> check_name(const std::string& name) {
 
 void pass_note(const RolloutWait& wait, const std::string& note) {
   if (wait.on_note && !note.empty()) wait.on_note(note);
-}
-
-Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
-                                        const RolloutRequest& request, bool waits,
-                                        const RolloutWait& wait) {
-  Result<void> good = check_name(name);
-  if (good) good = session::check_part("the id", request.id);
-  if (good && !request.zone.empty()) good = session::check_part("the zone", request.zone);
-  if (good && !request.machine.empty()) good = session::check_part("the machine", request.machine);
-  if (good && !request.address.empty()) good = session::check_part("the address", request.address);
-  if (!good) return good.error();
-  if (!request.drain_host.empty()) {
-    if (const auto host = registry::checked_host(request.drain_host); !host) return host.error();
-  }
-  if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
-    return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
-  }
-  const auto on_fact = [&wait](const AcquireMachine::Fact& fact) {
-    const auto* refusal = std::get_if<RolloutRefusal>(&fact);
-    if (refusal != nullptr && wait.on_refusal) wait.on_refusal(*refusal);
-    pass_note(wait, rollout::note_of(fact));
-  };
-  return machine::run_operation(
-      store, std::make_shared<AcquireMachine>(name, request, waits, random_seed()), wait.stop,
-      wait.deadline, on_fact);
 }
 
 Result<void> run_keeper(Store& store, const std::string& name, const RolloutPermit& permit,
@@ -164,6 +141,29 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
   if (is_store_full) txn.success.pop_back();
   const Result<TxnResult> erased = session::commit(store, std::move(txn));
   return erased ? Result<void>() : erased.error();
+}
+
+// Ends the drains that one host has made below `prefix`.
+Result<void> end_drains(Store& store, const std::string& prefix, const std::string& name,
+                        const std::string& id) {
+  for (std::string from = prefix;;) {
+    const Result<GetResult> page =
+        session::read(store, {.key = from, .range_end = prefix_end(prefix), .limit = 2000});
+    if (!page) return page.error();
+    if (page->kvs.empty()) return {};
+    for (const KeyValue& kv : page->kvs) {
+      KeyValue rest = kv;
+      for (const rollout::Drain& drain : rollout::drains_in(kv)) {
+        if (drain.rollout == name && drain.id == id) rest.value = without_drain(rest, drain);
+      }
+      if (rest.value != kv.value) {
+        const auto written = session::commit(store, registry::replace_override(kv, rest.value));
+        if (!written) return written.error();
+        if (!written->succeeded) break;
+      }
+      from = kv.key + '\0';
+    }
+  }
 }
 
 // Turns the changes of a rollout's shared keys into events. Pure.
@@ -279,17 +279,45 @@ class EventReader {
 
 }  // namespace
 
+Result<RolloutAdmission> rollout::request_permit(
+    Store& store, const std::string& name, const RolloutRequest& request, bool waits,
+    RolloutWait wait, const std::function<Result<GroupSurvey>()>& survey) {
+  Result<void> good = check_name(name);
+  if (good) good = session::check_part("the id", request.id);
+  if (good && !request.zone.empty()) good = session::check_part("the zone", request.zone);
+  if (good && !request.machine.empty()) good = session::check_part("the machine", request.machine);
+  if (good && !request.address.empty()) good = session::check_part("the address", request.address);
+  if (!good) return good.error();
+  if (!request.drain_host.empty()) {
+    if (const auto host = registry::checked_host(request.drain_host); !host) return host.error();
+  }
+  if (request.ttl.count() < 1 || request.ttl > std::chrono::hours(8760)) {
+    return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
+  }
+  if (!waits) wait = {.deadline = store.executor().now() + kTryTimeout};
+  const auto asker =
+      std::make_shared<AcquireMachine>(name, request, waits, random_seed(), survey != nullptr);
+  const auto on_fact = [&](const AcquireMachine::Fact& fact) {
+    if (std::holds_alternative<AcquireMachine::SurveyWanted>(fact)) {
+      store.executor().post([asker, found = survey()] { asker->on_survey(found); });
+    }
+    const auto* refusal = std::get_if<RolloutRefusal>(&fact);
+    if (refusal != nullptr && wait.on_refusal) wait.on_refusal(*refusal);
+    pass_note(wait, rollout::note_of(fact));
+  };
+  return machine::run_operation(store, asker, wait.stop, wait.deadline, on_fact);
+}
+
 Rollout::Rollout(Store& store, std::string name)
     : store_(&store), name_(std::move(name)), timers_(std::make_shared<SeenTimers>()) {}
 
 Result<RolloutAdmission> Rollout::try_acquire(const RolloutRequest& request) const {
-  return request_permit(*store_, name_, request, false,
-                        {.deadline = store_->executor().now() + kTryTimeout});
+  return rollout::request_permit(*store_, name_, request, false, {});
 }
 
 Result<RolloutAdmission> Rollout::acquire(const RolloutRequest& request,
                                           const RolloutWait& wait) const {
-  return request_permit(*store_, name_, request, true, wait);
+  return rollout::request_permit(*store_, name_, request, true, wait);
 }
 
 Result<void> Rollout::confirm(const RolloutPermit& permit, const RolloutWait& wait) const {
@@ -309,8 +337,10 @@ Result<bool> Rollout::release(const std::string& id) const {
   if (Result<void> good = session::check_part("the id", id); !good) return good.error();
   const Keys keys(name_);
   bool freed = false;
+  bool is_standing = false;
   const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {
     if (!snapshot.plan) return rollout::no_such_rollout(keys);
+    is_standing = snapshot.plan->terms.is_standing();
     const Holder* own = snapshot.own();
     freed = own != nullptr && own->machine.empty();
     if (!freed) return Edit{};
@@ -322,6 +352,7 @@ Result<bool> Rollout::release(const std::string& id) const {
   const auto done =
       edit(*store_, keys, *timers_, {.kind = RolloutOrder::Kind::release, .host = id}, make);
   if (!done) return done.error();
+  if (freed && is_standing) rollout::HostReporter(*store_, name_, id).report_success();
   return freed;
 }
 
@@ -378,6 +409,14 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
     return good;
   }
   Result<void> done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/false);
+  if (done && order.kind == RolloutOrder::Kind::retire) {
+    done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
+    if (done) done = end_drains(*store_, "+elect/", name_, order.host);
+    if (done) return done;
+    return Error{done.error().code,
+                 order.host + " is retired, but drains may be left in '+svc/' or '+elect/': " +
+                     done.error().message};
+  }
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;
   }

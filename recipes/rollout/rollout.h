@@ -62,6 +62,8 @@ struct RolloutRequest {
   // RolloutTerms::local_zone, if the plan has one.
   bool use_plan_zone = false;
   std::string address{};  // only shown, beside the id; at most 256 bytes
+  // Further addresses and names of the machine of `drain_host`.
+  std::vector<std::string> drain_aliases{};
 };
 
 // A durable permit: a plain value, whose destruction releases nothing.
@@ -91,6 +93,7 @@ struct RolloutAdmission {
   // The store has this id as done by a request with another `machine`. With a permit, this one
   // counts as a new installation.
   bool done_as_other_machine = false;
+  bool is_due = false;  // only RolloutRequest::rechecks_only has kept the host from asking
 };
 
 struct RolloutResult {
@@ -137,9 +140,13 @@ struct RolloutOrder {
     release,  // frees the host's permit; the host waits for `retry`
     abort,    // admits nobody any more, and sends the waiting hosts away
     erase,    // removes the rollout; refused while a host has a permit, unless `force`
+    // The host is gone for good. It loses its permit and its hold, and a version skips it. Then the
+    // drains of `conclave rollout run` end, which needs rights to the registry and the elections.
+    // After an error a part may be done, so repeat the order.
+    retire,
   };
   Kind kind = Kind::pause;
-  std::string host{};    // for hold, unhold, skip, retry, release
+  std::string host{};    // for hold, unhold, skip, retry, release, retire
   std::string reason{};  // shown by status(); one line
   RolloutPlan plan{};    // for start, set
   // For erase, see above. It also matters to set and to an inherited start, if a wiped store has

@@ -62,6 +62,19 @@ bool RolloutKeeper::is_outdated() const {
   return snapshot_.round() == holder.round && snapshot_.record.attempts >= holder.attempt;
 }
 
+// A check may only be slow, and the permit keeps other hosts from going down meanwhile. So the host
+// waits for its deadline, unless it is the one host that the later version admits.
+bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
+  constexpr std::int64_t kTimeWithoutDeadlineMs = 3'600'000;
+  const Holder& own = *snapshot_.own();
+  const StoredPlan& plan = snapshot_.plan.value();
+  if (!yields_ || plan.round <= own.round || plan.aborted || plan.terms.is_standing()) return false;
+  if (!own.failure.empty()) return true;
+  if (!is_checking_ || goal() != Goal::keep) return false;
+  return own.overdue || canaries_due(snapshot_) == std::vector{own.id} ||
+         (own.deadline_ms == 0 && now_ms - own.since_ms >= kTimeWithoutDeadlineMs);
+}
+
 void RolloutKeeper::on_held(machine::Clocks clocks) {
   const Holder& own = *snapshot_.own();
   Change change(keys_, snapshot_, clocks.wall_ms);
@@ -75,6 +88,12 @@ void RolloutKeeper::on_held(machine::Clocks clocks) {
   // A status may have shown the stop already, so no result may come before the count.
   if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
     change.settle_overdue(own);
+    return send(clocks.now, Request::update, change.txn());
+  }
+  if (should_yield(clocks.wall_ms)) {
+    has_yielded_ = true;
+    change.free_permit(own, RolloutHost::State::due, "");
+    change.announce({"postponed", own.id, own.version, "a later version has started"});
     return send(clocks.now, Request::update, change.txn());
   }
   if (goal() == Goal::keep) {
@@ -146,6 +165,7 @@ bool RolloutKeeper::free_earlier_permit(machine::Clocks clocks) {
 
 std::string RolloutKeeper::why_revoked() const {
   const std::string permit = "the permit of " + permit_.holder.id + " in " + keys_.name;
+  if (has_yielded_) return permit + " is given back, because a later version has started";
   if (!snapshot_.receipt && !permit_.holder.machine.empty() && is_outdated()) {
     return permit + " has ended already: the host's state file is older than the store";
   }

@@ -33,6 +33,15 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   // For Goal::confirm: the stop, pause or hold under which the host would not be admitted now.
   // Empty: there is none.
   std::string stop() const;
+  // Whether it has given the permit up for a later version.
+  bool has_yielded() const { return has_yielded_; }
+
+  // Call it before the start. The keeper then frees the permit if a later version has started and
+  // the host has failed. `is_checking`: the command has ended, and the host has to prove healthy.
+  void yield_to_later_version(bool is_checking) {
+    yields_ = true;
+    is_checking_ = is_checking;
+  }
 
  private:
   static constexpr std::size_t kLongestReason = 1024;
@@ -45,6 +54,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   void on_updated(std::int64_t /*revision*/) override { has_gone_back_ = false; }
   std::string why_revoked() const override;
 
+  bool should_yield(std::int64_t now_ms) const;
   bool is_held_elsewhere() const;
   bool has_later_admission() const;
   bool is_outdated() const;
@@ -55,6 +65,9 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   SavedPermit permit_;
   RolloutResult result_;
   bool has_gone_back_;  // if the store shows the permit, it was restored from a backup
+  bool yields_ = false;
+  bool is_checking_ = false;
+  bool has_yielded_ = false;
   Snapshot snapshot_{};
   machine::TimerWatch timers_{};
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <set>
 #include <tuple>
@@ -11,6 +12,7 @@
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/capacity.h"
 #include "conclave/rollout/change.h"
+#include "conclave/rollout/host_reports.h"
 #include "conclave/rollout/obstacles.h"
 #include "conclave/rollout/orders.h"
 #include "conclave/rollout/planted_bugs.h"
@@ -34,6 +36,7 @@ struct HostTable {
   std::map<std::string, std::string> drain_hosts;  // of those in a queue or at work, by id
   std::set<std::string> begun;                     // hosts that have a place in a wave
   std::set<std::string> spared;                    // hosts in a queue that keep_up would admit
+  Aliases aliases;                                 // of those in a queue or at work
 
   // Of a host that has asked.
   RolloutHost& of(const std::string& id) {
@@ -117,6 +120,7 @@ void take_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue
     if (host.state != ShownState::due) continue;
     host.zone = std::move(waiter.zone);
     if (!waits) continue;
+    table.aliases.add(waiter.drain_host, waiter.drain_aliases);
     if (!note) table.drain_hosts[waiter.id] = std::move(waiter.drain_host);
     host.state = ShownState::waiting;
     host.since_ms = waiter.since_ms;
@@ -140,8 +144,47 @@ void take_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
     host.address = holder.address;
+    table.aliases.add(holder.drain_host, holder.drain_aliases);
     table.drain_hosts[holder.id] = holder.drain_host;
   }
+}
+
+void take_report(RolloutHost& host, const HostReport& report, bool is_postponement) {
+  host.never_asked = false;
+  if (is_postponement) host.postponed_since_ms = report.since_ms;
+  const bool is_idle = host.state == ShownState::due;
+  if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
+  // The host learns only at its next run that its hold has ended.
+  if (report.kind == name_of(RolloutReason::held) && !host.held) return;
+  host.activity = report.kind;
+  host.activity_since_ms = report.since_ms;
+  if (is_idle) host.since_ms = report.since_ms;
+  if (is_idle ? !host.held : host.note.empty()) host.note = report.text;
+}
+
+// They come last, so that they change neither the counts nor the outcome.
+void take_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
+                  const std::vector<KeyValue>& kvs) {
+  std::map<std::string, std::size_t> places;
+  for (const RolloutHost& host : state.hosts) places.emplace(host.id, places.size());
+  for (const KeyValue& kv : kvs) {
+    const std::string prefix = kv.key.substr(0, keys.reports.size());
+    if (prefix != keys.reports && prefix != keys.postponements && prefix != keys.successes)
+      continue;
+    const std::string id = Keys::id_in(prefix, kv.key);
+    const auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
+    if (prefix == keys.successes) {
+      if (state.plan.is_standing()) state.successes.push_back({id, report.since_ms});
+      continue;
+    }
+    const auto permit = std::ranges::find(snapshot.holders, report.token, &Holder::token);
+    if (!report.token.empty() && permit == snapshot.holders.end()) continue;
+    const auto [place, is_new] = places.emplace(id, state.hosts.size());
+    if (is_new) state.hosts.push_back({.id = id});
+    take_report(state.hosts[place->second], report, prefix == keys.postponements);
+  }
+  std::ranges::stable_sort(state.hosts, {}, &RolloutHost::state);
+  std::ranges::stable_sort(state.successes, std::greater(), &RolloutState::Success::ended_ms);
 }
 
 std::vector<RolloutState::Warning> warnings_in(const Keys& keys, const std::vector<KeyValue>& kvs,
@@ -229,7 +272,7 @@ std::int64_t estimate_end(const RolloutState& state, const Snapshot& snapshot,
     begun += hosts;
     left -= hosts;
   }
-  return left > 0 ? 0 : time_ms;
+  return left > 0 || time_ms <= now_ms ? 0 : time_ms;
 }
 
 RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snapshot) {
@@ -269,12 +312,12 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
     if (!host.holds_permit) table.spared.insert(id);
     // A wrong --drain-host would otherwise switch keep-up off without a sign.
     const Result<std::string> name = registry::checked_host(machine);
-    host.uncovered = sees_all && !services.readable.empty() && name &&
+    host.uncovered = sees_all && !services.readable.empty() && name && !table.aliases.has(*name) &&
                      !(services.machines && services.machines->contains(*name));
   }
   std::optional<RolloutRefusal> first_lack;
   for (const KeptServices::Service& service : services.readable) {
-    const Capacity capacity({service.term}, snapshot.holders, service.keys);
+    const Capacity capacity({service.term}, snapshot.holders, service.keys, table.aliases);
     const std::int64_t up = capacity.instances_up().front();
     state.instances_up_by_service[service.term.service] = up;
     if (sees_all) state.instances_up.push_back(up);
@@ -472,6 +515,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
     const std::int64_t took_ms = std::max<std::int64_t>(table.took_ms / state.done, 1);
     state.estimated_end_ms = estimate_end(state, snapshot, *windows, took_ms, now_ms);
   }
+  take_reports(state, keys, snapshot, kvs);
   return state;
 }
 
@@ -484,12 +528,12 @@ std::string_view name_of(RolloutState::Outcome outcome) {
 }
 
 std::string_view name_of(RolloutReason reason) {
-  static constexpr std::array<std::string_view, 22> kNames{
+  static constexpr std::array<std::string_view, 24> kNames{
       "no_plan",       "not_standing",   "other_machine", "done",       "skipped",
       "failed",        "aborted",        "stopped",       "paused",     "held",
       "window_closed", "canaries_first", "wave_at_work",  "soaking",    "waves_over",
       "full",          "zone_full",      "queued",        "rechecking", "keep_up",
-      "not_listed",    "no_drain_host"};
+      "not_listed",    "no_drain_host",  "group_busy",    "group_short"};
   return kNames.at(static_cast<std::size_t>(reason));
 }
 

@@ -41,6 +41,9 @@ enum class RolloutReason : std::uint8_t {
   // Waiting does not help against these either.
   not_listed,     // the plan has a list of hosts, and this one is not in it
   no_drain_host,  // the plan keeps services up, and the request names no drain_host
+  // These pass. The cluster or an election cannot spare the host,
+  group_busy,   // for example because another of its machines holds a permit
+  group_short,  // because another of its machines is unhealthy
 };
 // The enumerator's name: "window_closed".
 std::string_view name_of(RolloutReason reason);
@@ -51,7 +54,8 @@ struct RolloutRefusal {
   std::int64_t until_ms = 0;  // when the window opens, or the soak ends
 
   bool is_final() const {
-    return reason <= RolloutReason::aborted || reason >= RolloutReason::not_listed;
+    return reason <= RolloutReason::aborted || reason == RolloutReason::not_listed ||
+           reason == RolloutReason::no_drain_host;
   }
   friend bool operator==(const RolloutRefusal&, const RolloutRefusal&) = default;
 };
@@ -83,6 +87,13 @@ struct RolloutHost {
   // It is done, but has not reported its recheck within the plan's deadline after the soak. Without
   // a deadline it has a quarter of an hour. `deadline_ms` is that time.
   bool recheck_overdue = false;
+  // What `conclave rollout run` has last said, and since when; `note` has it in words. With a
+  // permit: "draining", "working", "rebooting", "checking" or "returning". Without one:
+  // "postponed", or the name of a RolloutReason. Empty: nothing.
+  std::string activity{};
+  std::int64_t activity_since_ms = 0;
+  // When it first declined its turn, since its last success.
+  std::int64_t postponed_since_ms = 0;
 };
 std::string_view name_of(RolloutHost::State state);
 
@@ -122,7 +133,8 @@ struct RolloutState {
   // If hosts keep asking, and take as long as those that are done. 0: unknown.
   std::int64_t estimated_end_ms = 0;
   // All that the store knows of, by state; waiting ones by the time for which they have waited. A
-  // host that the plan's list lacks is left out, unless it is held or has a permit or a recheck.
+  // host that the plan's list lacks is left out, unless it is held, asks, or has a permit or a
+  // recheck.
   std::vector<RolloutHost> hosts{};
   std::string local_zone{};  // as RolloutTerms::local_zone
   // For each of `plan.keep_up`. Empty: the user may not read all of those services.
@@ -142,14 +154,20 @@ struct RolloutState {
   // Like `instances_up`, by name, for each service that the user may read.
   std::map<std::string, std::int64_t> instances_up_by_service{};
   std::optional<RolloutShortage> shortage{};
+  struct Success {
+    std::string host{};
+    std::int64_t ended_ms = 0;
+  };
+  // Of a standing plan: the latest of each host, the newest first.
+  std::vector<Success> successes{};
 };
 std::string_view name_of(RolloutState::Outcome outcome);
 
 struct RolloutEvent {
   // Of a host: "start", "success", "failure", "postponed", "recheck" (it has passed). Of the
   // rollout: "stop", "plan", and the operator's "set", "pause", "resume", "forgive", "hold",
-  // "unhold", "skip", "retry", "release", "abort", "delete". "gap": events are missing, since the
-  // store has compacted or lost them.
+  // "unhold", "skip", "retry", "release", "abort", "delete", "retire". "gap": events are missing,
+  // since the store has compacted or lost them.
   std::string kind{};
   std::string host{};
   std::string version{};

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/rollout/status.h"
 #include "conclave/rollout/windows.h"
 
@@ -9,6 +10,50 @@ namespace conclave {
 namespace {
 
 constexpr std::int64_t kClockToleranceMs = 60'000;
+constexpr std::int64_t kLongPermitMs = 86'400'000;
+
+std::string remedy(const char* when, const char* verb, const RolloutState& state,
+                   const std::string& host = "") {
+  return std::string("; ") + when + ", run conclave rollout " + verb + " " +
+         shell_word(state.name) + (host.empty() ? "" : " " + shell_word(host));
+}
+
+// Adds what the hosts have said about themselves, and permits that no deadline watches.
+void add_host_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
+  const auto add = [&](const auto& concerns, const auto& report) {
+    const auto first = std::ranges::find_if(state.hosts, concerns);
+    if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, concerns));
+  };
+  const auto holds_long = [now_ms](const RolloutHost& host) {
+    return host.state == RolloutHost::State::running && host.deadline_ms == 0 &&
+           now_ms - host.since_ms >= kLongPermitMs;
+  };
+  add(holds_long, [&](const RolloutHost& host, std::int64_t count) {
+    out.problem("held_long",
+                summary::first_and_more(host.id, count, "has", "have") +
+                    " held a permit for more than a day" +
+                    remedy("if it is gone for good", "retire", state, host.id),
+                host.since_ms);
+  });
+  const auto is_blocked = [](const RolloutHost& host) {
+    return host.activity == "group_short" || host.activity == "no_drain_host";
+  };
+  add(is_blocked, [&](const RolloutHost& host, std::int64_t count) {
+    // A machine that has just been upgraded may need a moment to catch up.
+    out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
+                            summary::first_and_more(host.id, count, "is", "are") + " " + host.note,
+                            host.activity_since_ms});
+  });
+  const auto postpones = [](const RolloutHost& host) {
+    return host.postponed_since_ms != 0 && host.state < RolloutHost::State::skipped;
+  };
+  add(postpones, [&](const RolloutHost& host, std::int64_t count) {
+    out.notice(
+        "postponed",
+        summary::first_and_more(host.id, count, "has put its turn off", "have put their turns off"),
+        host.postponed_since_ms);
+  });
+}
 
 // Adds what holds up a rollout that has not succeeded yet.
 void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
@@ -21,12 +66,15 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
     out.line.emplace_back("; " + why.substr(0, why.find(": ")));
   }
   for (const RolloutRefusal& obstacle : state.obstacles) {
-    if (obstacle.reason == RolloutReason::stopped) out.problem("stopped", obstacle.text);
+    if (obstacle.reason == RolloutReason::stopped) {
+      out.problem("stopped", obstacle.text + remedy("to go on all the same", "forgive", state));
+    }
     if (obstacle.reason == RolloutReason::not_listed) out.problem("list_lost", obstacle.text);
     if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);
     if (obstacle.reason == RolloutReason::aborted) out.notice("aborted", obstacle.text);
     if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0) {
-      out.problem("waves_over", obstacle.text);
+      out.problem("waves_over",
+                  obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
     }
     // If no host is asking and no instance is at fault, the remaining hosts may be exempt.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
@@ -39,12 +87,16 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
     const auto count = std::ranges::count(state.hosts, true, &RolloutHost::recheck_overdue);
     out.problem("recheck_overdue",
                 first_and_more(unchecked->id, count, "has not reported its recheck",
-                               "have not reported their rechecks"),
+                               "have not reported their rechecks") +
+                    remedy("to do without it", "skip", state, unchecked->id),
                 unchecked->deadline_ms);
   }
   const auto late = std::ranges::find(state.hosts, State::overdue, &RolloutHost::state);
   if (late != state.hosts.end()) {
-    out.problem("overdue", first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue"),
+    out.problem("overdue",
+                first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue") +
+                    (late->activity == "rebooting" ? ", and waits for a reboot" : "") +
+                    remedy("if it is gone for good", "retire", state, late->id),
                 late->deadline_ms);
   }
   // etcd starts a timer again whenever its Raft leader changes, and one read does not show that.
@@ -59,7 +111,9 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
   }
   const auto failed = std::ranges::find(state.hosts, State::failed, &RolloutHost::state);
   if (failed != state.hosts.end()) {
-    out.problem("failed", first_and_more(failed->id, state.failed, "has failed", "have failed"),
+    out.problem("failed",
+                first_and_more(failed->id, state.failed, "has failed", "have failed") +
+                    remedy("after its repair", "retry", state, failed->id),
                 failed->since_ms);
   }
   const auto uncovered = std::ranges::find(state.hosts, true, &RolloutHost::uncovered);
@@ -71,6 +125,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
                     " exempt from --keep-up, because --drain-host matches no instance",
                 uncovered->since_ms);
   }
+  add_host_findings(out, state, now_ms);
   const auto silent = std::ranges::find(state.hosts, true, &RolloutHost::never_asked);
   if (silent != state.hosts.end()) {
     out.notice("never_asked", first_and_more(silent->id, rollout.never_asked(), "has never asked",
@@ -121,7 +176,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
     const RolloutState::Warning& first = state.warnings.front();
     out.problem("warning",
                 summary::first_and_more(first.host, std::ssize(state.warnings), "warns", "warn") +
-                    " that " + first.text,
+                    " that " + first.text + remedy("to dismiss that", "forgive", state),
                 first.since_ms);
   }
   out.changes_at(rollout.find_windows(now_ms), now_ms);

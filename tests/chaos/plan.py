@@ -16,6 +16,7 @@ SETTINGS = {
         "ids": ("lasting", "new-at-each-start"),
         "upgrade": ("restart", "reboot"),
         "upgrade-script": ("plain", "steps-down"),
+        "plan": ("by-kind", "half-of-all"),
         "overdue": ("hold", "release"),
         "failsafe": ("off", "on"),
         "address": ("own", "own", "virtual"),

@@ -22,6 +22,10 @@ class Rollout:
     def zone(self, host: Host) -> str:
         return host.name.partition("-")[0]
 
+    def has_no_zones(self) -> bool:
+        """Then only Conclave's own judgement keeps the members, and the database's machines, apart."""
+        return self.site.settings["plan"] == "half-of-all" and self.manual.says("--ignore-groups")
+
     def set_up(self, host: Host) -> None:
         site, zone = self.site, self.zone(host)
         before, flags = "", f"--drain-host {host.address} --drain-time {site.web.drain_s} --ttl {site.ttl_s}"
@@ -39,14 +43,17 @@ class Rollout:
             unit, check = "bridge", "true"
         # The gateway's machine has no twin, so a reboot would be an outage.
         reboots = site.settings["upgrade"] == "reboot" and host is not site.web.gateway
-        host.add_script("upgrade.sh", f"{before}touch {MARK}\n"
-                        + ("sleep 2\nreboot" if reboots else f"systemctl restart {unit}\nsleep 3"))
+        work, reboot_flag = ("sleep 2\nreboot", "--reboot ") if reboots else (f"systemctl restart {unit}\nsleep 3", "")
+        if self.has_no_zones():
+            flags = flags.replace(f"--drain-host {host.address}", "--drain")
+            if reboots:
+                work, reboot_flag = "sleep 2\ntouch /run/reboot-required", "--reboot-if-needed "
+        host.add_script("upgrade.sh", f"{before}touch {MARK}\n{work}")
         host.add_script("healthy.sh", f"{check}\nrm -f {MARK}")
-        line = f"exec conclave rollout run upgrades --id {host.name} {flags} {'--reboot ' * reboots}--until healthy.sh -- upgrade.sh"
+        line = f"exec conclave rollout run upgrades --id {host.name} {flags} {reboot_flag}--until healthy.sh -- upgrade.sh"
         self.timers[host] = Unit(line, restart_s=1.5 * site.ttl_s, restarts_after_success=True)
 
     def start(self, hosts: list[Host]) -> None:
-        """Starts a new version, in which one host of each kind upgrades at a time."""
         self.version += 1
         self.hosts = hosts
         self.store_plan()
@@ -56,5 +63,6 @@ class Rollout:
     def store_plan(self) -> None:
         rows = "".join(f"{host.name},{self.zone(host)}\n" for host in self.hosts)
         (self.site.workstation.folder / "root/hosts.csv").write_text("host,zone\n" + rows)
-        self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv --limit 4 --zone-limit 1 --keep-up web=2 "
+        limits = "--limit 50%" if self.has_no_zones() else "--limit 4 --zone-limit 1"
+        self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv {limits} --keep-up web=2 "
                               f"--deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")

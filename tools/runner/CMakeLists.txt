@@ -9,7 +9,7 @@ conclave_room(runner
           permit/drain_machine.cc permit/drain_survey.cc permit/own_address.cc permit/pin_keeper.cc
           permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_policy.cc
           permit/rollout_run.cc permit/semaphore_host.cc permit/semaphore_policy.cc permit/settling.cc
-          permit/state_directory.cc
+          permit/election_group.cc permit/state_directory.cc
           policies/election.cc policies/election_checks.cc policies/election_setup.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc

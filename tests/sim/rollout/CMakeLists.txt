@@ -6,7 +6,7 @@ conclave_test(rollout_sim_test
           rollout_sim_test.cc rollout_simulation.cc
           ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
           ${rollout}/drains.cc ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
-          ${rollout}/kept_services.cc
+          ${rollout}/kept_services.cc ${rollout}/groups.cc ${rollout}/host_reports.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc

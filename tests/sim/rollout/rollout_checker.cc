@@ -224,6 +224,7 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
   forbid(listed != known_.listed.end() && !listed->second.empty() && listed->second != holder.zone,
          "outside its listed zone");
   for (const RolloutPlan::KeepUp& term : plan.keep_up) check_capacity(holder, term);
+  check_majority(holder);
   forbid(known_.round.stopped, "under a failure stop");
   forbid(known_.held.contains(holder.id), "under a hold");
   forbid(known_.holders.contains(holder.id), "while it had a permit");
@@ -244,6 +245,26 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
     }
   }
   if (!known_.round.restored && !is_new_machine_) check_wave(holder, plan);
+}
+
+void RolloutChecker::set_member(const std::string& id, bool is_up) {
+  const Instant now = simulation_.world.now();
+  Instant& down_since = members_.try_emplace(id, Instant::max()).first->second;
+  if (is_up && down_since != Instant::max()) repaired_[id] = now;
+  down_since = is_up ? Instant::max() : std::min(down_since, now);
+}
+
+// A host cannot know of a death or a repair that has come after its survey.
+void RolloutChecker::check_majority(const rollout::Holder& holder) {
+  const Instant surveyed = simulation_.world.now() - (2 * kLatestArrival);
+  const auto own = members_.find(holder.id);
+  if (own == members_.end() || own->second != Instant::max()) return;
+  if (repaired_.contains(holder.id) && repaired_[holder.id] > surveyed) return;
+  const auto staying = std::ranges::count_if(members_, [&](const auto& other) {
+    return other.first != holder.id && !known_.holders.contains(other.first) &&
+           other.second > surveyed;
+  });
+  if (2 * staying <= std::ssize(members_)) fail(holder.id + " has taken the cluster's majority");
 }
 
 void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan& plan) {

@@ -60,6 +60,11 @@ class RolloutChecker {
   void worked(const rollout::Holder& holder) { worked_.emplace(holder.id, holder.round); }
   bool was_freed(const std::string& token) const { return freed_.contains(token); }
 
+  // The hosts that have a member of a cluster, and since when that is down; max: it is up. The
+  // simulated store does not depend on them.
+  const std::map<std::string, Instant>& members() const { return members_; }
+  void set_member(const std::string& id, bool is_up);
+
  private:
   void fail(const std::string& what) { simulation_.fail(what); }
   void changed(const std::vector<Event>& events);
@@ -73,6 +78,7 @@ class RolloutChecker {
   void check_capacity(const rollout::Holder& holder, const RolloutPlan::KeepUp& term);
   void check_admission(const rollout::Holder& holder);
   void check_wave(const rollout::Holder& holder, const RolloutPlan& plan);
+  void check_majority(const rollout::Holder& holder);
   void check_stop();
 
   Simulation& simulation_;
@@ -86,6 +92,8 @@ class RolloutChecker {
   std::set<std::string> witnesses_;
   Instant restored_at_{};
   std::map<std::string, Instant> instance_changes_;  // the latest, by instance
+  std::map<std::string, Instant> members_;
+  std::map<std::string, Instant> repaired_;
   std::set<std::string> tokens_;
   std::set<std::string> freed_;
   std::set<std::pair<std::string, std::int64_t>> worked_;  // host and round

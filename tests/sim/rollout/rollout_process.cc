@@ -83,19 +83,50 @@ void RolloutProcess::take(Step step) {
       });
     case Step::record:
       return record();
+    case Step::ask_condition: {
+      const bool declines = !setting_.calm && world_.chance(1, 6);
+      if (declines) simulation_.count("declined");
+      return take(host().on_condition(declines ? "exit status 1" : "", 0));
+    }
+    case Step::reboot:
+      return reboot_if_needed();
+    case Step::await_shutdown:
+      return take(host().on_shutdown(world_.chance(1, 2)));
     case Step::exit:
       return run_later();
   }
+}
+
+void RolloutProcess::reboot_if_needed() {
+  using Reboot = runner::RolloutHostMachine::Reboot;
+  if (world_.chance(1, 3)) return take(host().on_reboot(Reboot::not_needed, 0, false));
+  if (!setting_.calm && world_.chance(1, 8))
+    return take(host().on_reboot(Reboot::failed, 0, false));
+  simulation_.count("rebooted by Conclave");
+  take(host().on_reboot(Reboot::begun, 0, false));
+  world_.after(1s, [this] { setting_.reboot(*this); });
+}
+
+rollout::GroupSurvey RolloutProcess::survey() const {
+  rollout::Group cluster{.needed = (std::ssize(checker_.members()) / 2) + 1};
+  for (const auto& [id, down_since] : checker_.members()) {
+    cluster.members.push_back({.name = id,
+                               .is_own = id == computer_.options.request.id,
+                               .is_down = down_since != Instant::max(),
+                               .is_healthy = down_since == Instant::max()});
+  }
+  return {.groups = {cluster}};
 }
 
 void RolloutProcess::acquire() {
   using rollout::AcquireMachine;
   const bool waits = setting_.calm || world_.chance(3, 4);
   const auto signal = std::make_shared<int>(0);
-  const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
-      client_,
+  const auto asker =
       std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
-                                       world_.random().next()),
+                                       world_.random().next(), !checker_.members().empty());
+  const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
+      client_, asker,
       [this, signal, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {
         if (answer && answer->permit) {
           check_permit(answer->permit.value(), asked_at);
@@ -106,6 +137,9 @@ void RolloutProcess::acquire() {
           simulation_.fail("a request ended with " + answer.error().message);
         }
         take(host().on_admission(answer, *signal));
+      },
+      [this, asker](const AcquireMachine::Fact& fact) {
+        if (std::holds_alternative<AcquireMachine::SurveyWanted>(fact)) asker->on_survey(survey());
       });
   operation_ = driver;
   driver->start();

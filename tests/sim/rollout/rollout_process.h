@@ -69,6 +69,8 @@ class RolloutProcess final : public RecipeProcess {
   std::string present_stop();
   void change_drain(DrainGoal goal);
   void recheck();
+  void reboot_if_needed();
+  rollout::GroupSurvey survey() const;
   const KeyValue* own_entry(bool is_override);
   int draw_wait_status();
   void work_for(Duration longest, const std::function<void(bool lost)>& then);

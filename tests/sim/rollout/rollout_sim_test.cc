@@ -62,6 +62,10 @@ TEST(RolloutSimulation, HoldsUnderFaults) {
                        "refused: other_machine",
                        "refused: keep_up",
                        "refused: not_listed",
+                       "refused: group_busy",
+                       "refused: group_short",
+                       "rebooted by Conclave",
+                       "declined",
                        "capacity checked",
                        "a new machine",
                        "paused by a host"});
@@ -92,6 +96,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, holders_count_as_up), "too few instances"},
       {PLANTED_BUG(rollout, recheck_ignored), "before the recheck"},
       {PLANTED_BUG(rollout, recheck_comes_early), "its recheck before the soak"},
+      {PLANTED_BUG(rollout, group_ignores_permits), "majority"},
+      {PLANTED_BUG(rollout, dead_member_counts), "majority"},
       {PLANTED_BUG(rollout, list_ignored), "not listed"}};
   const std::vector<PlantedBug> on_calm_days{{PLANTED_BUG(rollout, closed_window_blocks)}};
   const std::vector<PlantedBug> after_restores{

@@ -49,8 +49,13 @@ class RolloutSimulation final : public Simulation {
                                          .drain_host = address(i)},
                              .reboots = !setting_.calm && world.chance(1, 4),
                              .drain_time = i % 2 == 0 ? 0s : 2s,
-                             .has_check = true}});
+                             .has_check = true,
+                             .has_condition = i % 3 == 1}});
+      runner::RolloutHostOptions& options = computers_.back().options;
+      if (i % 2 == 1) std::swap(options.reboots, options.reboots_if_needed);
     }
+    const std::int64_t members = world.chance(1, 2) ? 0 : (fleet_ > 5 ? 5 : 3);
+    for (std::int64_t i = 0; i < members; ++i) checker_.set_member(host(i), true);
     if (!setting_.calm && !forgets_ && world.chance(1, 4)) {
       computers_.front().shares_id = true;
       computers_.push_back(computers_.front());
@@ -72,6 +77,7 @@ class RolloutSimulation final : public Simulation {
       repeat(10ms, 10s, [this] { whim(); });
       repeat(10ms, 30s, [this] { pause_while_hosts_ask(); });
       repeat(10ms, 30s, [this] { disturb_instance(); });
+      repeat(1s, 90s, [this] { disturb_member(); });
       advance(3min);
       heal();
     }
@@ -123,6 +129,11 @@ class RolloutSimulation final : public Simulation {
       }
       world.after(world.between(1s, 40s), [this, number] { announce(number, "up"); });
     });
+  }
+
+  void disturb_member() {
+    if (checker_.members().empty() || ending) return;
+    checker_.set_member(host(draw(std::ssize(checker_.members()))), world.chance(1, 2));
   }
 
   void fault() {
@@ -372,6 +383,7 @@ class RolloutSimulation final : public Simulation {
   void heal() {
     ending = setting_.calm = true;
     weather_ = {};
+    for (const auto& member : checker_.members()) checker_.set_member(member.first, true);
     for (const auto& process : processes_) {
       process->heal();
       process->executor().set_wall_clock_error(0s);

@@ -5,7 +5,7 @@ from rig import PEERS, Process
 from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
 
 
-class OnConclaved(Fleet):
+class Candidates(Fleet):
     def candidate(self, number: int, *flags: object) -> Process:
         process = self.conclave("elect", "db", f"127.0.0.{number}:5432", "--register", "db", "--on-leader", "true",
                                 "--on-follower", "true", *flags)
@@ -33,6 +33,8 @@ class OnConclaved(Fleet):
         keys = self.output("get", "--prefix", "+", "--keys-only").split()
         return [key for key in keys if "/s/drain/" in key or key.endswith("/override")]
 
+
+class OnConclaved(Candidates):
     def test_no_machine_leads_while_its_script_runs(self) -> None:
         self.candidates(3)
         self.order("start", "--version", "v1", "--fleet", 3)
@@ -111,7 +113,7 @@ class OnConclaved(Fleet):
             self.conclave("--user", "root:secret", "elect", "db", f"127.0.0.{number}:5432", "--register", "db", "--stay")
             self.until("a candidate", lambda: f"127.0.0.{number}:" in self.ask("--user", "root:secret", "elect", "db",
                                                                               "--list").stdout)
-        for right, prefix in (("read", "+elect/"), ("read", "db/"), ("write", "+elect/db/s/drain/")):
+        for right, prefix in (("read", "+elect/db/"), ("read", "db/"), ("write", "+elect/db/s/drain/")):
             self.ends(self.upgrade(1, NOTE, "--user", "host:secret"))
             self.assertRegex(self.recent(), f"ROLE {right} '?{prefix.replace('+', '[+]')}'? --prefix")
             as_root("role", "grant-permission", "host", right, prefix, "--prefix")
@@ -119,7 +121,7 @@ class OnConclaved(Fleet):
         self.assertEqual(self.output("--user", "root:secret", "elect", "db", "--leader"), "127.0.0.2:5432\n")
 
         # A host that shares its user with its candidate needs no further right.
-        as_root("role", "revoke-permission", "host", "+elect/", "--prefix")
+        as_root("role", "revoke-permission", "host", "+elect/db/", "--prefix")
         for prefix in ("+elect/db/", "+svc/db-replica/"):
             as_root("role", "grant-permission", "host", "readwrite", prefix, "--prefix")
         self.ends(self.upgrade(2, NOTE, "--user", "host:secret"))

@@ -238,7 +238,7 @@ class OnConclaved(Fleet):
                 self.ends(run_as(later_name), 120)
                 self.assertIn("run this line once with --id web1", self.recent())
             self.ends(run_as(later_name, *flags))
-            self.assertEqual(self.hosts(), {"web1": "done"})
+            self.assertEqual(self.hosts()["web1"], "done")
         self.assertEqual(self.lines(), ["web1 v1", "web1 v2"])
 
     def test_timers_leave_no_lease_behind(self) -> None:

@@ -136,7 +136,7 @@ class OnConclaved(Fleet):
     def test_a_reboot_keeps_the_permit_until_the_host_is_healthy(self) -> None:
         self.order("start")
         flags = ("--reboot", "--until", "touch checked; test -e healthy")
-        self.ends(self.host("a", f"{NOTE}; exit 1", *flags), 1)
+        self.ends(self.host("a", f"{NOTE}; exit 143", *flags), 143)
         self.ends(self.host("a", NOTE, *flags))
         self.assertEqual((self.hosts(), self.lines()), ({"a": "running"}, ["a "]))
         self.assertFalse((self.folder / "checked").exists())
@@ -148,7 +148,7 @@ class OnConclaved(Fleet):
         (self.folder / "healthy").touch()
         self.ends(booted)
         self.ends(self.host("a", NOTE, "--resume"))
-        self.assertEqual((self.hosts(), self.lines(), self.state()["failures"]), ({}, ["a "], 0))
+        self.assertEqual((self.hosts(), self.lines(), self.state()["failures"]), ({"b": "due"}, ["a "], 0))
 
     def test_a_checkpoint_belongs_to_the_version_that_was_admitted(self) -> None:
         line = f"{NOTE_CHECKPOINT}; {CONCLAVE} checkpoint put $CONCLAVE_ROLLOUT_VERSION"
@@ -274,7 +274,7 @@ class OnConclaved(Fleet):
         self.order("set", "--window", "02:00-05:00 Noon")
         self.order("retry", "a")
         self.ends(self.host("a", NOTE, "--reboot", "--timeout", 0), 120)
-        self.assertEqual((self.hosts(), self.lines()), ({}, []))
+        self.assertEqual((self.hosts(), self.lines()), ({"a": "due"}, []))
 
     def test_a_machine_without_the_time_zone_shows_the_status_and_sets_another(self) -> None:
         self.zones(Night=(0, 0))

@@ -49,9 +49,9 @@ TEST(RolloutRun, OnlyTheCommandsOwnEndFreesThePermit) {
   }
 }
 
-TEST(RolloutRun, WhateverTheCommandReturnsItWaitsForTheBoot) {
-  for (const CommandEnd& end :
-       {host_exit(0), host_exit(1), host_exit(128 + SIGKILL), host_exit(kNotNowStatus, SIGTERM)}) {
+TEST(RolloutRun, ACommandThatSucceedsOrIsInterruptedWaitsForTheBoot) {
+  for (const CommandEnd& end : {host_exit(0), host_exit(1, SIGTERM), host_exit(128 + SIGTERM),
+                                host_exit(kNotNowStatus, SIGTERM)}) {
     for (const bool has_checkpoint : {false, true}) {
       RolloutRun run = run_after(end, true);
       run.resume({"first", 2000}, has_checkpoint);
@@ -83,6 +83,8 @@ TEST(RolloutRun, AFailureWithoutARebootCountsAndALaterBootDoesNotUndoIt) {
   good.resume(later, false);
   EXPECT_EQ(good.phase, HostPhase::rebooting);
   RolloutRun bad = run_after(host_exit(1), true);
+  EXPECT_EQ(bad.phase, HostPhase::ending);
+  bad.blame_shutdown();
   bad.resume(later, false);
   bad.resume({"second", 0}, false);
   EXPECT_EQ(bad.phase, HostPhase::ending);

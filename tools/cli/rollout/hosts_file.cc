@@ -36,6 +36,7 @@ constexpr std::string_view kVagueZoneHeadings[] = {
 constexpr std::string_view kOtherHeadings[] = {
     "status", "state", "role",   "roles", "age",   "version", "ip",    "address", "ipaddress",
     "port",   "type",  "uptime", "os",    "owner", "note",    "notes", "comment", "env"};
+constexpr int kMostDoubtfulNames = 10;
 constexpr std::string_view kListSeparators = ",;\t ";
 
 using HostCells = std::vector<std::string>;
@@ -375,6 +376,22 @@ bool may_have_shifted(std::string_view row, const HostCells& cells, const HostsL
          row.rfind(cells.back()) != layout.header_text.find(layout.header[cells.size() - 1]);
 }
 
+// Any text can be an --id, so this is no error. Empty: it looks like a host.
+std::string doubt_about_name(const HostsFile::Host& host, bool is_first_line) {
+  const std::string id = lower_cased(host.id);
+  const bool is_ipv6 = std::ranges::count(id, ':') > 1 &&
+                       id.find_first_not_of("0123456789abcdef:.") == std::string::npos;
+  const bool is_name =
+      id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-") == std::string::npos &&
+      !id.starts_with('.') && id.find("..") == std::string::npos;
+  if (!is_name && !is_ipv6) return "cannot be a host name";
+  const bool is_heading =
+      is_first_line && id.find_first_of("0123456789") == std::string::npos &&
+      (id.ends_with("name") || id.ends_with("names") || id.ends_with("address") ||
+       id.ends_with("_id") || host.id.ends_with("Id") || id == "computer" || id == "instance");
+  return is_heading || host.zone.ends_with(':') ? "looks like a heading" : "";
+}
+
 }  // namespace
 
 Result<HostsFile> parse_hosts_file(std::string_view bytes) {
@@ -388,6 +405,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   if (!layout) return layout.error();
   warn_of_hosts_header(*layout, file.warnings);
 
+  int doubts = 0;
   ZoneColumn zone_column{.has_heading = !layout->header.empty()};
   std::vector<std::size_t> lines;             // of each host
   std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
@@ -411,6 +429,12 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     if (!host) return wrong_hosts_line(line, host.error());
     if (host->zone.empty() && row.find_first_of(",;\t") == std::string_view::npos) {
       zone_column.lacks_cells = true;
+    }
+    const std::string doubt = doubt_about_name(*host, file.hosts.empty() && layout->header.empty());
+    if (!doubt.empty() && doubts++ < kMostDoubtfulNames) {
+      file.warnings.push_back(
+          at_hosts_line(line, shown_cell(host->id) + " " + doubt +
+                                  ", but the rollout will wait for a host with that id"));
     }
     const auto [place, is_new] = places.emplace(lower_cased(host->id), file.hosts.size());
     if (is_new) {

@@ -140,6 +140,7 @@ Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks&
   take("soak", &RolloutPlan::soak, &Arguments::duration);
   take("deadline", &RolloutPlan::deadline, &Arguments::duration);
   take("recheck", &RolloutPlan::recheck, &Arguments::is_set);
+  take("ignore-groups", &RolloutPlan::ignore_groups, &Arguments::is_set);
   take("on-overdue", &RolloutPlan::release_overdue, plan_releases_overdue);
   take("fleet", &RolloutPlan::fleet, &Arguments::number);
   take("failure-budget", &RolloutPlan::failure_budget, &Arguments::number);

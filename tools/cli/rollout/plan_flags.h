@@ -60,6 +60,8 @@ inline constexpr Flag kRolloutPlanFlags[] = {
              "repeated",
      .is_list = true},
     {.name = "recheck", .help = "after the soak, the hosts of a wave must pass --until again"},
+    {.name = "ignore-groups",
+     .help = "admit a host even if the cluster or one of its elections cannot spare it"},
     {.name = "hosts",
      .kind = ValueKind::path,
      .help = "file that lists the hosts; it replaces --fleet, and other hosts are refused"},

@@ -155,10 +155,12 @@ int run_order(const Arguments& arguments, OrderKind kind) {
     warn_of_few_instances(*state);
     warn_of_shared_services(*client, *state);
   }
-  if (order.kind == OrderKind::hold || order.kind == OrderKind::skip)
+  if (order.kind == OrderKind::hold || order.kind == OrderKind::skip ||
+      order.kind == OrderKind::retire)
     warn_unless_listed(state->plan, order.host);
   if (flags->json) return print(rollout_json(*state).line());
   std::erase_if(state->hosts, [&](const RolloutHost& host) { return host.id != order.host; });
+  state->successes.clear();
   return print(rollout_text(*state));
 }
 
@@ -197,8 +199,8 @@ constexpr std::string_view kRolloutStartDetails =
     "the first wave stops the rollout. With --recheck, each host of a wave must pass its "
     "--until check again after the soak. Otherwise that host has failed.\n"
     "\n"
-    "With --keep-up, every host must run with --drain-host. A host is admitted only if enough "
-    "instances are up on other hosts that hold no permit. The rule does not apply to a host "
+    "With --keep-up, every host must run with --drain or --drain-host. A host is admitted only if "
+    "enough instances are up on other hosts that hold no permit. The rule does not apply to a host "
     "whose own instances of SERVICE are all down, so an upgrade can repair that host.\n"
     "\n"
     "The file of --hosts has one host on each line, with an optional zone after it. It may "
@@ -290,6 +292,9 @@ constexpr Verb kRolloutOrderVerbs[] = {
     order_row<OrderKind::release>("rollout release", "NAME HOST",
                                   "take a host's permit away; the host runs again after retry",
                                   "  conclave rollout release upgrades web-3", kRolloutReasonFlags),
+    order_row<OrderKind::retire>("rollout retire", "NAME HOST",
+                                 "give up a dead host, with its permit and its drains",
+                                 "  conclave rollout retire upgrades web-3", kRolloutReasonFlags),
     order_row<OrderKind::abort>("rollout abort", "NAME",
                                 "let no further host start, and make waiting hosts exit",
                                 "  conclave rollout abort upgrades", kRolloutReasonFlags),

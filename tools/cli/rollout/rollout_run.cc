@@ -2,6 +2,7 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/cli/rollout/group_survey.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
@@ -35,13 +36,21 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
       return usage_error("--drain-host: " + host.error().message);
     }
   }
+  if (arguments.has("drain-time") && !arguments.has("drain-host") && !arguments.is_set("drain")) {
+    return usage_error("--drain-time needs --drain-host or --drain");
+  }
   options.host = {.rollout = name,
                   .request = request,
                   .reboots = arguments.is_set("reboot"),
                   .resume_only = arguments.is_set("resume"),
                   .timeout_status = options.supervisor.timeout_status,
                   .drain_time = arguments.duration("drain-time"),
-                  .is_id_host_name = !arguments.has("id")};
+                  .is_id_host_name = !arguments.has("id"),
+                  .drains_own_hosts = arguments.is_set("drain"),
+                  .reboots_if_needed = arguments.is_set("reboot-if-needed")};
+  options.only_if = arguments.text("only-if");
+  if (arguments.has("only-if") && options.only_if.empty()) return usage_error("--only-if is empty");
+  options.survey = survey_groups;
   options.boot_id_file = arguments.text("boot-id-file");
   return options;
 }
@@ -77,14 +86,21 @@ constexpr Flag kRolloutRunFlags[] = {
      .kind = ValueKind::duration,
      .help = "instead of --until: the host is done this long after COMMAND has succeeded",
      .excludes = "until"},
+    {.name = "only-if",
+     .kind = ValueKind::line,
+     .help = "leave this turn out unless this shell command succeeds within a minute"},
+    {.name = "drain",
+     .help = "take the instances at this machine's addresses out of service during the upgrade"},
     {.name = "drain-host",
      .kind = ValueKind::word,
-     .help = "this host's address; its instances are taken out of service during the upgrade"},
+     .help = "like --drain, for the instances at this address or name"},
     {.name = "drain-time",
      .kind = ValueKind::duration,
      .fallback = "3",
-     .help = "time between the drain and COMMAND, in which open requests can finish",
-     .needs = "drain-host"},
+     .help = "time between the drain and COMMAND, in which open requests can finish"},
+    {.name = "reboot-if-needed",
+     .help = "after COMMAND has succeeded, reboot the machine if its updates need that",
+     .excludes = "reboot"},
     {.name = "reboot",
      .help = "keep the permit until the machine has rebooted; use this if COMMAND reboots"},
     {.name = "resume",
@@ -117,7 +133,14 @@ constexpr std::string_view kRolloutRunDetails =
     "In these cases conclave exits without running COMMAND:\n"
     "  status 0    this host is already done, or was skipped\n"
     "  status 1    this host has failed, or the rollout is aborted or does not exist\n"
+    "  status 75   the command of --only-if has failed\n"
     "  status 120  another conclave rollout run is already running for this host\n"
+    "\n"
+    "A machine with a member of the cluster, or with a candidate of an election, is admitted only "
+    "when the others can do without it.\n"
+    "\n"
+    "--only-if is asked before the host queues, and again before it is drained. Only the second "
+    "time does it get the version.\n"
     "\n"
     "COMMAND can exit with status 75 to say \"not now\". The permit is then released, and no "
     "failure is counted. COMMAND keeps running while the cluster is unreachable.\n"
@@ -126,6 +149,10 @@ constexpr std::string_view kRolloutRunDetails =
     "rollout run starts COMMAND again. If the version was aborted or replaced meanwhile, "
     "COMMAND starts again only if it had saved a checkpoint (see conclave checkpoint put "
     "--help).\n"
+    "\n"
+    "--reboot-if-needed asks /run/reboot-required, dnf or zypper, and reboots if the system cannot "
+    "tell. It waits while an update runs or a program blocks shutdowns. Run the same command "
+    "again after the boot.\n"
     "\n"
     "With --reboot, the host keeps its permit until it has booted and --until succeeds. After "
     "the boot, COMMAND runs again only if it had saved a checkpoint. Status 75 still releases "

@@ -237,7 +237,7 @@ constexpr std::string_view kRolloutWaitDetails =
     "failed, or if the rollout was stopped, aborted, deleted or replaced by another version.\n"
     "\n"
     "If no host is upgrading or waiting, the command names the hosts that still have to "
-    "upgrade. If one of them is gone for good, use conclave rollout skip. It also says when "
+    "upgrade. If one of them is gone for good, use conclave rollout retire. It also says when "
     "the rollout is paused or blocked, and when a host is overdue or has failed.";
 
 constexpr std::string_view kRolloutWatchDetails =
@@ -249,7 +249,8 @@ constexpr std::string_view kRolloutWatchDetails =
     "  stop                     failures have stopped the rollout\n"
     "  gap                      the watch has missed some events\n"
     "\n"
-    "The commands set, pause, resume, forgive, hold, unhold, skip, retry, release, abort and "
+    "The commands set, pause, resume, forgive, hold, unhold, skip, retry, release, retire, abort "
+    "and "
     "delete each cause an event of the same name.\n"
     "\n"
     "The command of --exec gets the environment variables CONCLAVE_ROLLOUT_EVENT, "

@@ -59,6 +59,7 @@ std::string plan_settings(const RolloutState& state) {
           std::to_string(std::max<std::int64_t>(plan.failure_budget, 1));
   if (plan.deadline.count() != 0) text += "; deadline " + plan_time_text(plan.deadline);
   if (plan.release_overdue) text += ", then released";
+  if (plan.ignore_groups) text += "; groups are ignored";
   if (!plan.hosts.empty()) text += "; " + std::to_string(plan.hosts.size()) + " listed";
   return text;
 }
@@ -88,6 +89,12 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   if (host.never_asked) text += ", has never asked";
   if (host.never_asked && !plan.is_standing()) text += " for " + plan.version;
   if (!host.note.empty()) text += ": " + host.note;
+  if (host.holds_permit && host.state != RolloutHost::State::failed && !host.activity.empty()) {
+    text += " (since " + clock.text(host.activity_since_ms) + ")";
+  }
+  if (host.postponed_since_ms != 0 && host.activity != "postponed") {
+    text += "; it has put its turn off since " + clock.text(host.postponed_since_ms);
+  }
   return text;
 }
 
@@ -139,7 +146,8 @@ Json rollout_plan_json(const RolloutPlan& plan) {
       .add("blackouts", Json::array(plan.blackouts))
       .add("keep_up", Json::array(plan.keep_up, keep_up_json))
       .add("recheck", plan.recheck)
-      .add("listed", std::ssize(plan.hosts));
+      .add("listed", std::ssize(plan.hosts))
+      .add("ignore_groups", plan.ignore_groups);
 }
 
 Json rollout_host_json(const RolloutHost& host) {
@@ -156,7 +164,14 @@ Json rollout_host_json(const RolloutHost& host) {
       .add("address", host.address)
       .add("never_asked", host.never_asked)
       .add("uncovered", host.uncovered)
-      .add("recheck_overdue", host.recheck_overdue);
+      .add("recheck_overdue", host.recheck_overdue)
+      .add("activity", host.activity)
+      .add("activity_since_ms", host.activity_since_ms)
+      .add("postponed_since_ms", host.postponed_since_ms);
+}
+
+Json rollout_success_json(const RolloutState::Success& success) {
+  return Json::object().add("host", success.host).add("ended_ms", success.ended_ms);
 }
 
 Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
@@ -218,6 +233,9 @@ std::string rollout_text(const RolloutState& state) {
     if (host.state == RolloutHost::State::done && !host.held && !host.recheck_overdue) continue;
     add(rollout_host_line(host, plan, *clock));
   }
+  for (const RolloutState::Success& success : state.successes) {
+    add("last run " + success.host + ", ended " + clock->text(success.ended_ms));
+  }
   for (const RolloutState::Warning& warning : state.warnings) {
     add("warning  " + warning.host + ": " + warning.text);
   }
@@ -229,13 +247,25 @@ std::string due_hosts_text(const RolloutState& state) {
   for (const bool never_asked : {true, false}) {
     std::vector<std::string> ids;
     for (const RolloutHost& host : state.hosts) {
-      if (host.state == RolloutHost::State::due && host.never_asked == never_asked)
+      if (host.state == RolloutHost::State::due && host.never_asked == never_asked && !host.held &&
+          host.activity.empty())
         ids.push_back(host.id);
     }
     if (ids.empty()) continue;
     text.append(never_asked ? "; never asked: " : "; due, but not asking: ")
         .append(some_host_names(std::move(ids)));
   }
+  std::vector<std::string> kept_back;
+  for (const RolloutHost& host : state.hosts) {
+    if (host.state != RolloutHost::State::due) continue;
+    if (host.held) {
+      kept_back.push_back(host.id + " is held (to end that, run conclave rollout unhold " +
+                          shell_word(state.name) + " " + shell_word(host.id) + ")");
+    } else if (!host.activity.empty()) {
+      kept_back.push_back(host.id + " (" + host.note + ")");
+    }
+  }
+  if (!kept_back.empty()) text += "; " + some_host_names(std::move(kept_back));
   return printable(text);
 }
 
@@ -271,9 +301,12 @@ Json rollout_json(const RolloutState& state) {
       .add("admissible", Json::array(state.admissible))
       .add("also_admissible", state.also_admissible)
       .add("hosts", Json::array(state.hosts, rollout_host_json))
-      .add("warnings", Json::array(state.warnings, [](const RolloutState::Warning& warning) {
-             return Json::object().add("host", warning.host).add("text", warning.text);
-           }));
+      .add("warnings",
+           Json::array(state.warnings,
+                       [](const RolloutState::Warning& warning) {
+                         return Json::object().add("host", warning.host).add("text", warning.text);
+                       }))
+      .add("successes", Json::array(state.successes, rollout_success_json));
 }
 
 std::string rollout_event_line(const std::string& name, const RolloutEvent& event) {

@@ -4,7 +4,7 @@ import {
   alerts, badge, bar, card, chosenChip, empty, facts, grid, heading, legend, listPage, more, searchBox, stacked, table, time,
   unknownItems,
 } from "./parts.js";
-import { link, state } from "./state.js";
+import { link, now, state } from "./state.js";
 import { capital, counted, duration, number } from "./text.js";
 
 /** @param {RolloutSummary} rollout */
@@ -73,8 +73,8 @@ function hostRow({ name, may, version }, host) {
   return [
     stacked(host.address ? `${id} (${host.address})` : id, host.zone),
     h(".badges", null, badge(host.state), host.held && badge("held")),
-    host.note || (host.never_asked && "Has never asked") ||
-      (isAtWork && host.deadline_ms > 0 && ["due ", time(host.deadline_ms)]),
+    [host.note || (host.never_asked && "Has never asked"),
+      isAtWork && host.deadline_ms > 0 && [host.note ? "; due " : "due ", time(host.deadline_ms)]],
     time(host.since_ms),
     [
       ["failed", "overdue", "skipped", "done"].includes(host.state) && actionButton(may, {
@@ -126,7 +126,7 @@ function planFacts(rollout) {
     ["Windows", plan.windows.join("; ") || "Always open"],
     ["Open until", rollout.window_closes],
     ["Next window", rollout.next_window && [rollout.next_window, h(".remark", null, time(rollout.next_window_ms))]],
-    ["Estimated end", rollout.estimated_end_ms > 0 && time(rollout.estimated_end_ms)],
+    ["Estimated end", rollout.estimated_end_ms > now() && time(rollout.estimated_end_ms)],
   ]);
 }
 
@@ -150,5 +150,7 @@ export function rollout(page) {
         : "No host has asked yet. Each one does by conclave rollout run.",
       filter && h("a", { href: link({ view: "rollout", name, chosen: filter }) }, `Hold or skip ${filter}`)),
       more(page.hosts.length, page.total)),
+    page.successes.length > 0 && card("Latest runs", null,
+      table(["Host", "Ended"], page.successes.map((one) => [one.host, time(one.ended_ms)]))),
   ];
 }

@@ -13,7 +13,7 @@ const shares = ({ counts }) => ["up", "starting", "draining", "idle", "down"].ma
 /** @param {ServiceSummary} service */
 function stateBadge({ count, counts }) {
   if (!counts.up) return badge("problem", count > 0 ? "None is up" : "No instance");
-  return badge("up", `${number(counts.up)} of ${number(count)} up`);
+  return badge(counts.up < count ? "draining" : "up", `${number(counts.up)} of ${number(count)} up`);
 }
 
 /** @param {List<ServiceSummary>} page */

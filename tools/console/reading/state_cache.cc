@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "conclave/console/reading/left_drains.h"
+#include "conclave/console/reading/unprotected_hosts.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
 #include "conclave/rollout/kept_services.h"
@@ -200,6 +201,7 @@ bool StateCache::refresh(std::int64_t now_ms) {
   for (const auto& [section, name] : due) decode(section, name, now_ms);
   if (std::exchange(are_findings_old_, false)) {
     std::vector<Finding> left_drains = find_left_drains(keys_, state_);
+    find_unprotected_hosts(keys_, state_, left_drains);
     // The end of a permit changes the pages of services and elections, and an override those of
     // rollouts.
     const auto text = [](const Finding& one) { return std::tie(one.name, one.text); };

@@ -157,6 +157,12 @@ Json rollout_page(const Model& model, const PageQuery& query) {
               {"window_closes", label_text(rollout.window_closes)},
               {"next_window", label_text(rollout.next_window)},
               {"next_window_ms", rollout.next_window_ms}});
+  constexpr std::size_t kMostSuccesses = 100;
+  Json& successes = out["successes"] = Json::array();
+  for (const auto& [host, ended_ms] : state.successes) {
+    if (successes.size() == kMostSuccesses || !matches(host, query.filter)) continue;
+    successes.push_back({{"host", label_text(host)}, {"ended_ms", ended_ms}});
+  }
   Grid grid;
   std::vector<const RolloutHost*> listed;
   for (const RolloutHost& host : state.hosts) {

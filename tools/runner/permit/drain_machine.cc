@@ -7,6 +7,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/election/failover/rules/drain.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/groups.h"
 #include "conclave/runner/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -67,7 +68,7 @@ DrainMachine::DrainMachine(Config config)
     : config_(std::move(config)),
       drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
-      survey_(drain_, config_.host_name, wanted_for(config_.goal)),
+      survey_(drain_, config_.host_name, wanted_for(config_.goal), config_.holder.drain_aliases),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
                {std::string(election::kElectionsRoot), std::string(election::kElectionsRoot)}} {}
 
@@ -240,28 +241,31 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   proceed(clocks.now);
 }
 
-// A host that shares its user with its candidate may read that one election, which usually has the
-// name of the service that it registers.
+// A host may have rights to its own elections only. Its permit names those that it could read. An
+// election usually has the name of the service that it registers, which shows the others.
 void DrainMachine::drop_source() {
-  const bool is_root = sources_.at(paged_source_).prefix == election::kElectionsRoot;
+  const std::string prefix = sources_.at(paged_source_).prefix;
   sources_.erase(sources_.begin() + static_cast<std::ptrdiff_t>(paged_source_));
   // The ids of the watches are the indices of their sources.
   for (Source& source : sources_) source.is_watched = false;
-  if (!is_root) return;
-  if (drains()) {
-    note("an election may not learn of this drain; " +
-             right_text("read", std::string(election::kElectionsRoot)),
-         true);
-  }
-  for (const std::string& service : survey_.elected_services()) {
-    const std::string root = election::Keys(service).root;
-    sources_.push_back({root, root});
+  std::vector<std::string> names = rollout::elections_in(config_.holder.groups);
+  if (prefix == election::kElectionsRoot) {
+    names.insert(names.end(), survey_.elected_services().begin(), survey_.elected_services().end());
+    for (const std::string& name : std::set(names.begin(), names.end())) {
+      const std::string root = election::Keys(name).root;
+      sources_.push_back({root, root});
+    }
+  } else if (drains() && prefix == registry::registry_prefix()) {
+    note("no instance is drained; " + right_text("read", prefix), true);
+  } else if (drains() && names.empty()) {
+    lacks_right_ = true;
+    note("an election may not learn of this drain; " + right_text("read", prefix), true);
   }
 }
 
 // Leaves out the part that the user has no right to, if the upgrade can go on without it.
 bool DrainMachine::bears_refusal(Request request) {
-  if (request == Request::page && paged_source_ > 0) {
+  if (request == Request::page && (paged_source_ > 0 || config_.is_optional)) {
     drop_source();
     return true;
   }
@@ -279,7 +283,7 @@ bool DrainMachine::bears_refusal(Request request) {
     target.earlier_drains.erase(unknown);
     return true;
   }
-  if (!target.is_optional && target.earlier_drains.empty()) return false;
+  if (!config_.is_optional && !target.is_optional && target.earlier_drains.empty()) return false;
   const registry::EntryName& name = target.instance;
   std::string right = right_text("write", registry::instance_prefix(name.service, name.id));
   if (!target.election.empty()) {
@@ -288,7 +292,7 @@ bool DrainMachine::bears_refusal(Request request) {
                                        : right_text("write", keys.drains);
   }
   note(target.text() + (drains() ? " is not drained; " : " stays drained; ") + right, true);
-  target.is_denied = true;
+  target.is_denied = lacks_right_ = true;
   ++edited_;
   return true;
 }
@@ -336,7 +340,7 @@ void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& answer) 
 void DrainMachine::on_leaders(const TxnResult& answer) {
   for (const std::string& service : survey_.led_services()) {
     const registry::EntryName name{.service = service, .id = "leader"};
-    if (!registry::is_leader_on(name, instance_in(answer, name), config_.host)) continue;
+    if (!survey_.is_own_leader(name, instance_in(answer, name))) continue;
     note(service + " is not drained, because this machine leads its election", true);
   }
   end({});
@@ -379,7 +383,7 @@ void DrainMachine::await(Instant now, const TxnResult& answer, bool is_overdue) 
     if (!is_up && own && !own->is_late) turnover.gone.push_back(target.text());
     // An instance that an operator has taken out of service has no drain, however old it is.
     const bool is_new = own ? own->is_late : !is_out_by_operator(key_in(answer, target.key));
-    if (is_up && is_new && registry::is_instance_on(target.instance, instance, config_.host)) {
+    if (is_up && is_new && survey_.is_own_instance(target.instance, instance)) {
       ++turnover.new_and_up;
     }
   }

@@ -52,6 +52,7 @@ class DrainMachine {
     bool awaits_hand_over = false;  // for the goal `drain`
     std::string host_name{};        // see DrainSurvey
     bool has_begun = false;         // see DrainSurvey::end_first_pass()
+    bool is_optional = false;       // each target is; see DrainTarget
   };
 
   // A line for people. No line is reported twice.
@@ -86,6 +87,8 @@ class DrainMachine {
   std::string instances() const;
   // Whether the machine has anything to drain, or to move to another machine.
   bool has_found_anything() const { return !survey_.targets().empty(); }
+  // Whether something stays in service because the user lacks a right.
+  bool lacks_right() const { return lacks_right_; }
 
  private:
   enum class Request : std::uint8_t {
@@ -160,6 +163,7 @@ class DrainMachine {
   bool has_instance_ = false;
   std::vector<std::string> changed_{};
   std::set<std::string> notes_{};
+  bool lacks_right_ = false;
   bool has_ended_ = false;
   bool in_outage_ = false;
   Backoff backoff_ = machine::kRetryBackoff;

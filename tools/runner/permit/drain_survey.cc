@@ -31,21 +31,31 @@ std::string DrainTarget::text() const {
   return election.empty() ? instance.service + "/" + instance.id : "the candidate of " + election;
 }
 
+bool DrainSurvey::is_own_instance(const registry::EntryName& name, const KeyValue& kv) const {
+  return std::ranges::any_of(
+      hosts_, [&](const std::string& host) { return registry::is_instance_on(name, kv, host); });
+}
+
+bool DrainSurvey::is_own_leader(const registry::EntryName& name, const KeyValue& kv) const {
+  return std::ranges::any_of(
+      hosts_, [&](const std::string& host) { return registry::is_leader_on(name, kv, host); });
+}
+
 void DrainSurvey::take(const KeyValue& kv) {
   if (kv.key.starts_with(election::kElectionsRoot)) return take_of_election(kv);
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   if (!name) return;
-  if (registry::is_leader_on(*name, kv, drain_.host)) elected_services_.insert(name->service);
+  if (is_own_leader(*name, kv)) elected_services_.insert(name->service);
   if (const std::string service = elected_service_of(*name); !service.empty()) {
-    const bool is_here = registry::is_instance_on(*name, kv, drain_.host) ||
-                         registry::host_mark_of(kv).host == drain_.host;
+    const bool is_here =
+        is_own_instance(*name, kv) || registry::host_mark_of(kv).host == drain_.host;
     if (is_here) elected_services_.insert(service);
   }
   if (name->kind == registry::EntryName::Kind::override_) {
     take_drains(target_of(name->service, name->id), kv);
   } else if (wanted_ == Wanted::in_service) {
     take_instance(*name, kv);
-  } else if (wanted_ == Wanted::all_drains && registry::is_instance_on(*name, kv, drain_.host)) {
+  } else if (wanted_ == Wanted::all_drains && is_own_instance(*name, kv)) {
     DrainTarget target = target_of(name->service, name->id);
     target.is_undrained = true;
     add(std::move(target));
@@ -53,7 +63,7 @@ void DrainSurvey::take(const KeyValue& kv) {
 }
 
 void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue& kv) {
-  if (registry::is_instance_on(name, kv, drain_.host)) {
+  if (is_own_instance(name, kv)) {
     DrainTarget target = target_of(name.service, name.id);
     if (const Result<Instance> instance = registry::decode_instance(name, kv); !is_late_) {
       const bool is_up = instance && instance->status == InstanceStatus::up;
@@ -61,7 +71,7 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
     }
     add(std::move(target));
   }
-  if (!registry::is_leader_on(name, kv, drain_.host)) return;
+  if (!is_own_leader(name, kv)) return;
   if (std::ranges::count(led_services_, name.service) == 0) led_services_.push_back(name.service);
   // The override is there before the leader becomes a follower, so that it gets no request as one.
   DrainTarget follower = target_of(name.service + std::string(kReplicaSuffix),
@@ -83,7 +93,10 @@ void DrainSurvey::take_of_election(const KeyValue& kv) {
   DrainTarget target{.key = keys.drain(*entry), .election = name, .is_optional = true};
   const std::string& value = entry->process.label;
   const Result<HostPort> address = parse_host_port(value);
-  if (registry::canonical_host(address ? address->host : value) == drain_.host) {
+  const std::string host = registry::canonical_host(address ? address->host : value);
+  // An alias may be a virtual address, which all candidates have as their VALUE.
+  if (host == drain_.host ||
+      (entry->process.host == host_name_ && std::ranges::count(hosts_, host) > 0)) {
     elections_by_address_.insert(name);
     add(std::move(target));
   } else if (!address && entry->process.host == host_name_) {

@@ -39,8 +39,18 @@ class DrainSurvey {
   };
 
   // `host_name` finds the machine's candidates whose VALUE is no HOST:PORT.
-  DrainSurvey(rollout::Drain drain, std::string host_name, Wanted wanted)
-      : drain_(std::move(drain)), host_name_(std::move(host_name)), wanted_(wanted) {}
+  DrainSurvey(rollout::Drain drain, std::string host_name, Wanted wanted,
+              std::vector<std::string> aliases = {})
+      : drain_(std::move(drain)),
+        host_name_(std::move(host_name)),
+        wanted_(wanted),
+        hosts_(std::move(aliases)) {
+    hosts_.push_back(drain_.host);
+  }
+
+  // As registry::is_instance_on() and is_leader_on(), for any address of the machine.
+  bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
+  bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
   // Takes a key that a read or a watch has returned. Targets are only ever added, at the end.
   void take(const KeyValue& kv);
@@ -70,6 +80,7 @@ class DrainSurvey {
   rollout::Drain drain_;
   std::string host_name_;
   Wanted wanted_;
+  std::vector<std::string> hosts_;
   bool is_late_ = false;
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 
+#include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
 
 #include "conclave/base/os/resolver.h"
@@ -19,7 +22,59 @@ std::string numeric_host_of(const SocketAddress& address) {
   return host.substr(0, host.find('%'));
 }
 
+// Several machines may have the same address on their loopback interfaces, so those come last.
+std::vector<std::string> own_addresses() {
+  ifaddrs* first = nullptr;
+  if (::getifaddrs(&first) != 0) return {};
+  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(first, ::freeifaddrs);
+  std::vector<std::string> addresses;
+  for (const bool on_loopback : {false, true}) {
+    for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
+      if (one->ifa_addr == nullptr || ((one->ifa_flags & IFF_LOOPBACK) != 0) != on_loopback)
+        continue;
+      const socklen_t size =
+          one->ifa_addr->sa_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+      std::array<char, NI_MAXHOST> text{};
+      ::getnameinfo(one->ifa_addr, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST);
+      const std::string host = text.data();
+      const bool is_local = host.starts_with("127.") || host.starts_with("169.254.") ||
+                            host == "::1" || host.starts_with("fe80:");
+      if (!host.empty() && !is_local) addresses.push_back(registry::canonical_host(host));
+    }
+  }
+  return addresses;
+}
+
 }  // namespace
+
+std::vector<std::string> with_addresses(const std::string& host) {
+  std::vector<std::string> hosts{host};
+  const Result<std::vector<SocketAddress>> addresses = resolve_host(host, 0);
+  if (!addresses) return hosts;
+  for (const SocketAddress& address : *addresses) {
+    hosts.push_back(registry::canonical_host(numeric_host_of(address)));
+  }
+  return hosts;
+}
+
+std::vector<std::string> own_hosts() {
+  std::vector<std::string> hosts = own_addresses();
+  const auto add = [&hosts](const std::string& name) {
+    const Result<std::string> host = registry::checked_host(name);
+    if (!host || host->starts_with("localhost") || std::ranges::count(hosts, *host) > 0) return;
+    hosts.push_back(*host);
+  };
+  const std::string name = HolderInfo::of_this_process("").host;
+  add(name);
+  add(name.substr(0, name.find('.')));
+  addrinfo hints{};
+  hints.ai_flags = AI_CANONNAME;
+  if (addrinfo* found = nullptr; ::getaddrinfo(name.c_str(), nullptr, &hints, &found) == 0) {
+    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
+    if (found->ai_canonname != nullptr) add(found->ai_canonname);
+  }
+  return hosts;
+}
 
 bool is_foreign_host(const std::string& host) {
   if (host == registry::canonical_host(HolderInfo::of_this_process("").host)) return false;

@@ -105,10 +105,32 @@ HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) 
 }
 
 HostStep RolloutHostMachine::acquire() {
-  return options_.resume_only ? exit(Outcome{}) : Step::acquire;
+  if (options_.resume_only) return exit(Outcome{});
+  if (!options_.has_condition || options_.request.rechecks_only) return Step::acquire;
+  condition_ = Condition::before_queue;
+  return Step::ask_condition;
+}
+
+// A host that declines still asks the store, because it may be done, or owe a recheck.
+HostStep RolloutHostMachine::on_condition(const std::string& failure, int signal) {
+  if (signal == 0 && !failure.empty()) declined_ = "not now (--only-if: " + failure + ")";
+  if (condition_ == Condition::before_queue) {
+    options_.request.rechecks_only = !failure.empty();
+    return signal != 0 ? exit(Outcome{.signal = signal}) : Step::acquire;
+  }
+  // The condition has taken time, in which the rollout may have been stopped.
+  if (signal == 0 && failure.empty()) return Step::confirm;
+  outcome_.emplace(Outcome{.status = kNotNowStatus, .signal = signal});
+  host_.tell(declined_);
+  return postpone(signal != 0 ? "interrupted before it began" : declined_);
 }
 
 HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer, int signal) {
+  if (!answer || !answer->is_due) declined_.clear();
+  if (!declined_.empty()) {
+    host_.tell(declined_);
+    return exit(Outcome{.status = kNotNowStatus, .signal = signal});
+  }
   if (answer && answer->permit && answer->done_as_other_machine) {
     host_.tell(options_.request.id +
                " was done, but runs again as a new machine: its /etc/machine-id has changed, or it "
@@ -152,6 +174,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   const Result<bool> checkpoint = has_checkpoint();
   run_ = run_.successor(given, options_.request.machine, options_.reboots,
                         keeps_checkpoint && checkpoint && *checkpoint);
+  run_.reboots_if_needed = options_.reboots_if_needed;
   plan_ = permit().plan;
   was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
   stop_.clear();
@@ -198,18 +221,22 @@ HostStep RolloutHostMachine::work() {
                       !CONCLAVE_PLANTED(skips_drain) &&
                       !(CONCLAVE_PLANTED(resumes_unconfirmed) && !is_new);
   was_in_service_ = run_.may_undo_drain;
-  if (runs_command && !drains) run_.begin_command(boot());
+  const bool asks = is_new && options_.has_condition &&
+                    std::exchange(condition_, Condition::before_work) != Condition::before_work;
+  if (runs_command && !drains && !asks) run_.begin_command(boot());
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     outcome_.emplace(saved.error());
     run_.may_undo_drain = was_in_service_;
     return is_new ? postpone(saved.error().message) : Step::exit;
   }
+  if (asks) return Step::ask_condition;
   if (drains && runs_command && options_.is_drain_host_foreign) {
     host_.warn("--drain-host " + drain_host() + " is not an address of this machine");
   }
   if (drains) return Step::drain;
   if (runs_command) return Step::run_command;
   outcome_.emplace(Outcome{});
+  if (run_.phase == RunPhase::rebooting && run_.reboots_if_needed) return Step::reboot;
   const bool skips_reboot = CONCLAVE_PLANTED(done_before_reboot);
   return run_.phase == RunPhase::checking || skips_reboot ? Step::settle : end_work(false);
 }
@@ -247,7 +274,12 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
 void RolloutHostMachine::tell_of_drain() {
   const std::string instances = drainer_->instances();
   if (!instances.empty()) host_.tell("drained " + instances);
-  if (drainer_->has_found_anything()) return;
+  if (drainer_->lacks_right()) {
+    run_.warn(
+        "it was not fully drained and protected, because its user lacks a right that its log "
+        "names");
+  }
+  if (drainer_->has_found_anything() || options_.drains_own_hosts) return;
   host_.warn("nothing is drained: no instance has an address at " + drain_host());
   // Behind NAT a host lacks its own address, too, but then it has instances there.
   if (options_.is_drain_host_foreign) {
@@ -267,8 +299,41 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   }
   // A command that says "not now" has changed nothing.
   run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;
+  if (run_.result.kind == RolloutResult::Kind::postponed) {
+    declined_ = run_.result.reason;
+    if (has_drained_) run_.not_now_ms = host_.executor.wall_clock_ms();
+  }
   save_or_warn();
-  return run_.phase == RunPhase::checking ? Step::settle : end_work(lost);
+  if (run_.phase == RunPhase::checking) return Step::settle;
+  if (lost || !run_.needs_reboot) return end_work(lost);
+  if (run_.reboots_if_needed) return Step::reboot;
+  const bool has_failed =
+      run_.phase == RunPhase::ending && run_.result.kind == RolloutResult::Kind::broken;
+  return has_failed && end.started && end.cause != EndCause::overtime ? Step::await_shutdown
+                                                                      : end_work(false);
+}
+
+HostStep RolloutHostMachine::on_shutdown(bool is_going_down) {
+  if (is_going_down) {
+    run_.blame_shutdown();
+    save_or_warn();
+  }
+  return end_work(false);
+}
+
+HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
+  outcome_.emplace(Outcome{.signal = signal});
+  if (reboot == Reboot::not_needed) {
+    host_.tell("no reboot is needed");
+    run_.needs_reboot = false;
+    run_.phase = RunPhase::checking;
+    return work();
+  }
+  if (reboot == Reboot::failed) {
+    run_.break_off("the machine refuses to reboot");
+    outcome_.emplace(Error{Errc::refused, run_.result.reason});
+  }
+  return end_work(lost);
 }
 
 HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) {
@@ -310,6 +375,12 @@ HostStep RolloutHostMachine::end_work(bool lost) {
   has_worked_ = true;
   was_lost_ = lost;
   if (run_.phase == RunPhase::ending) return record();
+  if (lost && keeper_ && keeper_->has_yielded()) {
+    was_lost_ = false;
+    host_.tell("giving " + what_ + " back: the next run installs the later version");
+    outcome_.emplace(Outcome{.status = kNotNowStatus});
+    return postpone("a later version has started");
+  }
   if (lost) {
     outcome_.emplace(Outcome{.status = kLostStatus});
     return postpone(kRevokedReason);
@@ -391,6 +462,9 @@ std::shared_ptr<rollout::RolloutKeeper> RolloutHostMachine::keeper(
   result.warning = joined(run_.warnings, "; and that ");
   keeper_ = std::make_shared<rollout::RolloutKeeper>(options_.rollout, permit(), goal, result,
                                                      run_.phase == RunPhase::ended);
+  if (goal != rollout::RolloutKeeper::Goal::record) {
+    keeper_->yield_to_later_version(run_.phase == RunPhase::checking);
+  }
   return keeper_;
 }
 
@@ -406,7 +480,8 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .is_proven = options_.has_check,
                            .awaits_hand_over = waits,
                            .host_name = options_.host_name,
-                           .has_begun = run_.starts > 0});
+                           .has_begun = run_.starts > 0,
+                           .is_optional = options_.drains_own_hosts});
   return drainer_;
 }
 

@@ -26,6 +26,9 @@ struct RolloutHostOptions {
   bool is_id_host_name = false;        // there is no --id
   bool is_drain_host_foreign = false;  // this machine has no such address
   std::string host_name{};
+  bool drains_own_hosts = false;  // --drain
+  bool has_condition = false;     // --only-if
+  bool reboots_if_needed = false;
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each
@@ -38,20 +41,24 @@ struct RolloutHostOptions {
 //
 // `drain`, the `confirm` after it, and `put_back` are only for a host with --drain-host. Under a
 // plan with --recheck, a process that has recorded a success goes on as for a finished run, but
-// takes no other permit.
+// takes no other permit. With --only-if, `ask_condition` comes before `acquire`, and again before
+// the work. With --reboot-if-needed, `reboot` follows the command's success.
 class RolloutHostMachine {
  public:
   enum class Step : std::uint8_t {
-    acquire,      // on_admission(): ask with request()
-    confirm,      // on_confirmed(): run a keeper with that goal
-    drain,        // on_drained(): run drainer(), while a keeper keeps the permit
-    run_command,  // on_command_end(), while a keeper keeps the permit
-    settle,       // on_settled(): --until or --settle, while a keeper keeps the permit
-    put_back,     // on_put_back(): run drainer(), while a keeper keeps the permit
-    undo_drain,   // on_drain_undone(): run drainer()
-    recheck,      // on_rechecked(): run --until once
-    record,       // on_recorded(): run a keeper with that goal
-    exit,         // outcome() says how
+    acquire,         // on_admission(): ask with request()
+    confirm,         // on_confirmed(): run a keeper with that goal
+    drain,           // on_drained(): run drainer(), while a keeper keeps the permit
+    run_command,     // on_command_end(), while a keeper keeps the permit
+    settle,          // on_settled(): --until or --settle, while a keeper keeps the permit
+    put_back,        // on_put_back(): run drainer(), while a keeper keeps the permit
+    undo_drain,      // on_drain_undone(): run drainer()
+    recheck,         // on_rechecked(): run --until once
+    record,          // on_recorded(): run a keeper with that goal
+    ask_condition,   // on_condition(): run --only-if once
+    reboot,          // on_reboot(): reboot if that is needed, while a keeper keeps the permit
+    await_shutdown,  // on_shutdown(): see whether the machine is going down
+    exit,            // outcome() says how
   };
 
   // If the host's name has changed during a run that is not over, gives `options` the names under
@@ -77,6 +84,10 @@ class RolloutHostMachine {
   Step on_drain_undone(const Result<void>& done, int signal);
   // `failure` is empty if the check has passed.
   Step on_rechecked(std::string failure, int signal);
+  Step on_condition(const std::string& failure, int signal);
+  enum class Reboot : std::uint8_t { begun, not_needed, failed, interrupted };
+  Step on_reboot(Reboot reboot, int signal, bool lost);
+  Step on_shutdown(bool is_going_down);
   Step on_recorded(const Result<void>& recorded, int signal);
 
   // The machine looks at the latest keeper and drainer when their step has ended.
@@ -89,6 +100,8 @@ class RolloutHostMachine {
   bool is_timed() const { return !has_worked_ && !has_drained_; }
   // Empty: the host drains nothing. The run must have a permit.
   std::string drain_host() const;
+  // Why the host has declined its turn in this process. Empty: it has not.
+  const std::string& declined() const { return declined_; }
   const RolloutRun& run() const { return run_; }
   const PermitFiles& files() const { return files_; }
   const std::string& what() const { return what_; }
@@ -123,6 +136,9 @@ class RolloutHostMachine {
   std::shared_ptr<rollout::RolloutKeeper> keeper_{};
   std::shared_ptr<DrainMachine> drainer_{};
   std::int64_t recheck_ticket_ = 0;
+  enum class Condition : std::uint8_t { unasked, before_queue, before_work };
+  Condition condition_ = Condition::unasked;  // when it was last asked
+  std::string declined_{};
   bool was_reinstated_ = false;  // the store had lost the permit when this process started
   bool has_drained_ = false;
   bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started

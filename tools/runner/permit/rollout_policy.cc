@@ -1,35 +1,76 @@
 #include "conclave/runner/permit/rollout_policy.h"
 
 #include <chrono>
+#include <csignal>
 #include <memory>
 #include <stop_token>
 #include <thread>
 #include <utility>
 #include <variant>
 
+#include <sys/wait.h>
+
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/acquire_machine.h"
+#include "conclave/rollout/host_reports.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
 #include "conclave/runner/permit/checkpoint.h"
 #include "conclave/runner/permit/own_address.h"
+#include "conclave/runner/permit/reboot_lines.h"
 #include "conclave/runner/permit/state_directory.h"
 #include "conclave/runner/supervisor/retry.h"
 
 namespace conclave::runner {
 namespace {
 
+constexpr std::chrono::minutes kLongestShellLine(1);
+
+// The shell lines beside the command and --until. Each is absent unless the run may need it.
+struct RolloutLines {
+  std::optional<GuardedCommand> condition{};
+  std::optional<GuardedCommand> reboot{};
+  std::optional<GuardedCommand> is_stopping{};
+
+  // Forks, like Settling::prepare().
+  Result<void> prepare(const RolloutRunOptions& options) {
+    for (const auto& [command, line] :
+         {std::pair(&condition, options.only_if.c_str()),
+          {&reboot, options.host.reboots_if_needed ? kRebootIfNeededLine : ""},
+          {&is_stopping, options.host.reboots ? kIsStoppingLine : ""}}) {
+      if (*line == '\0') continue;
+      auto prepared = prepare_repeated({"/bin/sh", "-c", line}, options.supervisor.command_line);
+      if (!prepared) return prepared.error();
+      command->emplace(std::move(*prepared));
+    }
+    return {};
+  }
+};
+
+// Returns the exit status, or -1 if the line has not ended by itself.
+int status_of_line(std::optional<GuardedCommand>& line, const Variables& environment,
+                   const std::stop_token& stop) {
+  if (!line) return -1;
+  const Instant deadline = BootClock::now() + kLongestShellLine;
+  const CommandEnd end = run_once(*line, environment, stop, deadline);
+  const bool has_ended = end.started && !stop.stop_requested() && BootClock::now() < deadline;
+  return has_ended && WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : -1;
+}
+
 class RolloutPolicy {
  public:
   RolloutPolicy(Supervisor& supervisor, const RolloutRunOptions& options, Disk& disk,
-                Settling& settling, std::string boot_id)
+                Settling& settling, RolloutLines& lines, std::string boot_id)
       : supervisor_(supervisor),
         options_(options),
         settling_(settling),
+        lines_(lines),
         store_(supervisor.client()),
         rollout_(store_, options.host.rollout),
+        reporter_(store_, options.host.rollout, options.host.request.id),
         machine_({disk, store_.executor(), [this](const std::string& text) { tell(text); }, remark},
                  options.host, std::move(boot_id)) {
     if (const auto timeout = options.supervisor.timeout) deadline_ = BootClock::now() + *timeout;
@@ -37,6 +78,13 @@ class RolloutPolicy {
 
   Result<Outcome> run(const std::optional<RolloutRun>& saved) {
     for (Step step = machine_.start(saved); step != Step::exit;) step = take(step);
+    // A line with --resume only gives a permit back, and never asks for the next.
+    if (!machine_.declined().empty() && !options_.host.resume_only) {
+      reporter_.report_postponed(machine_.declined());
+    }
+    if (machine_.run().phase == RolloutRun::Phase::rebooting) {
+      report("rebooting", "it waits for a reboot");
+    }
     return machine_.outcome();
   }
 
@@ -46,18 +94,17 @@ class RolloutPolicy {
   using DrainGoal = DrainMachine::Goal;
 
   Step take(Step step) {
-    if (step != Step::drain && step != Step::run_command && step != Step::settle &&
-        step != Step::put_back) {
-      keeper_.reset();
-    }
+    if (step != Step::drain && step != Step::run_command && step != Step::put_back) keeper_.reset();
     switch (step) {
       case Step::acquire:
         return acquire();
       case Step::confirm:
         return reach(Goal::confirm);
       case Step::drain:
+        report("draining", "it is being drained");
         return change_drain(DrainGoal::drain);
       case Step::run_command: {
+        report("working", "its command runs");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
@@ -65,12 +112,15 @@ class RolloutPolicy {
         return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
       case Step::settle: {
+        if (!options_.until.empty()) report("checking", "it waits for its check to succeed");
+        if (options_.settle.count() != 0) report("checking", "it settles");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const Settling::End end = settling_.wait(supervisor_, turn, 0);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
+        report("returning", "it waits for its instances to be up");
         return change_drain(DrainGoal::put_back);
       case Step::undo_drain:
         return change_drain(DrainGoal::undo);
@@ -78,6 +128,12 @@ class RolloutPolicy {
         return recheck();
       case Step::record:
         return reach(Goal::record);
+      case Step::ask_condition:
+        return ask_condition();
+      case Step::reboot:
+        return reboot();
+      case Step::await_shutdown:
+        return await_shutdown();
       case Step::exit:
         break;
     }
@@ -91,16 +147,95 @@ class RolloutPolicy {
     const bool tries_once =
         options_.supervisor.timeout == std::chrono::milliseconds(0) ||
         (asks_again && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
-    RolloutWait wait{
-        .deadline = deadline_,
-        .on_refusal = [this](const RolloutRefusal& why) { tell("waiting: " + why.text); },
-        .on_note = [this](const std::string& note) { tell(note); }};
+    RolloutWait wait{.deadline = deadline_,
+                     .on_refusal =
+                         [this](const RolloutRefusal& why) {
+                           tell("waiting: " + why.text);
+                           report_wait(why);
+                         },
+                     .on_note = [this](const std::string& note) { tell(note); }};
     Result<RolloutAdmission> answer = RolloutAdmission{};
+    std::vector<rollout::Group> groups;
+    const auto survey = [&] {
+      auto found = options_.survey(supervisor_.client(), options_.host, wait.stop);
+      if (!found) return found;
+      found->not_now_ms = machine_.run().not_now_ms;
+      groups = found->groups;
+      return found;
+    };
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       wait.stop = stop;
-      answer = tries_once ? rollout_.try_acquire(request) : rollout_.acquire(request, wait);
+      answer = rollout::request_permit(store_, rollout_.name(), request, !tries_once, wait, survey);
     });
+    if (answer && !answer->permit) report_refusal(answer->refusal);
+    for (const rollout::Group& group : groups) {
+      if (!answer || !answer->permit || !group.cannot_spare_host()) continue;
+      remark(printable(group.text()) +
+             " has no machine to spare, so it may be down during this upgrade");
+    }
     return machine_.on_admission(answer, signal);
+  }
+
+  void report(const char* phase, const char* text) const {
+    const auto permit = rollout::SavedPermit::decode(machine_.run().permit);
+    reporter_.report({phase, text, permit.value().holder.token});
+  }
+
+  // A host in a queue is known by its key there.
+  void report_wait(const RolloutRefusal& why) const {
+    if (why.reason == RolloutReason::held || why.reason >= RolloutReason::group_busy)
+      report_refusal(why);
+  }
+
+  // The store knows the first reasons anyway, and under `other_machine` the id is not this host's.
+  void report_refusal(const RolloutRefusal& why) const {
+    if (why.reason <= RolloutReason::aborted) return;
+    reporter_.report({std::string(name_of(why.reason)), "not admitted: " + why.text});
+  }
+
+  Step ask_condition() {
+    int status = 0;
+    const bool is_admitted = machine_.run().phase == RolloutRun::Phase::working;
+    const Variables variables = environment(is_admitted ? machine_.run().version : "");
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      status = status_of_line(lines_.condition, variables, stop);
+    });
+    const std::string failure = status < 0 ? "no answer" : "exit status " + std::to_string(status);
+    return machine_.on_condition(status == 0 ? "" : failure, signal);
+  }
+
+  Step reboot() {
+    using Reboot = RolloutHostMachine::Reboot;
+    if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
+    report("rebooting", "it waits for a reboot");
+    const HeldTurn turn = keep();
+    const std::jthread drain_keeper = keep_drain();
+    int status = -1;
+    const auto try_until_free = [&](const std::stop_token& stop) {
+      while (!stop.stop_requested()) {
+        status = status_of_line(lines_.reboot, {}, stop);
+        if (status != kNotNowStatus) break;
+        report("rebooting",
+               "its reboot waits for an update or for a program that blocks shutdowns");
+        sleep_for(std::chrono::seconds(2), stop);
+      }
+    };
+    const int signal = supervisor_.interruptible(try_until_free, turn.lost);
+    const bool lost = turn.lost.stop_requested();
+    if (signal != 0 || lost || status < 0)
+      return machine_.on_reboot(Reboot::interrupted, signal, lost);
+    if (status == kNoRebootNeededStatus) return machine_.on_reboot(Reboot::not_needed, 0, false);
+    return machine_.on_reboot(status == 0 ? Reboot::begun : Reboot::failed, 0, false);
+  }
+
+  // A shutdown may end a child of the command before its signal reaches this process.
+  Step await_shutdown() {
+    bool is_stopping = false;
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      is_stopping = status_of_line(lines_.is_stopping, {}, stop) == 0;
+      if (!is_stopping) sleep_for(std::chrono::seconds(3), stop);
+    });
+    return machine_.on_shutdown(is_stopping || (signal != 0 && signal != SIGINT));
   }
 
   Step reach(Goal goal) {
@@ -110,6 +245,11 @@ class RolloutPolicy {
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
                                                               deadline, tell_fact_);
     });
+    const RolloutRun& run = machine_.run();
+    if (ended && run.phase == RolloutRun::Phase::ending && run.version.empty() &&
+        run.result.kind == RolloutResult::Kind::success) {
+      reporter_.report_success();
+    }
     return goal == Goal::confirm ? machine_.on_confirmed(ended, signal)
                                  : machine_.on_recorded(ended, signal);
   }
@@ -190,8 +330,10 @@ class RolloutPolicy {
   Supervisor& supervisor_;
   const RolloutRunOptions& options_;
   Settling& settling_;
+  RolloutLines& lines_;
   Store& store_;
   const Rollout rollout_;
+  const rollout::HostReporter reporter_;
   RolloutHostMachine machine_;
   const BackgroundKeeper::OnFact tell_fact_ = [this](const auto& fact) {
     tell(rollout::note_of(fact));
@@ -238,6 +380,9 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   host.has_check = !options.until.empty();
   Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();
+  host.has_condition = !options.only_if.empty();
+  RolloutLines lines;
+  if (const Result<void> prepared = lines.prepare(options); !prepared) return prepared.error();
   // The reboot itself may be left to a process in the background.
   if (host.reboots) options.supervisor.guard.leave_running = true;
   Supervisor supervisor(options.supervisor);
@@ -256,12 +401,20 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   // A unit that runs at every boot then needs neither a password nor the store.
   if (!saved && host.resume_only) return Outcome{};
   const Result<std::string> boot_id =
-      read_boot_id(options.boot_id_file, host.reboots || (saved && saved->needs_reboot));
+      read_boot_id(options.boot_id_file,
+                   host.reboots || host.reboots_if_needed || (saved && saved->needs_reboot));
   if (!boot_id) return boot_id.error();
   const Result<std::string> drain_host = registry::checked_host(host.request.drain_host);
   host.is_drain_host_foreign = drain_host && is_foreign_host(*drain_host);
+  if (host.drains_own_hosts) {
+    host.request.drain_aliases = own_hosts();
+    if (host.request.drain_aliases.empty()) {
+      return Error{Errc::unavailable, "--drain: this machine has neither an address nor a name"};
+    }
+    if (!drain_host) host.request.drain_host = host.request.drain_aliases.front();
+  }
   return supervisor.run([&](Supervisor& running) {
-    return RolloutPolicy(running, options, *directory, *settling, *boot_id).run(saved);
+    return RolloutPolicy(running, options, *directory, *settling, lines, *boot_id).run(saved);
   });
 }
 

@@ -1,7 +1,10 @@
 #pragma once
 
+#include <functional>
+#include <stop_token>
 #include <string>
 
+#include "conclave/rollout/groups.h"
 #include "conclave/runner/permit/rollout_host.h"
 #include "conclave/runner/permit/settling.h"
 
@@ -11,6 +14,11 @@ namespace conclave::runner {
 struct RolloutRunOptions : PermitRunOptions {
   RolloutHostOptions host{};  // the machine id is filled in from the state directory
   std::string boot_id_file{};
+  std::string only_if{};  // a shell line; empty: there is none
+  // Finds the host's groups. It may block. Errors: those of a read.
+  std::function<Result<rollout::GroupSurvey>(Client&, const RolloutHostOptions&,
+                                             const std::stop_token&)>
+      survey{};
 };
 
 // Carries out the steps of a RolloutHostMachine. Call it while the process has one thread.

@@ -30,7 +30,7 @@ void RolloutRun::resume(const Boot& now, bool has_checkpoint) {
   if (!needs_reboot || boot.id.empty() || phase > Phase::rebooting) return;
   if (boot.id != now.id) {
     // Without a checkpoint the command could only begin again, and reboot for ever.
-    phase = has_checkpoint ? Phase::working : Phase::checking;
+    phase = has_checkpoint && !reboots_if_needed ? Phase::working : Phase::checking;
     needs_reboot = false;
     has_booted = true;
     result = {};
@@ -57,14 +57,20 @@ void RolloutRun::end_command(const CommandEnd& end, const Boot& now) {
     phase = Phase::rebooting;
     result = {};
     if (plain.is_success()) return;
-    const std::string how = plain.failure.empty() ? "interrupted" : plain.failure;
-    result = {RunKind::broken, how + ", and no reboot followed"};
+    break_off(plain.is_pause() ? "interrupted" : plain.failure);
+    if (plain.is_pause() || end.cause == EndCause::abandoned) blame_shutdown();
   } else if (plain.is_success()) {
-    phase = Phase::checking;
+    needs_reboot = reboots_if_needed;
+    phase = needs_reboot ? Phase::rebooting : Phase::checking;
   } else if (!plain.is_pause()) {
     phase = Phase::ending;
     result = {plain.frees ? RunKind::failure : RunKind::broken, plain.failure};
   }
+}
+
+void RolloutRun::blame_shutdown() {
+  phase = Phase::rebooting;
+  result.reason += ", and no reboot followed";
 }
 
 void RolloutRun::end_check(Settled settled) {
@@ -100,6 +106,7 @@ void RolloutRun::recorded() {
   is_retry = true;
   // A host that is still to go down begins anew, and so only in a window.
   if (needs_reboot) starts = 0;
+  if (reboots_if_needed) needs_reboot = false;
 }
 
 bool RolloutRun::leaves_checkpoint_for(const std::string& next_version) const {
@@ -136,6 +143,8 @@ std::string RolloutRun::encode() const {
   fields.set("reason", result.reason);
   if (may_undo_drain) fields.set("may_undo_drain", 1);
   if (is_retry) fields.set("is_retry", 1);
+  if (reboots_if_needed) fields.set("reboots_if_needed", 1);
+  if (not_now_ms != 0) fields.set("not_now_ms", not_now_ms);
   fields.set_lines("warnings", warnings);
   return with_checksum(fields);
 }
@@ -158,7 +167,9 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")},
       .may_undo_drain = fields->has("may_undo_drain"),
       .is_retry = fields->has("is_retry"),
-      .warnings = fields->lines("warnings")};
+      .warnings = fields->lines("warnings"),
+      .reboots_if_needed = fields->has("reboots_if_needed"),
+      .not_now_ms = fields->bounded_number("not_now_ms")};
 }
 
 }  // namespace conclave::runner

@@ -52,12 +52,16 @@ struct RolloutRun {
   // The run has broken off before, so only an operator's `retry` has let it go on.
   bool is_retry = false;
   std::vector<std::string> warnings{};  // for the operator, together with a success
+  bool reboots_if_needed = false;       // Conclave reboots the host, after the command's success
+  std::int64_t not_now_ms = 0;          // see rollout::GroupSurvey
 
   // A new process has found the run.
   void resume(const Boot& now, bool has_checkpoint);
   void begin_command(const Boot& now);
   // An interrupted command leaves the run `working`, and an interrupted check `checking`.
   void end_command(const CommandEnd& end, const Boot& now);
+  // The command has failed under --reboot, but the shutdown may have caused that.
+  void blame_shutdown();
   void end_check(Settled settled);
   // Ends the run without a success or a failure.
   void postpone(std::string why);

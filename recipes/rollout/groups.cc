@@ -1,0 +1,146 @@
+#include "conclave/rollout/groups.h"
+
+#include <algorithm>
+
+#include "conclave/base/text/display.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/rollout/obstacles.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+namespace {
+
+constexpr std::int64_t kLeaderRestMs = 3'600'000;
+
+bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
+  if (permit.groups.empty()) return is_permit_at(permit, member.hosts);
+  return std::ranges::count(permit.groups, group.line_of(member)) > 0;
+}
+
+// An election may forget a candidate that is rebooting, so the permit alone can show that its
+// machine belongs to the group.
+bool is_permit_of_other_member(const Holder& permit, const Group& group) {
+  const auto is_its = [&](const Group::Member& one) { return is_permit_of(permit, group, one); };
+  const auto member = std::ranges::find_if(group.members, is_its);
+  if (member != group.members.end()) return !member->is_own;
+  return !group.election.empty() &&
+         std::ranges::count(elections_in(permit.groups), group.election) > 0;
+}
+
+std::optional<RolloutRefusal> judge_group(const Group& group, const std::vector<Holder>& permits) {
+  const auto is_lost = [](const Group::Member& one) { return one.is_own && !one.is_down; };
+  if (std::ranges::none_of(group.members, is_lost)) return std::nullopt;
+  const std::string refuses = group.text() + " cannot spare this host ";
+  const auto other = std::ranges::find_if(
+      permits, [&](const Holder& permit) { return is_permit_of_other_member(permit, group); });
+  std::optional<RolloutRefusal> busy;
+  if (other != permits.end()) {
+    busy = {RolloutReason::group_busy, refuses + "while " + other->id + " holds a permit"};
+  }
+  if (group.cannot_spare_host() || (busy && group.has_positions)) return busy;
+
+  std::int64_t staying = 0;
+  bool has_leader = false;
+  std::vector<std::string> unhealthy;
+  for (const Group::Member& member : group.members) {
+    if (member.is_own && member.leads && group.is_paused && group.has_positions) {
+      return RolloutRefusal{RolloutReason::group_busy,
+                            refuses + "during its pause; end that with conclave elect " +
+                                shell_word(group.election) + " --resume"};
+    }
+    const auto is_its = [&](const Holder& permit) { return is_permit_of(permit, group, member); };
+    if (member.is_own || std::ranges::any_of(permits, is_its)) continue;
+    bool stays = member.is_healthy;
+    if (CONCLAVE_PLANTED(dead_member_counts)) stays = true;
+    if (!stays || member.is_drained) unhealthy.push_back(member.name);
+    staying += stays ? 1 : 0;
+    has_leader = has_leader || (stays && member.may_lead && !member.is_drained);
+  }
+  if (staying >= group.needed && has_leader) return std::nullopt;
+  if (busy) return busy;
+  return RolloutRefusal{RolloutReason::group_short, refuses + "until " + joined(unhealthy, " or ") +
+                                                        " is healthy and in service"};
+}
+
+// A command that says "not now" at every tick of a timer would move the leader each time. An
+// operator's order, or the end of another host, shows that the obstacle may have gone.
+std::optional<RolloutRefusal> leader_rest(const Keys& keys, const Snapshot& snapshot,
+                                          const GroupSurvey& survey, std::int64_t now_ms) {
+  const std::int64_t since_ms = survey.not_now_ms;
+  if (since_ms <= std::max(snapshot.ended_ms, snapshot.plan.value().approval()) ||
+      now_ms < since_ms || now_ms >= since_ms + kLeaderRestMs) {
+    return std::nullopt;
+  }
+  for (const Group& group : survey.groups) {
+    const auto leads_here = [](const Group::Member& one) { return one.is_own && one.leads; };
+    if (group.cannot_spare_host() || std::ranges::none_of(group.members, leads_here)) continue;
+    return RolloutRefusal{RolloutReason::group_busy,
+                          "this host leads " + group.election +
+                              ", and its command has said \"not now\" within the last hour; to try "
+                              "again at once, run conclave rollout resume " +
+                              shell_word(keys.name),
+                          since_ms + kLeaderRestMs};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string Group::text() const {
+  return election.empty() ? "the cluster" : "the election " + election;
+}
+
+bool Group::cannot_spare_host() const {
+  const auto could_lead = [](const Member& one) { return !one.is_own && one.may_lead; };
+  return std::ranges::count(members, false, &Member::is_own) < needed ||
+         std::ranges::none_of(members, could_lead);
+}
+
+std::vector<std::string> GroupSurvey::lines() const {
+  std::vector<std::string> all;
+  for (const Group& group : groups) {
+    for (const Group::Member& member : group.members) {
+      if (member.is_own) all.push_back(group.line_of(member));
+    }
+  }
+  return all;
+}
+
+std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
+  std::vector<std::string> names;
+  for (const std::string& line : lines) {
+    if (!line.starts_with('\t')) names.push_back(line.substr(0, line.find('\t')));
+  }
+  return names;
+}
+
+bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
+  const auto is_among = [&hosts](const std::string& name) {
+    const Result<std::string> host = registry::checked_host(name);
+    return host && std::ranges::count(hosts, *host) > 0;
+  };
+  return is_among(permit.drain_host) || is_among(permit.address) || is_among(permit.id);
+}
+
+std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
+                                             const GroupSurvey& survey, std::int64_t now_ms) {
+  if (snapshot.plan.value().terms.ignore_groups) return std::nullopt;
+  std::vector<Holder> permits = snapshot.holders;
+  permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
+  if (CONCLAVE_PLANTED(group_ignores_permits)) permits.clear();
+  for (const Group& group : survey.groups) {
+    std::optional<RolloutRefusal> refusal = judge_group(group, permits);
+    if (!refusal) continue;
+    if (refusal->reason != RolloutReason::group_short) return refusal;
+    const std::string name = shell_word(keys.name);
+    refusal->text += std::ranges::count(canaries_due(snapshot), snapshot.id) > 0
+                         ? "; if the repair needs this version, run conclave rollout skip " + name +
+                               " " + shell_word(snapshot.id)
+                         : "; to accept an outage instead, run conclave rollout set " + name +
+                               " --ignore-groups";
+    return refusal;
+  }
+  return leader_rest(keys, snapshot, survey, now_ms);
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,96 @@
+"""A rollout admits a host only if the cluster and the host's elections can spare it."""
+from rig import PEERS, Rig
+from rollout_election_test import Candidates
+from rollout_test import BLOCK, NOTE
+
+
+class Groups(Candidates):
+    def is_refused(self, number: int, why: str, *flags: object) -> None:
+        self.ends(self.upgrade(number, NOTE, "--timeout", 0, *flags), 120)
+        self.assertIn(why, self.recent().splitlines()[-1] + self.order("status"))
+
+
+class Elections(Groups):
+    def database(self) -> list:
+        flags = ("--stay", "--priority-from", "echo 5")
+        processes = [self.conclave("elect", "db", f"127.0.0.{number}:5432", "--register", "db", "--on-leader", "true", *flags)
+                     for number in (1, 2, 3)]
+        self.until("two replicas", lambda: self.leader() and len(self.serving("db-replica").split()) == 2)
+        return processes
+
+    def test_the_last_candidate_waits_and_lets_other_hosts_pass(self) -> None:
+        self.candidates(2)
+        self.order("start", "--version", "v1", "--limit", 3)
+        self.upgrade(2, BLOCK)
+        self.until("its start", self.lines)
+        leader = self.upgrade(1, NOTE)
+        self.until("the reason", lambda: "while h2 holds a permit" in self.order("status"))
+        self.ends(self.upgrade(9, NOTE))
+        (self.folder / "go").touch()
+        self.ends(leader)
+        self.assertEqual(self.lines(), ["h2 v1", "h9 v1", "h1 v1"])
+
+    def test_a_database_goes_one_machine_at_a_time_also_across_plans_and_releases(self) -> None:
+        self.database()
+        self.order("start", "--limit", 3)
+        self.do("rollout", "start", "other")
+        self.do("put", "+rollout/other/s/h/old", "token=1\ndrain_host=127.0.0.3\n")
+        self.is_refused(2, "while old holds a permit")
+        self.assertIn("leaves the election db unprotected on old", self.ask("status").stdout)
+        self.order("set", "--ignore-groups")
+        self.ends(self.upgrade(2, NOTE))
+
+    def test_only_the_broken_machine_of_a_database_is_admitted(self) -> None:
+        processes = self.database()
+        broken = 2 if self.leader().startswith("127.0.0.3:") else 3
+        processes[broken - 1].terminate()
+        processes[broken - 1].wait()
+        self.order("start", "--version", "v1", "--canary", "h1")
+        self.is_refused(1, "run conclave rollout skip up h1")
+        self.order("skip", "h1")
+        self.ends(self.upgrade(broken, NOTE))
+
+    def test_a_host_that_says_not_now_does_not_keep_moving_the_leader(self) -> None:
+        self.candidates(2)
+        self.order("start")
+        self.ends(self.upgrade(1, NOTE, "--only-if", "false"), 75)
+        self.assertEqual(self.leader(), "127.0.0.1:5432")
+        for number in (1, 2):
+            self.ends(self.upgrade(number, "exit 75"), 75)
+        self.until("a replica", lambda: self.serving("db-replica"))
+        self.is_refused(1, "conclave rollout resume up")
+        self.order("resume")
+        self.ends(self.upgrade(1, NOTE))
+
+
+class Members(Groups):
+    def setUp(self) -> None:
+        Rig.setUp(self)
+        peers = {number: f"http://127.0.0.{number}:{self.port()}" for number in (1, 2, 3)}
+        clients = {number: f"http://127.0.0.1:{self.port()}" for number in peers}
+        self.endpoints = ",".join(clients.values())
+        self.members = {number: self.start(
+            self.store, "--name", f"m{number}", "--data-dir", f"m{number}", "--listen-peer-urls", peer,
+            "--initial-advertise-peer-urls", peer, "--listen-client-urls", clients[number], "--advertise-client-urls", clients[number],
+            "--initial-cluster", ",".join(f"m{each}={url}" for each, url in peers.items())) for number, peer in peers.items()}
+        self.until("a cluster", lambda: self.conclave("endpoint", "health").wait() == 0)
+
+    def test_a_majority_stays(self) -> None:
+        self.order("start", "--limit", 3)
+        first = self.upgrade(1, BLOCK)
+        self.until("its start", self.lines)
+        self.is_refused(2, "while h1 holds a permit")
+        (self.folder / "go").touch()
+        self.ends(first)
+        self.members[3].kill()
+        self.until("a leader", lambda: self.conclave("put", "x", "y").wait() == 0)
+        self.is_refused(2, "m3 is healthy")
+        self.ends(self.upgrade(3, NOTE))
+
+
+class ElectionsOnEtcd(Elections):
+    store = PEERS / "etcd"
+
+
+class MembersOnEtcd(Members):
+    store = PEERS / "etcd"

@@ -1,0 +1,87 @@
+#include "conclave/runner/permit/election_group.h"
+
+#include <algorithm>
+#include <map>
+
+#include "conclave/base/text/display.h"
+#include "conclave/election/failover/rules/succession.h"
+#include "conclave/election/failover/stored/entries.h"
+#include "conclave/registry/host_match.h"
+
+namespace conclave::runner {
+namespace {
+
+// By the key of their drain.
+using GroupEntries = std::map<std::string, const election::Entry*>;
+
+bool is_dependable(const election::Entry& entry, const election::Memory& memory) {
+  using election::Reason;
+  const bool is_fit = entry.reason == Reason::none || entry.reason == Reason::never_leads ||
+                      entry.reason == Reason::paused;
+  return is_fit && !entry.follow_runs && !entry.follow_fails && !entry.notes.cannot_reach_leader &&
+         entry.notes.check_error.empty() && has_followed_last_term(memory, entry);
+}
+
+// A VALUE that is a HOST:PORT names the machine, unless candidates share it, as they share a
+// virtual address. Other candidates go by their host name, if no VALUE names this machine.
+void name_members(rollout::Group& group, const GroupEntries& entries, const OwnMachine& machine) {
+  std::map<std::string, int> uses;
+  for (const auto& [key, entry] : entries) ++uses[entry->process.label];
+  std::vector<std::size_t> namesakes;
+  for (const auto& [key, entry] : entries) {
+    const HolderInfo& process = entry->process;
+    const bool is_shared = uses[process.label] > 1;
+    const Result<HostPort> address = parse_host_port(process.label);
+    const std::string host = registry::canonical_host(address ? address->host : process.label);
+    if ((is_shared || !address) && process.host == machine.host_name) {
+      namesakes.push_back(group.members.size());
+    }
+    group.members.push_back({.name = printable(process.label + "@" + process.host),
+                             .hosts = {registry::canonical_host(process.host), host},
+                             .is_own = !is_shared && machine.has(host)});
+  }
+  if (std::ranges::any_of(group.members, &rollout::Group::Member::is_own)) return;
+  for (const std::size_t index : namesakes) group.members[index].is_own = true;
+}
+
+}  // namespace
+
+rollout::Group election_group(const std::string& name, const std::vector<KeyValue>& kvs,
+                              const OwnMachine& machine) {
+  const election::Keys keys(name);
+  const auto snapshot = election::Snapshot::of(keys, 0, {}, kvs);
+  GroupEntries running;
+  for (const election::Entry* entry : snapshot.running()) {
+    const election::Entry*& newest = running[keys.drain(*entry)];
+    if (newest == nullptr || newest->revision < entry->revision) newest = entry;
+  }
+  GroupEntries entries = running;
+  for (const auto& [id, record] : snapshot.records) entries.emplace(keys.drain(record), &record);
+  const auto ready = std::ranges::find(kvs, keys.ready, &KeyValue::key);
+  const auto leader = ready == kvs.end() ? std::nullopt : election::Signal::decode(ready->value);
+  const election::Term* paused = snapshot.memory.paused_term();
+
+  rollout::Group group{.election = name, .is_paused = snapshot.memory.pause.has_value()};
+  name_members(group, entries, machine);
+  auto member = group.members.begin();
+  for (const auto& [key, entry] : entries) {
+    member->leads = (leader && keys.entry_of(leader->key) == entry->key) ||
+                    (paused != nullptr && paused->candidate == entry->candidate);
+    member->is_down =
+        !member->leads && (!running.contains(key) || entry->reason == election::Reason::unhealthy);
+    member->is_healthy = running.contains(key) && is_dependable(*entry, snapshot.memory);
+    member->is_drained = !member->leads && snapshot.drain_of(*entry) != nullptr;
+    member->may_lead = !entry->never_leads;
+    group.has_positions = group.has_positions || (entry->changing && entry->position);
+    group.needed = std::max(group.needed, entry->copies);
+    ++member;
+  }
+  // A primary may need a replica to take writes, without any flag that says so.
+  if (group.has_positions &&
+      std::ranges::count(group.members, false, &rollout::Group::Member::is_own) >= 2) {
+    group.needed = std::max<std::int64_t>(group.needed, 2);
+  }
+  return group;
+}
+
+}  // namespace conclave::runner
