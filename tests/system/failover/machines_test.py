@@ -28,6 +28,12 @@ class Machines(Hooks):
         self.succeeds(new, "on-leader")
         self.follow(old, new)
 
+    def test_a_stopped_primary_is_reported_in_a_pause(self) -> None:
+        [server] = self.group(1)
+        server.power_off()
+        self.succeeds(server, "check", CONCLAVE_ROLE="none")
+        self.assertIn("was the primary, and is not running", "".join(server.reports))
+
     def test_a_full_disk_is_reported(self) -> None:
         server = Server(self, "a")
         server.mount_disk(120)
