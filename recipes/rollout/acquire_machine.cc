@@ -289,7 +289,9 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
   if (done_)
     refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
-  if (refusal_ == refusal) return;
+  // A new version removes the hosts' reports.
+  const std::int64_t round = reading.snapshot.round();
+  if (std::exchange(refused_round_, round) == round && refusal_ == refusal) return;
   refusal_ = refusal;
   actions_.emplace_back(Fact(std::move(refusal)));
 }

@@ -146,6 +146,7 @@ class AcquireMachine {
   Attempt attempt_{};
   bool done_as_other_machine_ = false;  // see RolloutAdmission
   std::optional<RolloutRefusal> refusal_{};
+  std::int64_t refused_round_ = 0;
   // The answer, if the host gives up waiting for its recheck.
   std::optional<RolloutRefusal> done_{};
   std::optional<Error> outage_{};

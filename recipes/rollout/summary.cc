@@ -35,8 +35,9 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
                     remedy("if it is gone for good", "retire", state, host.id),
                 host.since_ms);
   });
-  const auto is_blocked = [](const RolloutHost& host) {
-    return host.activity == "group_short" || host.activity == "no_drain_host";
+  const auto is_blocked = [&state](const RolloutHost& host) {
+    return state.outcome == RolloutState::Outcome::under_way && !host.held &&
+           (host.activity == "group_short" || host.activity == "no_drain_host");
   };
   add(is_blocked, [&](const RolloutHost& host, std::int64_t count) {
     // A machine that has just been upgraded may need a moment to catch up.
