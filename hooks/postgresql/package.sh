@@ -26,3 +26,10 @@ stop_if_replaced() {
   say "restarts, because its program has been replaced"
   stop_server
 }
+
+# dpkg restarts only a server that Debian's unit has started. Any other primary makes way, if that loses no commit and leaves
+# enough copies. Call read_state and read_details first.
+should_make_way() {
+  [[ -n $is_replaced ]] && ((${CONCLAVE_COPIES:-1} >= 2 && senders >= CONCLAVE_COPIES)) && ! is_being_installed &&
+    [[ $(list_copies) != *last-resort* ]]
+}

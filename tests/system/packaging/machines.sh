@@ -44,7 +44,7 @@ ip link set lo up
 ip link add switch up type bridge
 
 # on N LINE
-on() { nsenter --all --target "$(< "/run/$1/pid")" env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin LANG=C.UTF-8 bash -ec "cd /opt; $2"; }
+on() { nsenter --all --target "$(cat "/run/$1/pid")" env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin LANG=C.UTF-8 bash -ec "cd /opt; $2"; }
 
 eventually() {
   local end=$((SECONDS + 240)) folder
@@ -74,7 +74,7 @@ boot() {
   fi
   ip link set "port$1" up
   (
-    for group in $(own_groups); do mkdir -p "$group/$GROUP/$1-$BASHPID" && echo "$BASHPID" > "$group/$GROUP/$1-$BASHPID/cgroup.procs"; done
+    for group in $(own_groups); do mkdir -p "$group/${GROUP:?}/$1-$BASHPID" && echo "$BASHPID" > "$group/$GROUP/$1-$BASHPID/cgroup.procs"; done
     exec systemd-nspawn -q -D "$folder/root" -M "$2" --network-namespace-path "/run/netns/net$1" --register=no --keep-unit --console=pipe -b
   ) < /dev/null > "$folder/console" 2>&1 &
   echo $! > "$folder/nspawn"
