@@ -386,7 +386,7 @@ std::string doubt_about_name(const HostsFile::Host& host, bool is_first_line) {
       !id.starts_with('.') && id.find("..") == std::string::npos;
   if (!is_name && !is_ipv6) return "cannot be a host name";
   const bool is_heading =
-      is_first_line && id.find_first_of("0123456789") == std::string::npos &&
+      is_first_line && host.zone.empty() && id.find_first_of("0123456789") == std::string::npos &&
       (id.ends_with("name") || id.ends_with("names") || id.ends_with("address") ||
        id.ends_with("_id") || host.id.ends_with("Id") || id == "computer" || id == "instance");
   return is_heading || host.zone.ends_with(':') ? "looks like a heading" : "";
