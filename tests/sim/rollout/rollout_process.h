@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "conclave/rollout/groups.h"
 #include "conclave/runner/permit/rollout_host.h"
 
 #include "tests/sim/recipes/model_disk.h"

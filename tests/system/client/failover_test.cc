@@ -1,5 +1,6 @@
 #include <thread>
 
+#include <grpc/grpc.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -103,6 +104,9 @@ TEST_F(Failover, AForkedChildGetsAnErrorAtOnce) {
 TEST_F(Failover, AProcessThatIsForkedAfterItsClientsMayConnect) {
   start(1);
   client_.reset();
+  if (!test::wait_until([] { return grpc_is_initialized() == 0; }, seconds(2))) {
+    GTEST_SKIP() << "gRPC has kept its threads after the last client, so no child can use it";
+  }
   // On a busy machine connecting may take longer than a client waits for it.
   const auto check = [&] {
     return test::wait_until([&] {

@@ -152,6 +152,9 @@ TEST_F(StoreTest, AMapThatCannotGrowIsFinalAndTheRestReadable) {
     Batch batch;
     batch.writes.push_back({Table::records, "l" + std::to_string(100 + i), value});
     const AddressSpaceLimit limit(60 << 20);
+    if (rlimit set{}; ::getrlimit(RLIMIT_AS, &set) == 0 && set.rlim_cur == RLIM_INFINITY) {
+      GTEST_SKIP() << "the limit of the address space is ignored, as under qemu-user";
+    }
     committed = store->commit(batch);
   }
   ASSERT_FALSE(committed.has_value());

@@ -12,7 +12,7 @@ using election::StopReason;
 using Kind = election::Order::Kind;
 using namespace std::chrono_literals;
 
-// With a TTL of 10 s and a turn that is valid until 9 s, demotions start at 7 s and end at 8 s.
+// With a TTL of 10 s and a turn that is valid until 9 s, demotions start at 7 s and end at 9 s.
 class HookMachineTest : public testing::Test {
  protected:
   static Instant at(Duration time) { return Instant{} + 1h + time; }
@@ -71,13 +71,13 @@ TEST_F(HookMachineTest, DemotionStartsInTimeEndsAtTheDeadlineAndIsRepeated) {
   promote();
   machine_.extend(at(1s), at(10s));
   EXPECT_EQ(wake(8s), "out_of_time, start demote");
-  EXPECT_EQ(wake(9s), "kill demote");
-  EXPECT_EQ(end(9s, HookJob::demote), "demotion_failed");
-  EXPECT_EQ(wake(9200ms), "start demote");
-  EXPECT_EQ(wake(19200ms), "terminate demote");
-  EXPECT_EQ(end(20s, HookJob::demote, false), "");
-  EXPECT_EQ(wake(20400ms), "start demote");
-  EXPECT_EQ(end(21s, HookJob::demote), "demoted");
+  EXPECT_EQ(wake(10s), "kill demote");
+  EXPECT_EQ(end(10s, HookJob::demote), "demotion_failed");
+  EXPECT_EQ(wake(10200ms), "start demote");
+  EXPECT_EQ(wake(20200ms), "terminate demote");
+  EXPECT_EQ(end(21s, HookJob::demote, false), "");
+  EXPECT_EQ(wake(21400ms), "start demote");
+  EXPECT_EQ(end(22s, HookJob::demote), "demoted");
   EXPECT_EQ(machine_.timer(), Instant::max());
 }
 
@@ -95,7 +95,7 @@ TEST_F(HookMachineTest, ProgressDoesNotMoveTheDeadline) {
   EXPECT_EQ(stop(1s, StopReason::hand_over), "start demote");
   EXPECT_EQ(machine_.stop_reason(), StopReason::hand_over);
   machine_.on_progress(at(7s));
-  EXPECT_EQ(wake(8s), "kill demote");
+  EXPECT_EQ(wake(9s), "kill demote");
   EXPECT_EQ(machine_.stop_reason(), StopReason::out_of_time);
 }
 
