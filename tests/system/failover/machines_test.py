@@ -31,6 +31,7 @@ class Machines(Hooks):
     def test_a_stopped_primary_is_reported_in_a_pause(self) -> None:
         [server] = self.group(1)
         server.power_off()
+        server.as_owner("touch", "-d", "-1 minute", "data/global/pg_control")
         self.succeeds(server, "check", CONCLAVE_ROLE="none")
         self.assertIn("was the primary, and is not running", "".join(server.reports))
 
