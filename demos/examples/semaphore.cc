@@ -15,9 +15,10 @@ conclave::Result<void> upgrade(const std::string& endpoint, const std::string& h
   auto session = conclave::Session::open(*client);
   if (!session) return session.error();
 
-  // The first user stores the limit. A later one that names another limit is refused.
-  const conclave::SemaphoreLimit two{.total = {2}};
-  auto permit = conclave::Semaphore(*session, "upgrades", {.limit = two}).acquire({.id = host});
+  // The first user stores the limit. An operator may change it later.
+  const conclave::SemaphoreLimit two{.total = {.value = 2}};
+  auto permit =
+      conclave::Semaphore(*session, "upgrades", {.initial_limit = two}).acquire({.id = host});
   if (!permit) return permit.error();
   std::cout << host + " begins\n";
   std::this_thread::sleep_for(std::chrono::seconds(1));

@@ -50,14 +50,23 @@ Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs) {
     }
   }
   for (Holder& holder : picture.holders) holder.timer_running = timers.contains(holder.timer);
+  if (!picture.limit) picture.limit = transient_limit_of(picture.holders);
   return picture;
+}
+
+std::optional<StoredLimit> transient_limit_of(const std::vector<Holder>& holders) {
+  for (const Holder& holder : holders) {
+    if (holder.transient_limit.empty()) continue;
+    return StoredLimit::decode({.key = {}, .value = holder.transient_limit});
+  }
+  return std::nullopt;
 }
 
 Result<StoredLimit> limit_for(const Demand& demand, const std::optional<StoredLimit>& stored) {
   if (!stored && !demand.limit) {
     return Error{Errc::not_found, demand.name + " has no limit yet: name one"};
   }
-  if (stored && demand.limit && stored->limit != *demand.limit) {
+  if (stored && demand.limit && !demand.limit_is_initial && stored->limit != *demand.limit) {
     return Error{Errc::invalid_argument, "limit of " + demand.name + " is " + stored->limit.text() +
                                              ", not " + demand.limit->text() +
                                              ": name none, or have an operator change it"};

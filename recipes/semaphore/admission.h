@@ -22,7 +22,9 @@ struct Demand {
   // The limit that the contender expects; nullopt: use the stored limit.
   std::optional<SemaphoreLimit> limit{};
   PermitPin pin{};
-  bool take_over = false;  // also a permit that is pinned to another machine
+  bool take_over = false;         // also a permit that is pinned to another machine
+  bool limit_is_initial = false;  // a stored limit replaces `limit`
+  bool transient = false;         // the admission does not store `limit`
 };
 
 // The semaphore at one revision, as the contender who is first at the gate sees it.
@@ -36,6 +38,9 @@ Get picture_request(const Keys& keys);
 // Reads the state of a semaphore from its keys, which must include the timers. Errc::refused: the
 // limit cannot be read.
 Result<Picture> picture_of(const Keys& keys, const std::vector<KeyValue>& kvs);
+
+// The limit that the holders of a transient semaphore carry; nullopt: none does.
+std::optional<StoredLimit> transient_limit_of(const std::vector<Holder>& holders);
 
 // The limit that applies to this demand. Errors: invalid_argument: the demand names another limit
 // than the stored one, or its weight can never fit; not_found: nobody has set a limit yet.

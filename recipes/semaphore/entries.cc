@@ -106,6 +106,7 @@ std::string Holder::encode() const {
   fields.set("slot", slot);
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
   if (!timer.empty()) fields.set("timer", timer);
+  if (!transient_limit.empty()) fields.set("transient_limit", transient_limit);
   if (!pin.machine.empty()) {
     fields.set("pin_machine", pin.machine);
     fields.set("pin_token", pin.token);
@@ -135,6 +136,7 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.pin = {.machine = fields.text("pin_machine"), .token = fields.text("pin_token")};
   holder.pinned_ms = fields.number("pinned_ms").value_or(0);
   holder.timer = fields.text("timer");
+  holder.transient_limit = fields.text("transient_limit");
   return holder;
 }
 

@@ -65,9 +65,9 @@ std::string ticket(std::int64_t revision, std::uint64_t nonce);
 struct StoredLimit {
   SemaphoreLimit limit{};
   bool frozen = false;
-  std::string reason{};       // why it is frozen
-  std::int64_t failures = 0;  // since an operator last cleared them
-  std::int64_t mod_revision = 0;
+  std::string reason{};           // why it is frozen
+  std::int64_t failures = 0;      // since an operator last cleared them
+  std::int64_t mod_revision = 0;  // 0: it has no key
 
   std::string encode() const;
   static std::optional<StoredLimit> decode(const KeyValue& kv);
@@ -91,6 +91,8 @@ struct Holder {
   // written the holder, or if the deadline is shorter than any lease.
   std::string timer{};
   bool timer_running = true;  // not stored: whoever reads the timer sets it
+  // A transient semaphore has no key for its limit, so each holder carries that key's value.
+  std::string transient_limit{};
 
   bool is_overdue(std::int64_t wall_clock_ms) const {
     if (!timer.empty()) return !timer_running;

@@ -34,6 +34,19 @@ constexpr std::int64_t kShortQueueWaiters = 3;
 // this long, and then reads and follows a kept one.
 constexpr Duration kPatienceWithPast = std::chrono::milliseconds(2);
 
+// How long a try waits behind a queue that does not move. Those further back wait longer, so that
+// they do not all compete for the same admission.
+Duration patience_behind(std::size_t waiters) {
+  return std::chrono::milliseconds(std::min<std::size_t>(500 + 50 * waiters, 2000));
+}
+
+bool has_room_after_waiters(const StoredLimit& limit, const Reading& seen, const Demand& demand) {
+  if (limit.frozen || (!seen.first && CONCLAVE_PLANTED(refuse_behind_waiters))) return false;
+  std::vector<Holder> holders = seen.holders;
+  for (const auto& [ticket, waiter] : seen.ahead) holders.push_back(waiter);
+  return has_room(limit, holders, demand) && zone_has_room(limit, holders, demand);
+}
+
 std::int64_t to_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
@@ -58,7 +71,7 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 PermitMachine::PermitMachine(PermitConfig config)
     : ClaimMachine(config.demand.name, config.deadline),
       config_(std::move(config)),
-      requests_(config_.demand, config_.lease, config_.nonce) {
+      requests_(config_.demand, config_.lease, config_.nonce, config_.only_if_free) {
   PermitTerms& terms = *config_.terms;
   const std::string& id = config_.demand.id;
   terms.demand = config_.demand;
@@ -71,7 +84,7 @@ void PermitMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a permit is asked for once");
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
-  settle_at_ = moment.now + session::kFastPathWait;
+  if (!config_.only_if_free) settle_at_ = moment.now + session::kFastPathWait;
   look(moment.now);
 }
 
@@ -186,13 +199,35 @@ void PermitMachine::on_reading(Moment moment, const Reading& seen) {
   queued_ = true;
   const Level level = seen.own_gate != 0 ? Level::gate : Level::zone;
   if (level != std::exchange(level_, level)) return look(moment.now);
-  if (!seen.first && !CONCLAVE_PLANTED(overtake_at_gate)) {
+  if (!seen.first && !config_.only_if_free && !CONCLAVE_PLANTED(overtake_at_gate)) {
     return sleep(moment.now, seen, {.why = "is taken", .first = seen.older});
   }
   const Result<StoredLimit> limit = limit_in_force(seen);
   if (!limit) return leave(limit.error());
+  if (!seen.ahead.empty() && try_behind_others(moment.now, seen, *limit)) return;
   if (level_ == Level::zone) return decide_in_zone(moment, seen, *limit);
   return decide_at_gate(moment, seen, *limit);
+}
+
+bool PermitMachine::try_behind_others(Instant now, const Reading& seen, const StoredLimit& limit) {
+  if (!has_room_after_waiters(limit, seen, config_.demand)) {
+    refuse_try(limit);
+    return true;
+  }
+  const std::string& oldest = seen.ahead.rbegin()->first;
+  if (std::exchange(oldest_ticket_, oldest) != oldest) oldest_since_ = now;
+  overdue_at_ = oldest_since_ + patience_behind(seen.ahead.size());
+  if (now >= overdue_at_) return false;
+  if (woken_revision_ > seen.revision) {
+    look(now);
+  } else {
+    watch_ahead({.why = {}, .first = seen.older}, seen);
+  }
+  return true;
+}
+
+void PermitMachine::refuse_try(const StoredLimit& limit) {
+  leave({Errc::would_block, config_.demand.name + (limit.frozen ? " is frozen" : " is full")});
 }
 
 void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
@@ -209,16 +244,13 @@ void PermitMachine::decide_outside(Moment moment, const Reading& seen) {
   }
   requests_.draw_ticket(seen.revision);
   config_.terms->ticket_revision = seen.revision;
-  const bool to_count =
-      limit->limit.failure_budget > 0 && !uncounted_failures(seen, moment.wall_clock_ms).empty();
-  const bool room = seen.first && !limit->frozen && has_room(*limit, seen.holders, demand) &&
-                    zone_has_room(*limit, seen.holders, demand);
-  if (config_.only_if_free && !room && !to_count) {
-    return leave({Errc::would_block, demand.name + (limit->frozen ? " is frozen" : " is full")});
-  }
+  const bool to_count = seen.first && limit->limit.failure_budget > 0 &&
+                        !uncounted_failures(seen, moment.wall_clock_ms).empty();
+  const bool room = has_room_after_waiters(*limit, seen, demand);
+  if (config_.only_if_free && !room && !to_count) return refuse_try(*limit);
   // Another contender won the race, so join the queue. If all losers retried, every admission would
   // cost each of them a request.
-  const bool crowded = asked_ == Asked::admission_at_once && !config_.only_if_free;
+  const bool crowded = !seen.first || asked_ == Asked::admission_at_once;
   // Durable permits and counted runs have no lease. We write them only under a compare on a leased
   // key, so the contender must queue first.
   if (room && !to_count && !demand.durable && !crowded) return admit(moment, seen, *limit);
@@ -317,7 +349,8 @@ void PermitMachine::admit(Moment moment, const Reading& seen, const StoredLimit&
   if (earlier != seen.runs.end()) earlier_run_ = *earlier;
   config_.terms->taken_up = earlier_run_.has_value();
   config_.terms->taken_over_from.reset();  // that permit is gone
-  const Holder own = new_holder(seen, moment.wall_clock_ms, moment.wall_clock_ms);
+  Holder own = new_holder(seen, moment.wall_clock_ms, moment.wall_clock_ms);
+  if (config_.demand.transient && limit.mod_revision == 0) own.transient_limit = limit.encode();
   config_.terms->own = own;
   if (level_ == Level::outside) {
     return ask(moment.now, Asked::admission_at_once, requests_.admit_at_once(seen, limit, own));
@@ -397,12 +430,19 @@ void PermitMachine::stop_watch(WatchId id) {
 void PermitMachine::watch_ahead(const Obstacle& obstacle, const Reading& seen) {
   if (obstacle.first.empty()) return stop_watch(kAhead);
   Watch ahead{.key = obstacle.first, .range_end = obstacle.end, .no_put = true};
-  in_long_queue_ |= seen.older_count > kShortQueueWaiters;
+  const bool is_behind_own_session = seen.older_lease == config_.lease;
+  in_long_queue_ |= seen.older_count > kShortQueueWaiters && !is_behind_own_session;
   // In a long queue a kept watch would bring every release until this session is first again.
   if (settled_ || in_long_queue_) return watch(kAhead, std::move(ahead), seen.revision);
   stop_watch(kAhead);
   following_ = true;
-  actions_.emplace_back(session::Follow{std::move(ahead), seen.revision});
+  std::string only_key;
+  if (is_behind_own_session) {
+    // The waiters of one session share a watch of the whole queue.
+    only_key = std::exchange(ahead.key, seen.older.substr(0, seen.older.rfind('/') + 1));
+    ahead.range_end = prefix_end(ahead.key);
+  }
+  actions_.emplace_back(session::Follow{std::move(ahead), seen.revision, std::move(only_key)});
 }
 
 void PermitMachine::settle(Instant now) {

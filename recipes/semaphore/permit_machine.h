@@ -57,6 +57,8 @@ std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore
 // - If an answer does not come, the contender reads the state, to see whether it has been admitted.
 // - The first at the gate counts the runs that have failed, and freezes the semaphore when its
 //   budget is spent. The first of a zone counts the zone's holders that are overdue.
+// - A try is refused if there is no room for it after the older waiters. Otherwise it queues like
+//   the others. If the queue does not move, its first may be dead, so the try goes past it.
 // - While the store is full, a contender that stands in a queue stays there and tries again.
 class PermitMachine final : public session::ClaimMachine {
  public:
@@ -109,6 +111,9 @@ class PermitMachine final : public session::ClaimMachine {
 
   void on_reading(session::Moment moment, const Reading& seen);
   void decide_outside(session::Moment moment, const Reading& seen);
+  // For a try that is not first. Returns false if it may go on as if it were.
+  bool try_behind_others(Instant now, const Reading& seen, const StoredLimit& limit);
+  void refuse_try(const StoredLimit& limit);
   void decide_in_zone(session::Moment moment, const Reading& seen, const StoredLimit& limit);
   void decide_at_gate(session::Moment moment, const Reading& seen, const StoredLimit& limit);
   // `left`: holders that have gone since the reading.
@@ -161,12 +166,17 @@ class PermitMachine final : public session::ClaimMachine {
   std::int64_t woken_revision_ = 0;                  // of the last event
   std::string obstacle_{};                           // Obstacle::first, as last reported
 
+  // For a try: the oldest ticket ahead of it, and since when that has been the oldest.
+  std::string oldest_ticket_{};
+  Instant oldest_since_{};
+
   bool in_long_queue_ = false;
   // The reading by which it waits at the gate, if only the holders are in its way.
   std::optional<Reading> full_{};
 
   Asked asked_ = Asked::look;
-  Instant overdue_at_ = Instant::max();  // the next deadline of a holder, for the first at the gate
+  // The next deadline of a holder, for the first at the gate; the end of its patience, for a try.
+  Instant overdue_at_ = Instant::max();
   machine::TimerWatch timers_{};
 };
 

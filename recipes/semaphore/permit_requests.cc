@@ -48,8 +48,12 @@ std::int64_t created(const GetResult& own) {
 
 }  // namespace
 
-PermitRequests::PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce)
-    : demand_(std::move(demand)), lease_(lease), nonce_(nonce), keys_(demand_.name) {
+PermitRequests::PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce, bool is_try)
+    : demand_(std::move(demand)),
+      lease_(lease),
+      nonce_(nonce),
+      is_try_(is_try),
+      keys_(demand_.name) {
   const std::string own = "+" + hex(nonce);
   run_id_ = demand_.id.empty() ? own : demand_.id;
   holder_key_ = keys_.zone_holders(demand_.zone) + encode_part(demand_.id) + own;
@@ -71,13 +75,22 @@ Txn PermitRequests::look(Level level) const {
   const auto read_latest_pin = [this](std::vector<Op>& branch) {
     if (!receipt_key_.empty()) branch.emplace_back(Get{.key = keys_.latest_pin(demand_.id)});
   };
+  const auto read_for_try = [&] {
+    txn.failure.emplace_back(read_prefix(keys_.holders));
+    txn.failure.emplace_back(timers_and_runs);
+    txn.failure.emplace_back(read_prefix(keys_.gate));
+    if (!demand_.zone.empty()) txn.failure.emplace_back(read_prefix(keys_.queue(demand_.zone)));
+    read_latest_pin(txn.failure);
+  };
   if (level == Level::outside) {
     txn.compares.push_back(empty(keys_.gate));
     if (!demand_.zone.empty()) txn.compares.push_back(empty(keys_.queue(demand_.zone)));
     txn.success.emplace_back(read_prefix(keys_.holders));
     txn.success.emplace_back(timers_and_runs);
     read_latest_pin(txn.success);
-    if (!demand_.id.empty()) {
+    if (is_try_) {
+      read_for_try();
+    } else if (!demand_.id.empty()) {
       txn.failure.emplace_back(read_prefix(keys_.holders));
       txn.failure.emplace_back(Get{.key = keys_.run(run_id_)});
       txn.failure.emplace_back(Get{.key = keys_.timer(demand_.id)});
@@ -97,6 +110,7 @@ Txn PermitRequests::look(Level level) const {
   }
   txn.compares.push_back(no_key_in(older.key, older.range_end));
   txn.failure.emplace_back(std::move(older));
+  if (is_try_) read_for_try();
   txn.success.emplace_back(read_prefix(at_gate ? keys_.holders : keys_.zone_holders(demand_.zone)));
   txn.success.emplace_back(at_gate || runs_in_zone_ ? timers_and_runs : read_prefix(keys_.timers));
   read_latest_pin(txn.success);
@@ -130,8 +144,8 @@ Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
       const GetResult* older = answers.next();
       if (older == nullptr || older->kvs.empty()) return malformed_answer();
       reading.older = older->kvs.front().key;
+      reading.older_lease = older->kvs.front().lease;
       reading.older_count = older->count;
-      return reading;
     }
   }
   while (const GetResult* rest = answers.next()) {
@@ -144,10 +158,22 @@ Result<Reading> PermitRequests::read(Level level, const TxnResult& answer,
         reading.timers.push_back(kv);
       } else if (kv.key == keys_.latest_pin(demand_.id)) {
         reading.latest_pin_ms = latest_pin_ms(kv.value);
+      } else {
+        note_waiter(level, kv, reading);
       }
     }
   }
+  if (!reading.limit) reading.limit = transient_limit_of(reading.holders);
   return reading;
+}
+
+void PermitRequests::note_waiter(Level level, const KeyValue& kv, Reading& reading) const {
+  const bool at_gate = kv.key.starts_with(keys_.gate);
+  if (!at_gate && !kv.key.starts_with(keys_.queue(demand_.zone))) return;
+  if (level != Level::outside && kv.key <= (at_gate ? gate_key_ : zone_key_)) return;
+  Holder& waiter = reading.ahead[kv.key.substr(kv.key.rfind('/') + 1)];
+  waiter.weight = weight_of(kv.value);
+  if (!at_gate) waiter.zone = demand_.zone;
 }
 
 Txn PermitRequests::or_look(Level level, std::vector<Compare> compares,
@@ -176,12 +202,13 @@ void PermitRequests::add_pin_and_timer(std::vector<Op>& writes, const Holder& ow
   }
 }
 
-std::vector<Op> PermitRequests::admission(const Reading& seen, const StoredLimit& limit,
-                                          const Holder& own) const {
+std::vector<Op> PermitRequests::admission(const StoredLimit& limit, const Holder& own) const {
   std::vector<Op> writes{
       Put{.key = holder_key_, .value = own.encode(), .lease = demand_.durable ? 0 : lease_}};
   add_pin_and_timer(writes, own, /*starts_timer=*/true);
-  if (!seen.limit) writes.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
+  if (limit.mod_revision == 0 && !demand_.transient) {
+    writes.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
+  }
   if (!demand_.id.empty() || limit.limit.failure_budget > 0) {
     writes.emplace_back(
         Put{.key = keys_.run(run_id_), .value = Run{.info = demand_.info}.encode()});
@@ -209,7 +236,7 @@ Txn PermitRequests::admit_at_once(const Reading& seen, const StoredLimit& limit,
   std::vector<Compare> compares = as_read(seen);
   compares.push_back(empty(keys_.gate));
   if (!demand_.zone.empty()) compares.push_back(empty(keys_.queue(demand_.zone)));
-  return or_look(Level::outside, std::move(compares), admission(seen, limit, own));
+  return or_look(Level::outside, std::move(compares), admission(limit, own));
 }
 
 Txn PermitRequests::enter() const {
@@ -237,7 +264,7 @@ Txn PermitRequests::admit(const Reading& seen, const StoredLimit& limit, const H
   // Compare the revision and not only the existence: a delayed request may have created the key
   // again.
   compares.push_back(created_at(gate_key_, seen.own_gate));
-  std::vector<Op> writes = admission(seen, limit, own);
+  std::vector<Op> writes = admission(limit, own);
   writes.emplace_back(Delete{.key = gate_key_});
   if (!zone_key_.empty()) writes.emplace_back(Delete{.key = zone_key_});
   return or_look(Level::gate, std::move(compares), std::move(writes));

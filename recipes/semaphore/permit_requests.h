@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -23,6 +24,7 @@ enum class Level : std::uint8_t {
 //
 // The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
 // contender with an id that is at Level::outside and not first reads all holders and its own run.
+// A try that is not first reads all holders and runs, and the waiters.
 struct Reading : Picture {
   std::int64_t revision = 0;
   std::optional<Holder> own_holder{};  // the contender's own
@@ -33,8 +35,12 @@ struct Reading : Picture {
   bool first = false;
   std::string older{};  // the predecessor's key, unless `first`; not read at Level::outside
   std::int64_t older_count = 0;
+  LeaseId older_lease = 0;
   std::vector<KeyValue> timers{};  // of those holders, at least
   std::int64_t latest_pin_ms = 0;  // of the contender's id; read only by a pinned contender
+  // For a try: the older waiters at the gate and in its zone, by ticket, as the holders that they
+  // will become. Only the weight is known, and the zone if it is the contender's.
+  std::map<std::string, Holder> ahead{};
 };
 
 // The transactions of one contender. If the conditions of a transaction do not hold, it reads the
@@ -45,7 +51,7 @@ struct Reading : Picture {
 // session finds and removes the key that it creates.
 class PermitRequests {
  public:
-  PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce);
+  PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce, bool is_try = false);
 
   // Names the contender's keys. `revision`: that of the first reading.
   void draw_ticket(std::int64_t revision);
@@ -87,14 +93,16 @@ class PermitRequests {
 
  private:
   std::vector<Compare> as_read(const Reading& seen) const;
-  std::vector<Op> admission(const Reading& seen, const StoredLimit& limit, const Holder& own) const;
+  std::vector<Op> admission(const StoredLimit& limit, const Holder& own) const;
   void add_pin_and_timer(std::vector<Op>& writes, const Holder& own, bool starts_timer) const;
   std::string waiting() const;
+  void note_waiter(Level level, const KeyValue& kv, Reading& reading) const;
   Txn or_look(Level level, std::vector<Compare> compares, std::vector<Op> success) const;
 
   Demand demand_;
   LeaseId lease_;
   std::uint64_t nonce_;
+  bool is_try_;
   Keys keys_;
   std::string run_id_{};
   std::string holder_key_{};

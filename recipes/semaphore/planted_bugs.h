@@ -32,6 +32,8 @@ struct PlantedBugs {
   bool admit_before_counting = false;
   // A deadline has no timer, so each contender judges it by its own wall clock.
   bool deadline_by_wall_clock = false;
+  // A try is refused whenever somebody waits, although there is room for both.
+  bool refuse_behind_waiters = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

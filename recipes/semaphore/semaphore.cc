@@ -23,11 +23,25 @@ Error wrong(const std::string& what) {
   return {Errc::invalid_argument, what};
 }
 
+const std::optional<SemaphoreLimit>& named_limit(const SemaphoreOptions& semaphore) {
+  return semaphore.limit ? semaphore.limit : semaphore.initial_limit;
+}
+
 Result<void> check(const std::string& name, const SemaphoreOptions& semaphore,
                    const PermitOptions& options) {
   if (Result<void> good = check_part("name", name); !good) return good;
-  if (semaphore.limit) {
-    if (Result<void> good = semaphore.limit->check(); !good) return good;
+  if (semaphore.limit && semaphore.initial_limit) {
+    return wrong("name either a limit or an initial limit");
+  }
+  const std::optional<SemaphoreLimit>& limit = named_limit(semaphore);
+  if (limit) {
+    if (Result<void> good = limit->check(); !good) return good;
+  }
+  if (semaphore.transient) {
+    if (!limit) return wrong("a transient semaphore needs a limit");
+    if (options.durable || limit->failure_budget > 0) {
+      return wrong("a transient semaphore can have neither durable permits nor a failure budget");
+    }
   }
   if (options.weight < 1) return wrong("weight must be at least 1");
   if (!options.zone.empty()) {
@@ -110,9 +124,11 @@ Result<PermitConfig> semaphore::permit_config(const std::string& name,
                                  .id = options.id,
                                  .durable = options.durable,
                                  .info = HolderInfo::of_this_process(semaphore.label),
-                                 .limit = semaphore.limit,
+                                 .limit = named_limit(semaphore),
                                  .pin = options.pin,
-                                 .take_over = options.take_over},
+                                 .take_over = options.take_over,
+                                 .limit_is_initial = semaphore.initial_limit.has_value(),
+                                 .transient = semaphore.transient},
                       .deadline = options.deadline.value_or(Instant::max()),
                       .hold_for = Timeout(options.hold_for).length()};
 }
@@ -131,6 +147,15 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options) {
 Result<Permit> Semaphore::try_acquire(PermitOptions options) {
   options.deadline = session_->executor().now() + session::kTryTimeout;
   return acquire(options, true);
+}
+
+Result<Permit> Semaphore::try_acquire_until(Instant deadline, std::stop_token stop) {
+  if (deadline <= session_->executor().now()) return try_acquire({.stop = std::move(stop)});
+  return acquire({.stop = std::move(stop), .deadline = deadline});
+}
+
+Result<Permit> Semaphore::try_acquire_for(Timeout timeout, std::stop_token stop) {
+  return try_acquire_until(timeout.deadline_from(session_->executor().now()), std::move(stop));
 }
 
 Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_free) {

@@ -11,6 +11,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/semaphore/limit.h"
 #include "conclave/semaphore/permit.h"
 #include "conclave/semaphore/semaphore_state.h"
@@ -24,6 +25,13 @@ struct SemaphoreOptions {
   // only set_limit() changes it, and acquire() rejects a different one.
   std::optional<SemaphoreLimit> limit{};
   std::string label{};  // says what the permits are held for; status() shows it
+  // Instead of `limit`: it applies only if there is no limit yet, so set_limit() breaks no caller.
+  std::optional<SemaphoreLimit> initial_limit{};
+  // Does not store the limit, so the semaphore is gone when nobody holds or waits, also after a
+  // crash. Use it for names that come and go, such as one for each order. Every contender must
+  // then name the limit. A limit that an operator or another contender has stored stays. It cannot
+  // be combined with durable permits or a failure budget.
+  bool transient = false;
 };
 
 // The place of a waiting contender.
@@ -85,8 +93,8 @@ struct PermitOptions {
 // Threads: any, and several at once; each acquire is a contender of its own. Lifetime: the
 // Session should outlive the Semaphore.
 //
-//   Semaphore upgrades(session, "upgrades", {.limit = SemaphoreLimit{.total = {10, true},
-//                                                                    .fleet = 60}});
+//   const SemaphoreLimit tenth{.total = {.value = 10, .percent = true}, .fleet = 60};
+//   Semaphore upgrades(session, "upgrades", {.initial_limit = tenth});
 //   Result<Permit> permit = upgrades.acquire({.zone = "rack-7", .id = "web-3", .stop = stop});
 //   if (!permit) return permit.error();
 //   upgrade();
@@ -103,8 +111,12 @@ class Semaphore {
   // the stored one; not_found: nobody has set a limit yet; refused: the id's permit is pinned to
   // another machine. A contender that stands in the queue waits for a store that is full.
   Result<Permit> acquire(const PermitOptions& options = {});
-  // The same, but would_block at once if there is no room, or others wait.
+  // The same, but would_block if there is no room for this permit after those who wait. It never
+  // waits for a release. Simultaneous tries are admitted one after the other, within 5 s.
   Result<Permit> try_acquire(PermitOptions options = {});
+  // Like acquire() with a deadline. If the deadline has already passed, they act as try_acquire().
+  Result<Permit> try_acquire_until(Instant deadline, std::stop_token stop = {});
+  Result<Permit> try_acquire_for(Timeout timeout, std::stop_token stop = {});
   // acquire() with a handler (session/handler.h); on_wait is not called.
   void async_acquire(PermitOptions options, Handler<Permit> done);
 
@@ -127,6 +139,9 @@ class Semaphore {
   static Result<void> release_holder(Store& store, const std::string& name, const std::string& id);
   // Removes an unfinished run and its checkpoint.
   static Result<void> forget(Store& store, const std::string& name, const std::string& id);
+  // Removes the semaphore with its limit. Errc::refused: it has holders, waiters or unfinished
+  // runs, or is frozen. The next contender that names a limit makes it anew.
+  static Result<void> remove(Store& store, const std::string& name);
 
  private:
   Result<Permit> acquire(const PermitOptions& options, bool only_if_free);

@@ -216,4 +216,30 @@ Result<void> Semaphore::forget(Store& store, const std::string& name, const std:
   return {};
 }
 
+Result<void> Semaphore::remove(Store& store, const std::string& name) {
+  const Result<SemaphoreState> state = status(store, name);
+  if (!state) return state.error();
+  if (!state->holders.empty() || !state->queue.empty()) {
+    return Error{Errc::refused, name + " has holders or waiters: remove it when they have ended"};
+  }
+  if (state->frozen) return Error{Errc::refused, name + " is frozen: unfreeze it first"};
+  for (const UnfinishedRun& run : state->unfinished) {
+    if (run.id.starts_with('+')) continue;
+    return Error{Errc::refused, name + " has the unfinished run " + run.id + ": forget it first"};
+  }
+  const Keys keys(name);
+  Txn txn;
+  txn.compares.push_back({.key = keys.root,
+                          .range_end = prefix_end(keys.root),
+                          .target = Compare::Target::mod_revision,
+                          .relation = Compare::Relation::less,
+                          .number = state->revision + 1});
+  // Receipts and pins stay. Without them, a host would put back a permit that was taken from it.
+  txn.success.emplace_back(Delete{.key = keys.limit, .range_end = prefix_end(keys.runs)});
+  const Result<TxnResult> answer = commit(store, std::move(txn));
+  if (!answer) return answer.error();
+  if (!answer->succeeded) return busy(name);
+  return {};
+}
+
 }  // namespace conclave

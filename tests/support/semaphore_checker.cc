@@ -61,14 +61,47 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
     if (earlier == left.end() || earlier->second != holder.weight) check_admission(holder);
   }
   if (limit_.failures > before.failures) check_count(before, runs_before);
+  std::erase_if(tries_with_room_, [this](const auto& terms) { return may_refuse(*terms); });
+}
+
+bool SemaphoreChecker::may_refuse(const semaphore::PermitTerms& terms) const {
+  const semaphore::Demand& demand = terms.demand;
+  std::int64_t total = demand.weight;
+  std::int64_t zone = demand.weight;
+  for (const auto& [key, holder] : holders_) {
+    if (holder.run == demand.id) return true;
+    total += holder.weight;
+    if (holder.zone == demand.zone) zone += holder.weight;
+  }
+  std::set<std::string> tickets;
+  for (const auto& [key, weight] : waiter_weights_) {
+    const bool in_zone = key.starts_with(keys_.queue(demand.zone));
+    if (key.ends_with(terms.ticket_end) || !(in_zone || key.starts_with(keys_.gate))) continue;
+    if (tickets.insert(key.substr(key.rfind('/'))).second) total += weight;
+    if (in_zone) zone += weight;
+  }
+  return limit_.frozen || total > limit_.limit.total_weight() ||
+         (!demand.zone.empty() && zone > limit_.limit.zone_weight().value_or(zone));
+}
+
+void SemaphoreChecker::tries(const std::shared_ptr<semaphore::PermitTerms>& terms) {
+  if (!may_refuse(*terms)) tries_with_room_.insert(terms);
+}
+
+void SemaphoreChecker::try_ended(const std::shared_ptr<semaphore::PermitTerms>& terms,
+                                 bool refused) {
+  if (refused) ++tally.refused;
+  if (tries_with_room_.erase(terms) > 0 && refused) fail("a try was refused, and there was room");
 }
 
 void SemaphoreChecker::waiter_changed(const Event& event) {
   const std::string nonce = event.kv.key.substr(event.kv.key.rfind('-') + 1);
   if (event.type == Event::Type::erase) {
     waiters_.extract(nonce);
+    waiter_weights_.erase(event.kv.key);
   } else if (event.kv.version == 1) {
     waiters_.insert(nonce);
+    waiter_weights_[event.kv.key] = semaphore::weight_of(event.kv.value);
   }
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/permit_terms.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/store/types.h"
 
@@ -21,7 +22,8 @@ namespace conclave::sim {
 // Counts of a run, which prove that it has tested something.
 struct SemaphoreTally {
   int granted = 0;
-  int ended = 0;  // waits without a grant
+  int ended = 0;    // waits without a grant
+  int refused = 0;  // tries
   int too_heavy = 0;
   int failures = 0;  // counted towards the budget
   int freezes = 0;   // by the budget
@@ -40,6 +42,7 @@ struct SemaphoreTally {
 //   its time has truly passed, whatever the wall clocks show.
 // - A permit that is valid() by its process's clock has its key in the store, unless an operator
 //   took it. Paused processes are no exception.
+// - A try is refused only if, at some revision during it, there was no room after those who waited.
 class SemaphoreChecker {
  public:
   // `now`: the true time. `report` takes each violation.
@@ -52,6 +55,8 @@ class SemaphoreChecker {
   void granted(const std::shared_ptr<session::Claim>& permit, std::int64_t slot,
                const SimExecutor& executor);
   void released(const session::Claim& permit, const Result<void>& result);
+  void tries(const std::shared_ptr<semaphore::PermitTerms>& terms);
+  void try_ended(const std::shared_ptr<semaphore::PermitTerms>& terms, bool refused);
   void check_held();
   // An operator deletes the permit with this fence.
   void no_longer_held(std::int64_t create_revision) { taken_.insert(create_revision); }
@@ -66,6 +71,7 @@ class SemaphoreChecker {
 
  private:
   void waiter_changed(const Event& event);
+  bool may_refuse(const semaphore::PermitTerms& terms) const;
   void check_admission(const semaphore::Holder& admitted);
   void check_count(const semaphore::StoredLimit& before,
                    const std::map<std::string, semaphore::Run>& runs_before);
@@ -74,9 +80,11 @@ class SemaphoreChecker {
   std::function<void(const std::string&)> report_;
   semaphore::Keys keys_;
   semaphore::StoredLimit limit_;
-  std::map<std::string, semaphore::Holder> holders_;  // by key
-  std::map<std::string, semaphore::Run> runs_;        // by key
-  std::multiset<std::string> waiters_;                // by the end of their keys
+  std::map<std::string, semaphore::Holder> holders_;    // by key
+  std::map<std::string, semaphore::Run> runs_;          // by key
+  std::multiset<std::string> waiters_;                  // by the end of their keys
+  std::map<std::string, std::int64_t> waiter_weights_;  // by key
+  std::set<std::shared_ptr<semaphore::PermitTerms>> tries_with_room_;
   struct Held {
     std::weak_ptr<session::Claim> permit;
     const SimExecutor* executor;

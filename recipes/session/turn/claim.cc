@@ -110,8 +110,8 @@ void Claim::report(Follow follow) {
     machine_->on_watch(present(), kFollowed, notice);
     run();
   });
-  subscription_ =
-      session_->watches().subscribe(std::move(follow.watch), follow.after, std::move(sink));
+  subscription_ = session_->watches().subscribe(std::move(follow.watch), follow.after,
+                                                std::move(sink), follow.only_key);
   for (const WatchNotice& notice : std::exchange(subscription_.earlier, {})) {
     machine_->on_watch(present(), kFollowed, notice);
   }

@@ -58,6 +58,7 @@ constexpr Duration kFastPathHold = std::chrono::milliseconds(25);
 struct Follow {
   Watch watch;
   std::int64_t after = 0;
+  std::string only_key{};  // of the watched range; empty: all
 };
 struct StopFollowing {};
 constexpr WatchId kFollowed{UINT32_MAX};

@@ -33,12 +33,19 @@ WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
   return notice;
 }
 
+bool concerns(const WatchNotice& notice, const std::string& key) {
+  return key.empty() || notice.kind != WatchNotice::Kind::events ||
+         std::ranges::any_of(notice.events,
+                             [&](const Event& event) { return event.kv.key == key; });
+}
+
 }  // namespace
 
 struct KeptWatches::Kept {
   struct Subscriber {
     std::int64_t after = 0;
     Sink sink;
+    std::string only_key;
   };
 
   Name name;
@@ -61,7 +68,10 @@ struct KeptWatches::Kept {
 
   // A sink may make any subscriber leave, or end the session.
   void notify(const WatchNotice& notice) {
-    for (const auto& [id, subscriber] : std::map(subscribers)) {
+    std::vector<std::pair<std::uint64_t, Subscriber>> concerned;
+    std::ranges::copy_if(subscribers, std::back_inserter(concerned),
+                         [&](const auto& one) { return concerns(notice, one.second.only_key); });
+    for (const auto& [id, subscriber] : concerned) {
       if (!subscribers.contains(id)) continue;
       if (notice.kind != WatchNotice::Kind::events) {
         subscriber.sink(notice);
@@ -73,7 +83,8 @@ struct KeptWatches::Kept {
   }
 };
 
-KeptWatches::Subscription KeptWatches::subscribe(Watch watch, std::int64_t after, Sink sink) {
+KeptWatches::Subscription KeptWatches::subscribe(Watch watch, std::int64_t after, Sink sink,
+                                                 const std::string& only_key) {
   Name name{watch.key, watch.range_end, watch.no_put};
   std::shared_ptr<Kept>& kept = watches_[name];
   if (!kept) {
@@ -87,12 +98,13 @@ KeptWatches::Subscription KeptWatches::subscribe(Watch watch, std::int64_t after
                                 });
   }
   Subscription subscription{.kept = kept, .id = ++last_subscriber_};
-  kept->subscribers.emplace(subscription.id, Kept::Subscriber{after, std::move(sink)});
+  kept->subscribers.emplace(subscription.id, Kept::Subscriber{after, std::move(sink), only_key});
   kept->idle_notices = 0;
   if (const std::optional<std::int64_t> since = kept->since) {
     subscription.earlier.push_back(watch_began_at(*since));
     WatchNotice later = events_after(after, kept->recent);
-    if (!later.events.empty()) subscription.earlier.push_back(std::move(later));
+    if (!later.events.empty() && concerns(later, only_key))
+      subscription.earlier.push_back(std::move(later));
   }
   return subscription;
 }

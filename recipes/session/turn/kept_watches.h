@@ -36,8 +36,10 @@ class KeptWatches {
   KeptWatches& operator=(const KeptWatches&) = delete;
 
   // Passes on the events of `watch` after the revision `after`. The first notice is `created`; if
-  // its revision is above `after`, the events up to it are missing.
-  Subscription subscribe(Watch watch, std::int64_t after, Sink sink);
+  // its revision is above `after`, the events up to it are missing. With `only_key`, it passes on
+  // only the notices that concern this key.
+  Subscription subscribe(Watch watch, std::int64_t after, Sink sink,
+                         const std::string& only_key = {});
   // Does nothing for a subscription that has ended.
   void unsubscribe(Subscription& subscription);
   void clear();

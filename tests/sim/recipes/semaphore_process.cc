@@ -48,7 +48,7 @@ void SemaphoreProcess::act(Worker& worker) {
   if (zone > 0) config.demand.zone = zone == 1 ? "x" : "y";
   if (world_.chance(1, 4)) config.demand.weight = 2;
   const std::uint64_t kind = world_.random().below(10);
-  config.only_if_free = kind == 0;
+  config.only_if_free = kind == 0 || kind == 4;
   if (kind <= 2) config.deadline = executor_.now() + world_.between(1ms, 4s);
   config.hold_for = worker.durable && world_.chance(1, 2) ? Duration(5s) : Duration(0s);
   worker.config = config;
@@ -57,6 +57,7 @@ void SemaphoreProcess::act(Worker& worker) {
   const auto permit = worker.permit;
   permit->start([this, &worker](const Result<void>& result) { on_result(worker, result); },
                 nullptr);
+  if (worker.config.only_if_free) setting_.checker.tries(worker.config.terms);
   if (kind == 3 || kind == 4) {
     const Instant when = executor_.now() + world_.between(0ms, world_.chance(1, 3) ? 10ms : 3s);
     executor_.run_at(when, [permit] { permit->cancel(); });
@@ -65,6 +66,10 @@ void SemaphoreProcess::act(Worker& worker) {
 
 void SemaphoreProcess::on_result(Worker& worker, const Result<void>& result) {
   SemaphoreTally& tally = setting_.checker.tally;
+  if (worker.config.only_if_free) {
+    setting_.checker.try_ended(worker.config.terms,
+                               !result && result.error().code == Errc::would_block);
+  }
   if (result) {
     setting_.checker.granted(worker.permit, worker.config.terms->own.slot, executor_);
     if (worker.config.terms->taken_up) ++tally.taken_up;

@@ -44,7 +44,8 @@ class SemaphoreSimulation final : public Simulation {
     report.counts = {{"granted", tally.granted},     {"ended", tally.ended},
                      {"too heavy", tally.too_heavy}, {"failures", tally.failures},
                      {"freezes", tally.freezes},     {"new limits", tally.new_limits},
-                     {"taken up", tally.taken_up},   {"sessions lost", tally.sessions_lost}};
+                     {"taken up", tally.taken_up},   {"sessions lost", tally.sessions_lost},
+                     {"refused", tally.refused}};
     return report;
   }
 
@@ -171,7 +172,7 @@ SimReport run_semaphore(std::uint64_t seed) {
 TEST(SemaphoreSimulation, HoldsUnderFaults) {
   expect_no_violation(250, run_semaphore,
                       {"granted", "ended", "too heavy", "failures", "freezes", "new limits",
-                       "taken up", "sessions lost"});
+                       "taken up", "sessions lost", "refused"});
 }
 
 TEST(SemaphoreSimulation, FindsEachPlantedBug) {
@@ -184,6 +185,7 @@ TEST(SemaphoreSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(semaphore, enter_beside_own_permit)},
        {PLANTED_BUG(semaphore, zone_checked_once)},
        {PLANTED_BUG(semaphore, overtake_at_gate)},
+       {PLANTED_BUG(semaphore, refuse_behind_waiters), "there was room"},
        {PLANTED_BUG(semaphore, leave_keys)},
        {PLANTED_BUG(semaphore, forget_late_requests)},
        {PLANTED_BUG(semaphore, forget_the_dead)},

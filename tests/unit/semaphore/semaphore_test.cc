@@ -3,6 +3,7 @@
 #include <atomic>
 #include <chrono>
 #include <future>
+#include <latch>
 #include <optional>
 #include <string>
 #include <thread>
@@ -13,6 +14,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/lock/mutex.h"
+#include "conclave/semaphore/entries.h"
+#include "conclave/session/store_calls.h"
 
 #include "tests/unit/semaphore/semaphore_fixture.h"
 
@@ -38,6 +41,82 @@ TEST_F(SemaphoreTest, LetsInAsManyAsItsLimitSays) {
   const Result<Permit> three = semaphore.try_acquire();
   ASSERT_TRUE(three);
   EXPECT_EQ(three->slot(), 0) << "the number that is free again";
+}
+
+TEST_F(SemaphoreTest, SimultaneousTriesTakeExactlyTheRoomThatThereIs) {
+  constexpr int kTries = 40;
+  for (const std::string zone : {"", "a"}) {
+    for (const int room : {15, kTries}) {
+      Semaphore semaphore(session_, zone + std::to_string(room), limit_of(room));
+      std::latch begun(kTries);
+      std::latch answered(kTries);
+      std::atomic<int> admitted = 0;
+      std::vector<std::jthread> threads;
+      for (int i = 0; i < kTries; ++i) {
+        threads.emplace_back([&] {
+          begun.arrive_and_wait();
+          const Result<Permit> permit = semaphore.try_acquire({.zone = zone});
+          if (permit) ++admitted;
+          answered.arrive_and_wait();
+        });
+      }
+      threads.clear();
+      EXPECT_EQ(admitted, room) << "zone " << zone;
+    }
+  }
+}
+
+TEST_F(SemaphoreTest, ATryPassesADeadWaiterButLeavesItsRoom) {
+  const Put dead{.key = semaphore::Keys("s").gate + semaphore::ticket(0, 1), .value = "weight=2\n"};
+  ASSERT_TRUE(session::commit(store_, {.success = {dead}}));
+  Semaphore semaphore(session_, "s", limit_of(3));
+  const Result<Permit> permit = semaphore.try_acquire_for(0s);
+  ASSERT_TRUE(permit) << permit.error().message;
+  EXPECT_EQ(semaphore.try_acquire_for(0s).error().code, Errc::would_block);
+  EXPECT_EQ(semaphore.try_acquire_for(500ms).error().code, Errc::timed_out);
+}
+
+TEST_F(SemaphoreTest, AnInitialLimitYieldsToTheStoredOne) {
+  Semaphore semaphore(session_, "s", {.initial_limit = limit_of(1).limit});
+  const Result<Permit> first = semaphore.acquire();
+  EXPECT_FALSE(semaphore.try_acquire());
+  ASSERT_TRUE(Semaphore::set_limit(store_, "s", {.total = {2}}));
+  EXPECT_TRUE(semaphore.try_acquire());
+}
+
+TEST_F(SemaphoreTest, ATransientOneLastsAsLongAsItsHolders) {
+  const SemaphoreOptions two{.limit = limit_of(2).limit, .transient = true};
+  Session other = open(store_);
+  Semaphore semaphore(session_, "s", two);
+  Result<Permit> first = semaphore.acquire();
+  const Result<Permit> dies = Semaphore(other, "s", two).acquire();
+  EXPECT_FALSE(semaphore.try_acquire());
+  ASSERT_TRUE(first->release());
+  EXPECT_EQ(state().limit.total.value, 2);
+  EXPECT_EQ(Semaphore(session_, "s", limit_of(3)).acquire().error().code, Errc::invalid_argument);
+  ASSERT_TRUE(other.close());
+  EXPECT_EQ(Semaphore::names(store_).value(), std::vector<std::string>{});
+
+  first = semaphore.acquire();
+  ASSERT_TRUE(Semaphore(session_, "s", limit_of(2)).acquire());
+  ASSERT_TRUE(first->release());
+  EXPECT_EQ(state().limit.total.value, 2) << "a limit that somebody has stored stays";
+}
+
+TEST_F(SemaphoreTest, IsRemovedOnlyIfNothingIsLost) {
+  const auto refusal = [&] { return Semaphore::remove(store_, "s").error().code; };
+  EXPECT_EQ(refusal(), Errc::not_found);
+  {
+    const Result<Permit> unfinished = Semaphore(session_, "s", limit_of(1)).acquire({.id = "a"});
+    EXPECT_EQ(refusal(), Errc::refused);
+  }
+  EXPECT_EQ(refusal(), Errc::refused);
+  ASSERT_TRUE(Semaphore::forget(store_, "s", "a"));
+  ASSERT_TRUE(Semaphore::freeze(store_, "s", "why"));
+  EXPECT_EQ(refusal(), Errc::refused);
+  ASSERT_TRUE(Semaphore::unfreeze(store_, "s"));
+  ASSERT_TRUE(Semaphore::remove(store_, "s"));
+  EXPECT_EQ(Semaphore::names(store_).value(), std::vector<std::string>{});
 }
 
 TEST_F(SemaphoreTest, TheNextOneInLineGetsWhatIsReleased) {

@@ -88,6 +88,10 @@ Result<void> Holds::semaphore(Call& call, Request& request) {
   call.name = request.needed_text("name");
   SemaphoreOptions options{.label = request.text("label").value_or("")};
   if (const auto limit = request.number("limit")) options.limit = SemaphoreLimit{.total = {*limit}};
+  if (const auto limit = request.number("initial_limit")) {
+    options.initial_limit = SemaphoreLimit{.total = {*limit}};
+  }
+  options.transient = request.flag("transient");
   const std::int64_t weight = request.number("weight").value_or(1);
   const auto attempt = [this, name = call.name, options, weight](
                            Session& session, const AsyncOptions& wait, Handler<Handle> done) {

@@ -147,6 +147,8 @@ int run_semaphore(const Arguments& arguments) {
       return print_if_changed(
           Semaphore::forget(*client, name, value),
           "run " + name_text(value) + " of " + name_text(name) + " forgotten, with its checkpoint");
+    case Action::remove:
+      return print_if_changed(Semaphore::remove(*client, name), name_text(name) + " removed");
     default:
       return show_semaphore(*client, name, flags->json);
   }

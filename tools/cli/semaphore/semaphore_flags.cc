@@ -18,7 +18,7 @@ using SemaphoreAction = SemaphoreFlags::Action;
 
 Result<runner::LimitFields> limit_fields(const Arguments& arguments) {
   runner::LimitFields fields;
-  for (const char* flag : {"limit", "set-limit"}) {
+  for (const char* flag : {"limit", "initial-limit", "set-limit"}) {
     if (!arguments.has(flag)) continue;
     const Result<Share> total = Share::parse("limit", arguments.text(flag));
     if (!total) return total.error();
@@ -69,7 +69,7 @@ Result<void> take_run_flags(const Arguments& arguments, runner::SemaphoreRunOpti
     return usage_error(
         options.limit.empty()
             ? "conclave semaphore needs a COMMAND, or one of --status, --set-limit, "
-              "--release, --freeze, --unfreeze, --forget"
+              "--release, --freeze, --unfreeze, --forget, --remove"
             : "there is no COMMAND. To change a limit, use --set-limit; --zone-limit, "
               "--fleet and --failure-budget go with it");
   }
@@ -83,6 +83,9 @@ Result<void> take_run_flags(const Arguments& arguments, runner::SemaphoreRunOpti
   options.label = arguments.text("label");
   if (options.label.empty()) options.label = arguments.command.front();
   options.permit = *permit;
+  options.limit_is_initial = arguments.has("initial-limit");
+  options.transient = arguments.is_set("transient");
+  if (options.transient && !options.limit.total) return usage_error("--transient needs a --limit");
   options.resume_only = arguments.is_set("resume");
   options.endpoints = joined(endpoints_of(arguments), ",");
   return {};
@@ -97,6 +100,7 @@ std::pair<SemaphoreAction, std::string> action_of(const Arguments& arguments) {
   if (arguments.is_set("freeze")) return {SemaphoreAction::freeze, "freeze"};
   if (arguments.is_set("unfreeze")) return {SemaphoreAction::unfreeze, "unfreeze"};
   if (arguments.has("forget")) return {SemaphoreAction::forget, "forget"};
+  if (arguments.is_set("remove")) return {SemaphoreAction::remove, "remove"};
   return {SemaphoreAction::run, ""};
 }
 
@@ -128,6 +132,13 @@ constexpr Flag kSemaphoreFlags[] = {
     {.name = "limit",
      .kind = ValueKind::word,
      .help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%"},
+    {.name = "initial-limit",
+     .kind = ValueKind::word,
+     .help = "like --limit, but if the semaphore has a limit already, that one applies",
+     .excludes = "limit set-limit"},
+    {.name = "transient",
+     .help = "do not store the limit, so that the semaphore is gone when nobody uses it",
+     .excludes = "durable failure-budget set-limit"},
     {.name = "zone-limit",
      .kind = ValueKind::word,
      .help = "how many permits one zone may hold (default: no such limit)"},
@@ -217,6 +228,10 @@ constexpr Flag kSemaphoreFlags[] = {
      .kind = ValueKind::key_part,
      .help = "remove the unfinished run with this id, and its checkpoint",
      .acts_on_existing = true},
+    {.name = "remove",
+     .help = "remove the semaphore with its limit, unless it is in use",
+     .acts_on_existing = true,
+     .excludes = "status watch set-limit release freeze unfreeze forget"},
 };
 
 constexpr std::string_view kSemaphoreDetails =
@@ -226,7 +241,7 @@ constexpr std::string_view kSemaphoreDetails =
     "\n"
     "The first run with --limit stores the limit in the cluster. Later runs may leave --limit "
     "out, and are refused if they give another limit. If you expect to change the limit with "
-    "--set-limit, leave --limit out of your scripts.\n"
+    "--set-limit, write --initial-limit in your scripts.\n"
     "\n"
     "A run has failed if COMMAND fails or its machine dies. The next run with the same --id "
     "can continue the work from a checkpoint (see conclave checkpoint put --help).\n"
@@ -262,7 +277,7 @@ constexpr Verb kSemaphoreVerbs[] = {
      .holds_turn = true,
      .summary = "run a command on a limited number of machines at once",
      .details = kSemaphoreDetails,
-     .example = "  conclave semaphore backups --limit 3 -- ./backup.sh\n"
+     .example = "  conclave semaphore backups --initial-limit 3 -- ./backup.sh\n"
                 "  conclave semaphore upgrades --limit 10% --fleet 60 --zone-limit 1 \\\n"
                 "    --zone rack-7 --id $(hostname) --durable --pinned --deadline 1h \\\n"
                 "    --until './healthy.sh' -- ./upgrade.sh\n"

@@ -21,6 +21,7 @@ struct SemaphoreFlags {
     freeze,
     unfreeze,
     forget,
+    remove,
   };
   Action action = Action::run;
   runner::SemaphoreRunOptions options{};  // the other actions have only its name and its limit

@@ -87,7 +87,8 @@ WaitStep SemaphoreHostMachine::on_read(const Result<GetResult>& answer, bool has
   const Result<semaphore::Picture> picture =
       answer ? semaphore::picture_of(semaphore::Keys(options_.name), answer->kvs) : answer.error();
   const std::optional<Error> refusal = std::exchange(limit_refusal_, std::nullopt);
-  if (refusal && !(picture && picture->limit)) return fail(*refusal);
+  const bool is_stored = picture && picture->limit && picture->limit->mod_revision != 0;
+  if (refusal && !is_stored) return fail(*refusal);
   if (picture) return decide(*picture);
   // It tries again while the store is unreachable, as every other step of the wait does.
   const Error& error = picture.error();
@@ -156,7 +157,9 @@ Result<void> SemaphoreHostMachine::agree_on_limit(const semaphore::Picture& pict
   const LimitFields& named = options_.limit;
   first_limit_.reset();
   if (named.empty()) return {};
-  if (picture.limit) {
+  // The limit of a transient semaphore has no key, and may be gone before the request arrives.
+  if (picture.limit && picture.limit->mod_revision != 0) {
+    has_agreed_ |= options_.limit_is_initial;
     // Compares the limits only once, even if the place in the queue is lost and the wait starts
     // again: an operator may change the limit while this process waits. If this id still has its
     // permit, it does not matter which limit the flags name.

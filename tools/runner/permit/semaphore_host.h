@@ -34,8 +34,10 @@ struct SemaphoreHostOptions {
   PermitOptions permit{};  // with --pinned, it has the machine id of the state directory
   LimitFields limit{};
   bool pinned = false;
-  bool resume_only = false;  // --resume
-  std::string endpoints{};   // separated by commas
+  bool resume_only = false;       // --resume
+  std::string endpoints{};        // separated by commas
+  bool limit_is_initial = false;  // a stored limit replaces `limit`
+  bool transient = false;
 };
 
 // Decides how one process of `semaphore` gets its permit, and what becomes of the permit and the

@@ -121,7 +121,10 @@ class SemaphorePolicy {
   }
 
   Step request(Session& session, const WaitOptions& waiting) {
-    Semaphore semaphore(session, options_.name, {machine_.first_limit(), options_.label});
+    SemaphoreOptions named{.label = options_.label,
+                           .transient = options_.transient && machine_.first_limit()};
+    (options_.limit_is_initial ? named.initial_limit : named.limit) = machine_.first_limit();
+    Semaphore semaphore(session, options_.name, named);
     PermitOptions asked = machine_.permit_options();
     asked.stop = waiting.stop;
     asked.deadline = waiting.deadline;
