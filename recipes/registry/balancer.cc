@@ -12,6 +12,7 @@ namespace {
 // Points on the ring for an instance of weight 100. With this number the instances' shares differ
 // by about a tenth.
 constexpr std::int64_t kRingPoints = 100;
+constexpr std::size_t kPoolsAlwaysKept = 64;
 
 // The same everywhere, so that all gateways send a key to the same instance: FNV-1a, and then the
 // last step of SplitMix64, since FNV alone leaves the places of similar texts close together.
@@ -66,9 +67,20 @@ void Pick::end() {
 Balancer::Balancer(BalancerOptions options)
     : options_(std::move(options)), random_(seed_of(options_)) {}
 
-void Balancer::prepare(const std::shared_ptr<const ServiceView>& service) {
+Balancer::Pool& Balancer::pool_of(const std::string& service) {
+  if (const auto found = pools_.find(service); found != pools_.end()) return found->second;
+  // Services come and go. A view that only this balancer keeps would have to be rebuilt anyway.
+  if (pools_.size() >= kPoolsAlwaysKept) {
+    std::erase_if(pools_, [](const auto& entry) {
+      return entry.second.view.use_count() == 1 && *entry.second.under_way == 0;
+    });
+  }
+  return pools_[service];
+}
+
+void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service) {
   std::map<std::string_view, std::shared_ptr<Pick::Load>> loads;
-  for (const Candidate& old : candidates_) loads[old.known->instance.id] = old.load;
+  for (const Candidate& old : pool.candidates) loads[old.known->instance.id] = old.load;
   std::vector<Candidate> candidates;
   std::int64_t weights = 0;
   for (const InstancePointer& known : candidates_of(*service, options_.zone)) {
@@ -77,69 +89,73 @@ void Balancer::prepare(const std::shared_ptr<const ServiceView>& service) {
     weights += known->instance.weight;
     candidates.push_back({known, load, weights});
   }
-  candidates_ = std::move(candidates);
-  service_ = service;
-  // Start at a random instance, so that gateways that start together spread their requests.
-  if (turn_ == 0 && !candidates_.empty()) turn_ = random_.below(candidates_.size());
-  if (options_.policy == BalancePolicy::consistent_hash) prepare_ring();
+  // Start at a random instance, so that gateways that start together spread their requests. A turn
+  // among other candidates means nothing: two selections that alternate would skip every second one.
+  const bool same =
+      std::ranges::equal(candidates, pool.candidates, {}, &Candidate::load, &Candidate::load);
+  if (!same && !candidates.empty()) pool.turn = random_.below(candidates.size());
+  pool.candidates = std::move(candidates);
+  pool.view = service;
+  if (options_.policy == BalancePolicy::consistent_hash) pool.prepare_ring();
 }
 
-void Balancer::prepare_ring() {
-  ring_.clear();
-  for (std::size_t i = 0; i < candidates_.size(); ++i) {
-    const Instance& instance = candidates_[i].known->instance;
+void Balancer::Pool::prepare_ring() {
+  ring.clear();
+  for (std::size_t i = 0; i < candidates.size(); ++i) {
+    const Instance& instance = candidates[i].known->instance;
     const std::int64_t points = std::max<std::int64_t>(1, kRingPoints * instance.weight / 100);
     for (std::int64_t point = 0; point < points; ++point) {
-      ring_.push_back({place_of(instance.id + "#" + std::to_string(point)), i});
+      ring.push_back({place_of(instance.id + "#" + std::to_string(point)), i});
     }
   }
-  std::ranges::sort(ring_, {}, &RingPoint::place);
+  std::ranges::sort(ring, {}, &RingPoint::place);
 }
 
-std::size_t Balancer::draw_by_weight() {
+std::size_t Balancer::draw_by_weight(const Pool& pool) {
   const auto drawn =
-      static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(total_weight())));
-  const auto found = std::ranges::upper_bound(candidates_, drawn, {}, &Candidate::weights_up_to);
-  return static_cast<std::size_t>(found - candidates_.begin());
+      static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(pool.total_weight())));
+  const auto found =
+      std::ranges::upper_bound(pool.candidates, drawn, {}, &Candidate::weights_up_to);
+  return static_cast<std::size_t>(found - pool.candidates.begin());
 }
 
-std::size_t Balancer::less_loaded(std::size_t one, std::size_t other) const {
+std::size_t Balancer::Pool::less_loaded(std::size_t one, std::size_t other) const {
   const auto load_for = [&](std::size_t candidate, std::size_t weight_of) {
-    return candidates_[candidate].load->load(std::memory_order_relaxed) *
-           candidates_[weight_of].known->instance.weight;
+    return candidates[candidate].load->load(std::memory_order_relaxed) *
+           candidates[weight_of].known->instance.weight;
   };
   return load_for(one, other) <= load_for(other, one) ? one : other;
 }
 
-std::size_t Balancer::choose() {
+std::size_t Balancer::choose(Pool& pool) {
   switch (options_.policy) {
     case BalancePolicy::round_robin:
-      return turn_++ % candidates_.size();
+      return pool.turn++ % pool.candidates.size();
     case BalancePolicy::least_loaded:
-      return less_loaded(draw_by_weight(), draw_by_weight());
+      return pool.less_loaded(draw_by_weight(pool), draw_by_weight(pool));
     case BalancePolicy::weighted:
     case BalancePolicy::consistent_hash:
       break;
   }
-  return draw_by_weight();
+  return draw_by_weight(pool);
 }
 
-std::size_t Balancer::choose_on_ring(std::string_view key,
+std::size_t Balancer::choose_on_ring(const Pool& pool, std::string_view key,
                                      std::span<const InstancePointer> tried) const {
   // The count includes the request that is being placed.
-  const std::int64_t under_way = under_way_->load(std::memory_order_relaxed) + 1;
+  const std::int64_t under_way = pool.under_way->load(std::memory_order_relaxed) + 1;
   const auto has_room = [&](const Candidate& one) {
     const std::int64_t load = one.load->load(std::memory_order_relaxed);
-    return load * total_weight() * 100 <
+    return load * pool.total_weight() * 100 <
            under_way * one.known->instance.weight * (100 + options_.overload_percent);
   };
-  const auto begin = std::ranges::lower_bound(ring_, place_of(key), {}, &RingPoint::place);
-  const auto offset = static_cast<std::size_t>(begin - ring_.begin());
-  std::size_t second_choice = ring_[offset % ring_.size()].candidate;
-  for (std::size_t i = 0; i < ring_.size(); ++i) {
-    const std::size_t candidate = ring_[(offset + i) % ring_.size()].candidate;
-    if (was_tried(candidates_[candidate].known, tried)) continue;
-    if (has_room(candidates_[candidate])) return candidate;
+  const auto begin = std::ranges::lower_bound(pool.ring, place_of(key), {}, &RingPoint::place);
+  const auto offset = static_cast<std::size_t>(begin - pool.ring.begin());
+  std::size_t second_choice = pool.ring[offset % pool.ring.size()].candidate;
+  for (std::size_t i = 0; i < pool.ring.size(); ++i) {
+    const std::size_t candidate = pool.ring[(offset + i) % pool.ring.size()].candidate;
+    if (was_tried(pool.candidates[candidate].known, tried)) continue;
+    if (has_room(pool.candidates[candidate])) return candidate;
     second_choice = candidate;
   }
   return second_choice;
@@ -147,18 +163,20 @@ std::size_t Balancer::choose_on_ring(std::string_view key,
 
 Pick Balancer::pick(const std::shared_ptr<const ServiceView>& service, std::string_view key,
                     std::span<const InstancePointer> tried) {
-  if (service != service_) prepare(service);
-  if (candidates_.empty()) return {};
+  if (service->instances().empty()) return {};
+  Pool& pool = pool_of(service->instances().front()->instance.service);
+  if (service != pool.view) prepare(pool, service);
+  if (pool.candidates.empty()) return {};
   const bool on_ring = options_.policy == BalancePolicy::consistent_hash;
-  std::size_t chosen = on_ring ? choose_on_ring(key, tried) : choose();
+  std::size_t chosen = on_ring ? choose_on_ring(pool, key, tried) : choose(pool);
   // The next one that was not tried, if there is any.
-  for (std::size_t i = 0; i < candidates_.size(); ++i) {
-    const std::size_t candidate = (chosen + i) % candidates_.size();
-    if (was_tried(candidates_[candidate].known, tried)) continue;
+  for (std::size_t i = 0; i < pool.candidates.size(); ++i) {
+    const std::size_t candidate = (chosen + i) % pool.candidates.size();
+    if (was_tried(pool.candidates[candidate].known, tried)) continue;
     chosen = candidate;
     break;
   }
-  return {candidates_[chosen].known, candidates_[chosen].load, under_way_};
+  return {pool.candidates[chosen].known, pool.candidates[chosen].load, pool.under_way};
 }
 
 }  // namespace conclave

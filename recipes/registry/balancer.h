@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -65,7 +66,7 @@ class [[nodiscard]] Pick {
   std::shared_ptr<Load> all_;
 };
 
-// Chooses the instance for each request to a service.
+// Chooses the instance for each request. One Balancer can serve any number of services.
 //
 // Not thread-safe: give each thread a Balancer of its own. It counts only the requests that it has
 // placed itself.
@@ -96,21 +97,29 @@ class Balancer {
     std::size_t candidate = 0;
   };
 
-  void prepare(const std::shared_ptr<const ServiceView>& service);
-  void prepare_ring();
-  std::int64_t total_weight() const { return candidates_.back().weights_up_to; }
-  std::size_t draw_by_weight();
-  std::size_t less_loaded(std::size_t one, std::size_t other) const;
-  std::size_t choose();
-  std::size_t choose_on_ring(std::string_view key, std::span<const InstancePointer> tried) const;
+  // The state for one service.
+  struct Pool {
+    std::shared_ptr<const ServiceView> view;  // the view that the fields below were built from
+    std::vector<Candidate> candidates;
+    std::vector<RingPoint> ring;  // by place
+    std::size_t turn = 0;
+    std::shared_ptr<Pick::Load> under_way = std::make_shared<Pick::Load>(0);
+
+    std::int64_t total_weight() const { return candidates.back().weights_up_to; }
+    void prepare_ring();
+    std::size_t less_loaded(std::size_t one, std::size_t other) const;
+  };
+
+  Pool& pool_of(const std::string& service);
+  void prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service);
+  std::size_t draw_by_weight(const Pool& pool);
+  std::size_t choose(Pool& pool);
+  std::size_t choose_on_ring(const Pool& pool, std::string_view key,
+                             std::span<const InstancePointer> tried) const;
 
   BalancerOptions options_;
   Random random_;
-  std::shared_ptr<const ServiceView> service_;  // the view that the fields below were built from
-  std::vector<Candidate> candidates_;
-  std::vector<RingPoint> ring_;  // by place
-  std::size_t turn_ = 0;
-  std::shared_ptr<Pick::Load> under_way_ = std::make_shared<Pick::Load>(0);
+  std::map<std::string, Pool> pools_;  // by the service's name
 };
 
 }  // namespace conclave

@@ -53,6 +53,11 @@ class [[nodiscard]] Registration {
   Result<void> set(Instance instance);
   Result<void> set_status(InstanceStatus status);
 
+  // For workers that share a port, and so announce the same id. Lets any of the others take the
+  // instance over, whenever it was started; state() then becomes `replaced`. Call it a moment before
+  // you drain, so that the address stays listed while one worker serves. It does not block.
+  void step_aside();
+
   // Blocks until the store has the instance as it was last set. Errors: timed_out: `deadline` has
   // passed, and the message gives the cause; cancelled: `stop` was requested; not_held: the
   // instance is replaced or withdrawn. After the first two the registry keeps trying to announce

@@ -30,6 +30,11 @@ void RegistrationCore::set(Instance instance, std::uint64_t change) {
   run();
 }
 
+void RegistrationCore::step_aside() {
+  machine_.step_aside(executor().now());
+  run();
+}
+
 void RegistrationCore::withdraw() {
   machine_.withdraw(executor().now());
   run();

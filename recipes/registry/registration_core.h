@@ -29,6 +29,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   void start(LeaseId lease, std::function<void()> done);
   void on_lease(LeaseId lease, std::optional<Error> problem = {});
   void set(Instance instance, std::uint64_t change);
+  void step_aside();
   void withdraw();
   // Like wait() and wait_withdrawn(), with a handler.
   void async_wait(AsyncOptions options, Handler<void> done);

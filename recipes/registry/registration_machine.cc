@@ -48,6 +48,12 @@ void RegistrationMachine::set(Instant now, Instance instance, std::uint64_t chan
   act(now);
 }
 
+void RegistrationMachine::step_aside(Instant now) {
+  stepped_aside_ = true;
+  me_.began = 0;
+  act(now);
+}
+
 void RegistrationMachine::withdraw(Instant now) {
   leaving_ = true;
   act(now);
@@ -73,7 +79,8 @@ void RegistrationMachine::take_updates(Instant now) {
 void RegistrationMachine::take(Instant, const machine::Loaded& loaded) {
   loaded_ = true;
   // A revision below `began` means that the store was restored from a backup.
-  if (me_.began == 0 || loaded.revision < me_.began) me_.began = loaded.revision;
+  if ((me_.began == 0 && !stepped_aside_) || loaded.revision < me_.began)
+    me_.began = loaded.revision;
   const KeyValue* own = nullptr;
   const KeyValue* decided = nullptr;
   for (const KeyValue& kv : loaded.kvs) (kv.key == key_ ? own : decided) = &kv;

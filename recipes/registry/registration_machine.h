@@ -45,6 +45,8 @@ class RegistrationMachine final
   void on_lease(Instant now, LeaseId lease, std::optional<Error> problem = {});
   // `instance` has the same service and id as before. `change` grows with each call, from 1.
   void set(Instant now, Instance instance, std::uint64_t change);
+  // From now on it counts as older than every other process that announces the id.
+  void step_aside(Instant now);
   void withdraw(Instant now);
 
   // To be called before each answer and notice; see machine/prefix_follower.h.
@@ -93,6 +95,7 @@ class RegistrationMachine final
   Announcer me_;
   LeaseId lease_ = 0;
   bool is_full_ = false;  // the store has refused the last write or lease for lack of space
+  bool stepped_aside_ = false;
   bool leaving_ = false;
   bool gone_ = false;  // the store has carried the withdrawal out
   bool done_ = false;

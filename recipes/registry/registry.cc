@@ -162,6 +162,9 @@ Result<void> Registration::set_status(InstanceStatus status) {
   instance.status = status;
   return core_->change(std::move(instance));
 }
+void Registration::step_aside() {
+  core_->executor().post([core = core_] { core->step_aside(); });
+}
 Result<void> Registration::wait(std::stop_token stop, std::optional<Instant> deadline) {
   return machine::explain_early_timeout(core_->executor(), deadline, core_->wait(stop, deadline));
 }

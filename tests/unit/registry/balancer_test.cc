@@ -39,6 +39,18 @@ TEST(Balancer, RoundRobinTakesTurns) {
   EXPECT_EQ(picked.at("b"), 2000);
 }
 
+TEST(Balancer, ServicesAndSelectionsThatAlternateStarveNobody) {
+  for (const std::string second : {"auth", "web"}) {
+    Balancer balancer({.policy = BalancePolicy::round_robin, .seed = 7});
+    const auto one = service({{.service = "web", .id = "a"}, {.service = "web", .id = "b"}});
+    const auto other = service({{.service = second, .id = "c"}, {.service = second, .id = "d"}});
+    std::map<std::string, int> picked;
+    for (int i = 0; i < 2000; ++i) ++picked[balancer.pick(i % 2 == 0 ? one : other)->id];
+    for (const char* id : {"a", "b", "c", "d"})
+      EXPECT_NEAR(picked[id], 500, second == "web" ? 80 : 0);
+  }
+}
+
 TEST(Balancer, SharesFollowTheWeights) {
   for (const auto policy :
        {BalancePolicy::weighted, BalancePolicy::least_loaded, BalancePolicy::consistent_hash}) {

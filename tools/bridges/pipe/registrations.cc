@@ -69,6 +69,16 @@ Result<void> Registrations::set_status(Call& call, Request& request) {
   return {};
 }
 
+Result<void> Registrations::step_aside(Call& call, Request& request) {
+  const RequestId id = request.needed_number("of");
+  if (Result<void> good = request.check(); !good) return good;
+  if (!has(id)) return Error{Errc::not_held, "that request has no registered instance"};
+  Registration& registration = announced_.at(id).registration;
+  registration.step_aside();
+  calls_.answer(call, Json{{"state", word_for(registration.state())}});
+  return {};
+}
+
 void Registrations::answer_when_stored(const Call& call, RequestId id) {
   const auto answer = [this, call, id](const Result<void>& stored) {
     const auto found = announced_.find(id);
