@@ -15,6 +15,7 @@ import logging
 import os
 import select
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -35,9 +36,28 @@ _START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
 _USAGE_STATUS = 123
 
-# A fork waits for this lock, so that the forked process knows of every pipe that it inherits.
-fork_lock = threading.RLock()
+_fork_locks: dict[int, threading.RLock] = {}
 _children: set[Child] = set()
+
+
+def fork_lock() -> threading.RLock:
+    """A fork waits for this lock, so that the forked process knows of every pipe that it inherits.
+
+    A fork in C does not wait, and may copy a lock that is held. So each process has its own.
+    """
+    return _fork_locks.setdefault(os.getpid(), threading.RLock())
+
+
+def may_wait() -> bool:
+    """False where no answer can arrive.
+
+    Python closes abandoned generators at its exit, when our threads have been stopped, and in a
+    garbage collection, which can happen on one of those threads.
+    """
+    if sys.is_finalizing():
+        return False
+    thread = threading.current_thread()
+    return not any(each._thread is thread and each.is_usable() for each in _children.copy())
 
 
 def _now_ns() -> int:
@@ -62,6 +82,15 @@ class Ticket:
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
 
+    def wait(self) -> None:
+        """Returns with an answer, which is an error if this thread cannot wait for the child's."""
+        if may_wait():
+            self.answered.wait()
+        elif not self.answered:
+            self.child.release(self)
+            message = "no call can wait while Python exits or collects garbage"
+            self.give_answer({"error": {"code": "closed", "message": message}})
+
     def give_answer(self, answer: Message) -> None:
         self.answer = answer
         self.answered._set()
@@ -76,7 +105,7 @@ class Ticket:
 
 class Child:
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
-        """Call it under `fork_lock`. It does not wait for the program to start."""
+        """Call it under `fork_lock()`. It does not wait for the program to start."""
         self._pid = os.getpid()
         self._ids = itertools.count(1)
         self._ended: Message | None = None  # the answer to every further request
@@ -89,7 +118,8 @@ class Child:
         self._readers: collections.deque[Flag] = collections.deque()  # see flush()
         self._is_busy = False  # The thread may have read what the holds do not show yet.
         self._heard_ns = _now_ns()
-        self._warnings: list[str] = []
+        self._warnings: collections.deque[str] = collections.deque()
+        self._logger: threading.Thread | None = None
         self._received = bytearray()
         self._stderr = b""
         self._has_greeted = False
@@ -128,6 +158,7 @@ class Child:
         self._wake = io.FileIO(wake, "w", closefd=False)
         _children.add(self)
         self._thread.start()
+        _reap_at_end_of_worker()
 
     def _pipe(self) -> tuple[int, int]:
         ends = os.pipe()
@@ -146,12 +177,13 @@ class Child:
 
     def is_usable(self) -> bool:
         if self._pid != os.getpid():
-            self.disown()  # A server that forks in C may not run Python's handlers.
+            # A server that forks in C may not run Python's handlers.
+            with fork_lock():
+                self.disown()
         return self._ended is None
 
     def disown(self) -> None:
         """In a forked process. The child and its holds remain those of the parent."""
-        self._pid = os.getpid()
         self._process.returncode = 0
         self._close_pipes()
         self._registrations.clear()
@@ -162,6 +194,13 @@ class Child:
                 flag._wakers.clear()
         self._end("child_ended", "it belongs to the process from which this one was forked")
         self._warnings.clear()
+        self._pid = os.getpid()  # This comes last, because other threads then take no lock.
+        _children.discard(self)
+
+    def warn(self, message: str) -> None:
+        """Logs without waiting for the handlers."""
+        self._warnings.append(message)
+        self._wake_thread()
 
     def ticket(self) -> Ticket:
         return Ticket(self, next(self._ids))
@@ -195,7 +234,11 @@ class Child:
         The thread may not have run for a long time, for example while C code held the GIL.
         """
         self.is_usable()
-        if self._ended or threading.current_thread() is self._thread:
+        if self._ended:
+            return
+        if not may_wait():
+            if sys.is_finalizing() and _now_ns() >= self._valid_until_ns:
+                self._lose_all("Python is exiting")
             return
         if self._has_output() or self._is_busy:
             self.flush()
@@ -207,7 +250,7 @@ class Child:
         passed = Flag()
         self._readers.append(passed)
         self._wake_thread()
-        if not self._ended:
+        if not self._ended and may_wait():
             passed.wait()
 
     def close(self) -> None:
@@ -215,7 +258,8 @@ class Child:
         self.is_unused = True
         if self._pid == os.getpid() and self._thread is not threading.current_thread():
             self._wake_thread()
-            self._thread.join()
+            if may_wait():
+                self._thread.join()
 
     def _has_output(self, timeout_ms: int = 0) -> bool:
         poll = select.poll()
@@ -256,10 +300,11 @@ class Child:
             self._end("closed", "the connection was closed")
         finally:
             self._end("child_ended", "the thread that talks to conclave has failed")
-            with fork_lock:
+            with fork_lock():
                 self._close_pipes()
                 _children.discard(self)
             self._reap()
+            self._logger = None  # It may be just about to end.
             self._log_warnings()
             for ticket in list(self._registrations.values()):
                 if ticket.on_state:
@@ -321,8 +366,19 @@ class Child:
                         table.pop(ticket.ends.id, None)
 
     def _log_warnings(self) -> None:
-        while self._warnings:
-            log.warning("%s", self._warnings.pop(0))
+        """Hands them to another thread, because a handler may block, or call this package."""
+
+        def log_all() -> None:
+            with suppress(IndexError):
+                while True:
+                    log.warning("%s", self._warnings.popleft())
+
+        if self._warnings and not (self._logger and self._logger.is_alive()):
+            self._logger = threading.Thread(target=log_all, name="conclave-log", daemon=False)
+            try:
+                self._logger.start()
+            except RuntimeError:  # Python is exiting, or the system has no thread left.
+                log_all()
 
     def _read_stderr(self) -> bool:
         with suppress(BlockingIOError):
@@ -414,12 +470,30 @@ class Child:
             return self._process.wait()
 
 
+def _reap_at_end_of_worker() -> None:
+    """A child that outlives a worker of multiprocessing stays a zombie where there is no init."""
+
+    def close_idle_children() -> None:
+        others = set(threading.enumerate()) - {threading.current_thread()}
+        if all(thread.daemon for thread in others):
+            for child in _children.copy():
+                if not child._holds and not child._registrations:
+                    child.close()
+
+    # A worker skips atexit, and runs only these finalizers.
+    util = sys.modules.get("multiprocessing.util")
+    if util and sys.modules["multiprocessing"].parent_process():
+        util.Finalize(None, close_idle_children, exitpriority=-100)
+
+
 def _after_fork() -> None:
-    fork_lock.release()
+    _fork_locks.clear()
     while _children:
         _children.pop().disown()
 
 
 os.register_at_fork(
-    before=fork_lock.acquire, after_in_parent=fork_lock.release, after_in_child=_after_fork
+    before=lambda: fork_lock().acquire(),
+    after_in_parent=lambda: fork_lock().release(),
+    after_in_child=_after_fork,
 )

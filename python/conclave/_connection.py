@@ -99,6 +99,8 @@ class Connection:
         name: str,
         limit: int | None = None,
         *,
+        initial_limit: int | None = None,
+        transient: bool = False,
         weight: int = 1,
         timeout: float | None = None,
         label: str | None = None,
@@ -108,6 +110,9 @@ class Connection:
 
         The first user stores the limit, and a different one is then refused. None means the
         stored limit.
+
+        initial_limit: like `limit`, but a stored limit replaces it, so an operator can change it.
+        transient: do not store the limit, so that the semaphore is gone when nobody uses it.
         """
         request = {
             "op": "semaphore",
@@ -116,6 +121,11 @@ class Connection:
             "weight": weight,
             "label": label,
         }
+        # An earlier `conclave` refuses the fields that it does not know.
+        if initial_limit is not None:
+            request["initial_limit"] = initial_limit
+        if transient:
+            request["transient"] = True
         return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat)
 
     def election(self, name: str) -> Election:

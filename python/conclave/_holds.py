@@ -13,7 +13,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from ._child import Message, Ticket, log
+from ._child import Message, Ticket, may_wait
 from ._errors import Lost
 from ._flag import Flag
 from ._link import Link, answer_of, milliseconds
@@ -34,6 +34,7 @@ class Hold:
     """A lock, a permit or a leadership that this process has got. Any thread may use it."""
 
     _is_scoped = False
+    _is_given_back = False
 
     def __init__(self, ticket: Ticket, subject: str) -> None:
         ticket.subject = subject
@@ -82,7 +83,7 @@ class Hold:
         Otherwise it raises Lost. So the write is safe even if this process was frozen.
         """
         ticket = self._send_guarded(put_request(key, value))
-        ticket.answered.wait()
+        ticket.wait()
         self._finish_guarded(ticket, "put")
 
     async def put_async(self, key: str, value: str | bytes) -> None:
@@ -93,7 +94,7 @@ class Hold:
     def delete(self, key: str) -> bool:
         """Deletes the key under the same condition as put(). Returns whether it existed."""
         ticket = self._send_guarded({"op": "delete", "key": key})
-        ticket.answered.wait()
+        ticket.wait()
         return bool(self._finish_guarded(ticket, "delete")["deleted"])
 
     async def delete_async(self, key: str) -> bool:
@@ -106,12 +107,12 @@ class Hold:
 
         If the cluster is unreachable, it returns after 5 s and the release goes on by itself.
         """
-        if release := self._send_release():
+        if (release := self._send_release()) and may_wait():
             release.answered.wait()
         self._finish_release(release)
 
     async def release_async(self) -> None:
-        if release := self._send_release():
+        if (release := self._send_release()) and may_wait():
             await release.answered
         self._finish_release(release)
 
@@ -133,6 +134,7 @@ class Hold:
 
     def _send_release(self) -> Ticket | None:
         ticket = self._ticket
+        self._is_given_back = True
         try:
             ticket.child.catch_up()
         finally:
@@ -145,7 +147,7 @@ class Hold:
             if error["code"] in ("not_held", "session_lost"):
                 ticket.lose(f"lost {ticket.subject}: {error['message']}")
             else:
-                log.warning("releasing %s: %s", ticket.subject, error["message"])
+                ticket.child.warn(f"releasing {ticket.subject}: {error['message']}")
         if ticket.loss:
             raise Lost(ticket.loss)
 
@@ -220,9 +222,13 @@ class Contender(Generic[H]):
             "heartbeat_ms": milliseconds("heartbeat", heartbeat),
         }
         self._blocks: list[_Block[H]] = []
+        self._acquired: dict[H, object] = {}  # by acquire(), with the thread or task
 
     def __getstate__(self) -> Message:
-        return {**self.__dict__, "_blocks": []}
+        return {**self.__dict__, "_blocks": [], "_acquired": {}}
+
+    def __setstate__(self, state: Message) -> None:
+        self.__dict__.update(state, _acquired={})  # Release 0.4 has pickled none.
 
     def _labelled_request(self) -> Message:
         if self._request.get("label", "") is not None:
@@ -250,14 +256,47 @@ class Contender(Generic[H]):
 
     def acquire(self) -> H:
         """Waits, and returns the hold. It lasts until its release() or the connection's end."""
-        hold = self._get()
+        return self._remember(self._get(), threading.get_ident())
+
+    async def acquire_async(self) -> H:
+        import asyncio
+
+        return self._remember(await self._get_async(), asyncio.current_task())
+
+    def release(self) -> None:
+        """Releases what this thread has got from acquire(), or else the oldest such hold.
+
+        Raises Lost if that hold had been lost, and RuntimeError if there is none.
+        """
+        self._take_acquired(threading.get_ident()).release()
+
+    async def release_async(self) -> None:
+        import asyncio
+
+        await self._take_acquired(asyncio.current_task()).release_async()
+
+    def locked(self) -> bool:
+        """Whether any thread or task holds it through this object. It does not ask the cluster."""
+        holds = [*self._acquired.copy(), *(block.hold for block in self._blocks[:])]
+        return any(hold.held for hold in holds)
+
+    def _remember(self, hold: H, owner: object) -> H:
+        for earlier in self._acquired.copy():
+            if earlier._is_given_back:
+                self._acquired.pop(earlier, None)
+        self._acquired[hold] = owner
         hold._is_scoped = False
         return hold
 
-    async def acquire_async(self) -> H:
-        hold = await self._get_async()
-        hold._is_scoped = False
-        return hold
+    def _take_acquired(self, owner: object) -> H:
+        acquired = self._acquired.copy()
+        own = [hold for hold in reversed(acquired) if acquired[hold] == owner]
+        for hold in (*own, *acquired):
+            with suppress(KeyError):  # Another thread has taken it.
+                del self._acquired[hold]
+                if not hold._is_given_back:
+                    return hold
+        raise RuntimeError(f"this object has not got {self._subject} from acquire()")
 
     def __enter__(self) -> H:
         block = _Block(self._get(), _statement(), threading.get_ident())
@@ -295,7 +334,15 @@ class Contender(Generic[H]):
     ) -> None:
         import asyncio
 
-        block = self._leave(_statement(), asyncio.current_task())
+        try:
+            task = asyncio.current_task()
+        except RuntimeError:
+            task = None
+        block = self._leave(_statement(), task)
+        if task is None:
+            # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
+            block.hold._send_release()
+            return
         # Since Python 3.11 a task counts its cancellations, so that none from elsewhere is lost.
         others = getattr(block.owner, "uncancel", int)() - block.cancels[0] if block.cancels else 1
         try:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import math
+import sys
 import time
+import weakref
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Generic, TypeVar
@@ -16,6 +18,8 @@ Prepare = Callable[[Ticket], object]
 
 # A request that makes the child crash must not be sent for ever.
 _ATTEMPTS_MAX = 5
+
+all_links: weakref.WeakSet[Link] = weakref.WeakSet()
 
 
 def milliseconds(name: str, seconds: float | None) -> int | None:
@@ -40,9 +44,11 @@ class Link:
         self._environment = environment
         self._child: Child | None = None
         self.is_closed = False
+        self.stand_in: Link | None = None  # It takes all calls during a test.
+        all_links.add(self)
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Link, (self._command, self._environment)
+        return Link, (self._command, (self.stand_in or self)._environment)
 
     def __del__(self) -> None:
         # A hold that its user has dropped is still held, so it keeps this object alive.
@@ -50,10 +56,14 @@ class Link:
             self._child.is_unused = True
 
     def child(self) -> Child:
+        if sys.is_finalizing():
+            raise Closed("Python is exiting")
+        if (stand_in := self.stand_in) and not self.is_closed:
+            return stand_in.child()
         child = self._child
         if child and child.is_usable() and not self.is_closed:
             return child
-        with fork_lock:
+        with fork_lock():
             if self.is_closed:
                 raise Closed("the connection was closed")
             if not (self._child and self._child.is_usable()):
@@ -61,7 +71,11 @@ class Link:
             return self._child
 
     def close(self) -> None:
-        with fork_lock:
+        if sys.is_finalizing():
+            return  # The child releases everything when this process is gone.
+        if self.stand_in:
+            self.stand_in.close()
+        with fork_lock():
             self.is_closed = True
         if self._child:
             self._child.close()
@@ -89,7 +103,7 @@ class Link:
         for ticket, sent in self._attempts(request, prepare):
             try:
                 ticket.child.send(ticket, sent)
-                ticket.answered.wait()
+                ticket.wait()
             except BaseException:
                 ticket.child.release(ticket)
                 raise

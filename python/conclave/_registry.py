@@ -1,18 +1,22 @@
 from __future__ import annotations
 
 import os
+import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple
 
-from ._child import Message, Ticket, log
+from ._child import Message, Ticket, log, may_wait
 from ._errors import Error, InvalidArgument
 from ._link import Changes, Link, answer_of
 
 Status = Literal["starting", "up", "draining", "down"]
 
 _RESTART_PAUSE_S = 1.0
+# How long, and how often, a worker that leaves looks whether another has taken its instance over.
+_TAKEOVER_WAIT_S = 0.25
+_TAKEOVER_POLL_S = 0.01
 
 
 class Instance(NamedTuple):
@@ -23,6 +27,9 @@ class Instance(NamedTuple):
     version: str
     tags: tuple[str, ...]
     metadata: Mapping[str, str]
+
+    def __hash__(self) -> int:
+        return hash((self.id, self.address))
 
 
 def _instance_of(fields: Message) -> Instance:
@@ -95,7 +102,7 @@ class Registration:
         """Returns once the instance is listed, or after 5 s if the cluster is unreachable."""
         ticket = self._send_first()
         try:
-            ticket.answered.wait()
+            ticket.wait()
             self._check(ticket, "register")
         except BaseException:
             self._send_withdrawal()
@@ -113,7 +120,7 @@ class Registration:
     def set_status(self, status: Status) -> None:
         """Only an instance that is "up" gets requests. Waits as announce() does."""
         ticket = self._send_status(status)
-        ticket.answered.wait()
+        ticket.wait()
         self._check(ticket, "set_status")
 
     async def set_status_async(self, status: Status) -> None:
@@ -122,20 +129,29 @@ class Registration:
         self._check(ticket, "set_status")
 
     def withdraw(self) -> None:
-        """Drains the instance, so that its clients move away, and then removes it."""
+        """Drains the instance, so that its clients move away, and then removes it.
+
+        If other workers announce the same instance, one of them keeps it listed instead.
+        """
         try:
+            for step in self._step_aside():
+                step.wait()
+                time.sleep(_TAKEOVER_POLL_S)
             if self._needs_drain():
                 self.set_status("draining")
                 time.sleep(self._drain)
         finally:
             ticket = self._send_withdrawal()
-        if ticket:
+        if ticket and may_wait():
             ticket.answered.wait()
 
     async def withdraw_async(self) -> None:
         import asyncio
 
         try:
+            for step in self._step_aside():
+                await step.answered
+                await asyncio.sleep(_TAKEOVER_POLL_S)
             if self._needs_drain():
                 await self.set_status_async("draining")
                 await asyncio.sleep(self._drain)
@@ -159,10 +175,23 @@ class Registration:
         await self.withdraw_async()
 
     def _own_ticket(self) -> Ticket | None:
-        return self._ticket if self._pid == os.getpid() and not self._link.is_closed else None
+        is_over = self._link.is_closed or sys.is_finalizing()
+        return self._ticket if self._pid == os.getpid() and not is_over else None
+
+    def _step_aside(self) -> Iterator[Ticket]:
+        """Yields the requests to wait for, until another worker has taken over or time is up."""
+        deadline = time.monotonic() + _TAKEOVER_WAIT_S
+        while (own := self._own_ticket()) and may_wait() and time.monotonic() < deadline:
+            ticket = own.child.ticket()
+            own.child.send(ticket, {"op": "step_aside", "of": own.id})
+            yield ticket
+            self._state = ticket.answer.get("state", self._state)
+            if "error" in ticket.answer or self._state == "replaced":
+                return
 
     def _needs_drain(self) -> bool:
-        return self.state in ("registered", "pending") and self._drain > 0 and self._status == "up"
+        is_listed = self.state in ("registered", "pending") and self._status == "up"
+        return is_listed and self._drain > 0 and may_wait()
 
     def _check(self, ticket: Ticket, op: str) -> None:
         # If the child has died, the next one announces the instance.
@@ -205,8 +234,9 @@ class Registration:
 
     def _on_state(self, state: str | None) -> None:
         self._state = state or "pending"
-        if state == "replaced":
-            log.warning("%s has been announced by a process that was started later", self._name)
+        if state == "replaced" and (ticket := self._ticket):
+            message = f"{self._name} has been announced by a process that was started later"
+            ticket.child.warn(message)
         if state is None and self._own_ticket():
             restart = threading.Timer(_RESTART_PAUSE_S, self._announce_again, [self._ticket])
             restart.daemon = True
@@ -216,8 +246,9 @@ class Registration:
         with self._lock:
             if self._own_ticket() is not former:
                 return
-            log.warning("announcing %s again, because conclave has ended", self._name)
             try:
+                message = f"announcing {self._name} again, because conclave has ended"
+                self._link.child().warn(message)
                 if self._send().answer.get("error", {}).get("code") == "child_ended":
                     self._on_state(None)
             except Error as error:

@@ -12,12 +12,13 @@ from .testing import SETTINGS, Server
 
 @pytest.fixture
 def conclave_server(monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
-    """An empty server. During the test, conclave.connect() and the command use it by default."""
+    """An empty server. During the test, existing connections, connect() and the command use it."""
     for name in SETTINGS:
         monkeypatch.delenv(name, raising=False)
     with Server() as server:
         monkeypatch.setenv("CONCLAVE_ENDPOINTS", server.endpoint)
-        yield server
+        with server.as_default():
+            yield server
 
 
 @pytest.fixture

@@ -7,12 +7,14 @@ import socket
 import subprocess
 import tempfile
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from . import _programs
 from ._connection import Connection, connect
 from ._errors import ProgramError
+from ._link import Link, all_links
 
 # With these, a test could log in with real credentials, or reach a real cluster.
 SETTINGS = tuple(
@@ -21,6 +23,8 @@ SETTINGS = tuple(
 )
 
 _START_TIMEOUT_S = 60
+
+_private_endpoints: set[str] = set()
 
 
 class Server:
@@ -35,10 +39,37 @@ class Server:
         self._reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._reservation.bind(("127.0.0.1", 0))
         self.endpoint = f"127.0.0.1:{self._reservation.getsockname()[1]}"
+        _private_endpoints.add(self.endpoint)
 
     def connect(self, *, ttl: float = 10) -> Connection:
         """A further connection, for example to play a second process."""
         return connect(self.endpoint, ttl=ttl)
+
+    @contextmanager
+    def as_default(self) -> Iterator[None]:
+        """Within `with`, connect() and the command use this server unless they name another.
+
+        So do all connections that exist already, such as an application's global one, whichever
+        cluster they name. Only those to another Server stay as they are.
+        """
+        saved = {name: os.environ.pop(name) for name in SETTINGS if name in os.environ}
+        os.environ["CONCLAVE_ENDPOINTS"] = self.endpoint
+        replaced = [
+            (link, link.stand_in)
+            for link in all_links
+            if link._environment.get("CONCLAVE_ENDPOINTS") not in _private_endpoints
+        ]
+        for link, _ in replaced:
+            link.stand_in = Link(link._command, dict(os.environ))
+        try:
+            yield
+        finally:
+            os.environ.pop("CONCLAVE_ENDPOINTS", None)
+            os.environ.update(saved)
+            for link, former in replaced:
+                if link.stand_in:
+                    link.stand_in.close()
+                link.stand_in = former
 
     def start(self) -> None:
         """Returns when the server accepts connections. After stop(), it has its former data."""
@@ -84,5 +115,6 @@ class Server:
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+        _private_endpoints.discard(self.endpoint)
         self._reservation.close()
         self._folder.cleanup()

@@ -86,10 +86,11 @@ class Blocking(unittest.TestCase):
         self.assertRaises(TypeError, self.c.lock("decorated"), lambda: (yield))
 
     def test_a_loss_is_never_silent(self):
-        with self.assertLogs("conclave"), self.assertRaisesRegex(conclave.Lost, "lost the lock broken") as raised:
+        with self.assertLogs("conclave") as logs, self.assertRaisesRegex(conclave.Lost, "lost the lock broken") as raised:
             with self.c.lock("broken") as lock:
                 command("lock", "broken", "--break", lock.fence)
                 self.assertTrue(lock.lost.wait(60))
+                until(lambda: logs.output)
                 self.assertRaises(conclave.Lost, lock.check)
                 raise KeyError
         self.assertIsInstance(raised.exception.__context__, KeyError)
@@ -231,8 +232,8 @@ class Blocking(unittest.TestCase):
 
     def test_a_replaced_instance_says_so(self):
         with self.c.register("twice", "10.0.0.7:80", drain=0) as first, conclave.connect() as other:
-            with self.assertLogs("conclave"), other.register("twice", "10.0.0.7:80", drain=0):
-                until(lambda: first.state == "replaced")
+            with self.assertLogs("conclave") as logs, other.register("twice", "10.0.0.7:80", drain=0):
+                until(lambda: first.state == "replaced" and logs.output)
             until(lambda: first.state == "registered")
 
     def test_a_wrong_program_or_setting_is_named(self):
