@@ -1,21 +1,18 @@
-"""The programs of docs/other-languages.md and `conclave lock` exclude each other, and some clients' locks do not."""
+"""The examples in Go and Java and `conclave lock` exclude each other, and some clients' locks do not."""
 import os
 import pathlib
-import re
 import shutil
+import signal
 import subprocess
 import time
 
 from rig import BIN, PEERS, Process, Rig
 
-PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/other-languages.md").read_text()
+EXAMPLES = pathlib.Path(__file__).resolve().parents[3] / "demos/examples"
 TTL_S = 10
 
 
 class Examples(Rig):
-    def save(self, name: str, text: str) -> None:
-        (self.folder / name).write_text(text.replace("127.0.0.1:2379", self.endpoints))
-
     def said(self) -> str:
         return (self.folder / "said").read_text()
 
@@ -30,7 +27,7 @@ class Examples(Rig):
     def assert_shares_the_lock(self, *program: object) -> Process:
         holder = self.hold()
         example = self.start(*program, output="said")
-        self.until("the example in the queue", lambda: len(self.queue()) == 2)
+        self.until("the example in the queue", lambda: len(self.queue()) == 3)
         # Only a lease that is renewed outlasts this.
         time.sleep(TTL_S + 1)
         self.assertEqual(self.said(), "")
@@ -40,15 +37,31 @@ class Examples(Rig):
         self.assertEqual(self.conclave("lock", "deploy", "--timeout", 0, "--", "true").wait(), 120)
         return example
 
-    def assert_shares_but_misses_a_break(self, store: Process, *program: object) -> None:
+    def assert_has_no_gap(self, store: Process, *program: object) -> None:
         example = self.assert_shares_the_lock(*program)
         self.assertEqual(self.output("discover", "web", "-w", "addr").split(), ["10.0.0.7:8080"])
-        self.do("lock", "deploy", "--break", self.said().split()[-1])
-        self.do("lock", "deploy", "--timeout", 0, "--", "sleep", 2)
-        self.assertIsNone(example.poll())
-        store.kill()
-        self.assertEqual(example.wait(120), 1)
-        self.assertIn("the lock is lost", self.recent())
+        self.assertEqual(self.said().count("holding"), 1, "two threads hold the lock")
+        fence = self.said().split()[-1]
+        self.do("lock", "deploy", "--break", fence)
+        self.until("the news of the break", lambda: f"stopped the work with fence {fence}" in self.said())
+        self.until("the other thread's turn", lambda: self.said().count("holding") == 2)
+
+        def instance() -> str:
+            return self.output("get", "+svc/web/web-1/instance", "-w", "json").partition('"kvs"')[2]
+
+        before = instance()
+        store.send_signal(signal.SIGSTOP)
+        silent_since = time.monotonic()
+        self.until("the news of the outage", lambda: self.said().count("stopped") == 2)
+        self.assertLess(time.monotonic() - silent_since, TTL_S - 1)
+        time.sleep(TTL_S)
+        store.send_signal(signal.SIGCONT)
+        self.until("the new registration", lambda: instance() not in ("", before))
+        self.until("the next turn", lambda: self.said().count("holding") == 3)
+        example.terminate()
+        self.until("the drain", lambda: "draining" in self.output("get", "+svc/web/web-1/instance"))
+        example.wait(60)
+        self.assertEqual(instance(), "")
 
 
 class ForeignLocks(Examples):
@@ -90,11 +103,10 @@ class Go(Examples):
         if not shutil.which("go"):
             self.skipTest("there is no Go")
         [store] = self.start_store(BIN / "conclaved").values()
-        [text] = re.findall(r"```go\n(.*?)```", PAGE, re.S)
-        self.save("main.go", text)
-        subprocess.run("go mod init example && go get go.etcd.io/etcd/client/v3@v3.7.4 && go build -mod=mod -trimpath",
+        shutil.copytree(EXAMPLES / "go", self.folder, dirs_exist_ok=True)
+        subprocess.run("go build -mod=mod -trimpath && go vet -trimpath",
                        shell=True, check=True, cwd=self.folder, env={**os.environ, "CGO_ENABLED": "0"})
-        self.assert_shares_but_misses_a_break(store, self.folder / "example")
+        self.assert_has_no_gap(store, self.folder / "example", self.endpoints)
 
 
 class Java(Examples):
@@ -102,11 +114,7 @@ class Java(Examples):
         if not (shutil.which("mvn") and shutil.which("javac")):
             self.skipTest("there is no Maven or no JDK")
         [store] = self.start_store(BIN / "conclaved").values()
-        [text] = re.findall(r"```java\n(.*?)```", PAGE, re.S)
-        self.save("Deploy.java", text)
-        self.save("pom.xml", "<project><modelVersion>4.0.0</modelVersion><groupId>example</groupId><artifactId>deploy</artifactId>"
-                  "<version>1</version><dependencies><dependency><groupId>io.etcd</groupId><artifactId>jetcd-core</artifactId>"
-                  "<version>0.8.5</version></dependency></dependencies></project>")
+        shutil.copytree(EXAMPLES / "java", self.folder, dirs_exist_ok=True)
         subprocess.run("mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies "
-                       "-DoutputDirectory=jars && javac -cp 'jars/*' Deploy.java", shell=True, check=True, cwd=self.folder)
-        self.assert_shares_but_misses_a_break(store, shutil.which("java"), "-cp", ".:jars/*", "Deploy")
+                       "-DoutputDirectory=jars && javac -Werror -cp 'jars/*' *.java", shell=True, check=True, cwd=self.folder)
+        self.assert_has_no_gap(store, shutil.which("java"), "-cp", ".:jars/*", "Deploy", f"http://{self.endpoints}")
