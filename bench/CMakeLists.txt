@@ -26,4 +26,4 @@ target_compile_definitions(conclave-bench PRIVATE
 
 file(MAKE_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/locks/python/lock_load.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/lock-load.py SYMBOLIC)
-conclave_program(lock-load SOURCES locks/lock_load.cc LINKS conclave_client conclave_lock conclave_semaphore)
+conclave_program(lock-load SOURCES locks/lock_load.cc LINKS conclave_client conclave_election conclave_lock conclave_registry conclave_semaphore)

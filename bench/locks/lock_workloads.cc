@@ -12,6 +12,8 @@
 #include "conclave/bench/locks/load_run.h"
 #include "conclave/bench/locks/zookeeper.h"
 
+#include "tests/support/http_connection.h"
+
 namespace conclave::bench {
 namespace {
 
@@ -19,6 +21,11 @@ constexpr char kGoOnEtcd[] = "Go on etcd";
 constexpr char kCurator[] = "Curator on ZooKeeper";
 constexpr char kKazoo[] = "kazoo on ZooKeeper";
 constexpr char kAgedRound[] = "aged";
+// The rounds of an application, whose threads share one client.
+constexpr char kNamesRound[] = "names:64";
+constexpr char kBusyRound[] = "busy:64";
+constexpr char kPermitsRound[] = "permits:64:32";
+constexpr int kTries = 200;
 
 // By round, the run with the median rate. A system that is left out has none.
 using LockFigures = std::map<std::string, RoundFigures>;
@@ -72,12 +79,15 @@ class LockComparison {
     }
     all_rounds_ = lock_rounds_;
     all_rounds_.insert(all_rounds_.end(), semaphore_rounds_.begin(), semaphore_rounds_.end());
+    all_rounds_.emplace_back(kPermitsRound);
   }
 
   Result<void> measure_all() {
     const Result<LockSystem> system = on_cluster_of(rig_, library("the library"));
     if (!system) return system.error();
     Result<void> measured = measure(*system, all_rounds_, ours_);
+    if (measured) measured = measure_tries(*system);
+    if (measured) measured = measure(*system, {kNamesRound, kBusyRound}, ours_);
     if (measured && peers_.etcd) measured = measure_etcd(peers_.etcd.value());
     if (measured && peers_.etcd) measured = measure_zookeeper();
     return measured;
@@ -90,6 +100,7 @@ class LockComparison {
     for (const std::string& round : semaphore_rounds_) rows.push_back(semaphore_row(round));
     for (const std::string& round : lock_rounds_) rows.push_back(etcd_row(round));
     if (is_single_) rows.push_back(etcd_row(kAgedRound));
+    add_application_rows(rows);
     std::erase_if(rows, [](const Row& row) { return row.metrics.empty(); });
     return rows;
   }
@@ -180,7 +191,24 @@ class LockComparison {
         kGoOnEtcd, {peers_.peers_dir / "lock-load-go"}, ours->ports, ours->servers, "go"};
     if (!measured || !std::filesystem::exists(go.command.front())) return measured;
     measured = measure(go, lock_rounds_, go_);
+    if (measured) measured = measure(go, {kNamesRound}, go_);
     return measured && is_single_ ? measure_aged(*ours, go) : measured;
+  }
+
+  // The program fails if a try is refused.
+  Result<void> measure_tries(const LockSystem& system) {
+    const auto transactions = [&] {
+      return test::metric_at(system.ports.front(),
+                             R"(grpc_server_handled_total{grpc_code="OK",grpc_method="Txn",)"
+                             R"(grpc_service="etcdserverpb.KV",grpc_type="unary"})");
+    };
+    const double before = transactions();
+    if (before < 0) return failure("the server's metrics count no transactions");
+    const auto runs = LoadRun(system, {"tries:" + std::to_string(kTries)}, 1).finish();
+    if (!runs) return runs.error();
+    tries_ = {{kRate, "1/s", runs->at(0).rate},
+              {"transactions", "for each", (transactions() - before) / kTries, Better::lower}};
+    return {};
   }
 
   // etcd keeps each deleted key in its index until a compaction.
@@ -211,8 +239,28 @@ class LockComparison {
     for (std::int64_t i = 0; i < rounds; ++i) {
       warm_up.emplace_back(i % 4 == 3 ? "semaphore:4:2" : i % 4 == 0 ? "lock:1" : "lock:3");
     }
-    return measure({kCurator, java_command(home, "LockLoad"), *ports, servers.pids()}, all_rounds_,
-                   curator_, std::move(warm_up));
+    const LockSystem curator{kCurator, java_command(home, "LockLoad"), *ports, servers.pids()};
+    const Result<void> measured = measure(curator, all_rounds_, curator_, warm_up);
+    // This comes last, because ZooKeeper removes the names' nodes in the background.
+    return measured ? measure(curator, {kNamesRound}, curator_,
+                              std::vector<std::string>(warm_up.size() / 2, kNamesRound))
+                    : measured;
+  }
+
+  void add_application_rows(std::vector<Row>& rows) const {
+    const auto add = [&](const std::string& name, const std::string& title,
+                         std::vector<Metric> metrics) {
+      rows.push_back({(is_single_ ? "W31/" : "W32/") + name,
+                      (is_single_ ? "" : "3 members, ") + title, std::move(metrics)});
+    };
+    add("names", "64 threads of one client lock new names", lock_row(kNamesRound).metrics);
+    const double busy_rate = ours_.at(kBusyRound).rate;
+    add("busy", "new names, while the process leads and is registered",
+        {{kRate, "1/s", busy_rate},
+         {"share of the rate", "", busy_rate / ours_.at(kNamesRound).rate}});
+    add("permits", "64 threads of one client share 32 permits",
+        semaphore_row(kPermitsRound).metrics);
+    add("tries", "200 simultaneous tries, all admitted", tries_);
   }
 
   // A row without metrics if `figures` lack the round.
@@ -273,6 +321,7 @@ class LockComparison {
   std::vector<std::string> all_rounds_;
   LockFigures ours_;
   LockFigures ours_on_etcd_;
+  std::vector<Metric> tries_;
   LockFigures go_;
   LockFigures curator_;
 };

@@ -13,6 +13,7 @@
 
 #include "conclave/api/token_text.h"
 #include "conclave/api/txn_stream.h"
+#include "conclave/client/core/txn_batcher.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/process_settings.h"
@@ -202,7 +203,10 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
     if (!started_ || writing_ || ended_ || half_closed_ || !sink_) return;
     if (!outgoing_.empty()) {
       writing_ = true;
-      stream_->Write(to_buffer(outgoing_.front()), begin(write_));
+      half_closed_ = no_more_ && outgoing_.size() == 1;
+      grpc::WriteOptions options;
+      if (half_closed_) options.set_last_message();
+      stream_->Write(to_buffer(outgoing_.front()), options, begin(write_));
       outgoing_.pop_front();
     } else if (no_more_) {
       writing_ = true;
@@ -275,7 +279,10 @@ class GrpcChannel final : public Channel {
         make_(std::move(make)),
         channel_(make_()),
         stub_(channel_),
-        txn_stream_(executor, completions) {}
+        txn_stream_(executor, completions),
+        batcher_(executor, *this, [this](TxnBatcher::Txn txn, std::string_view token) {
+          start_call(api::kTxnPath, txn.request, token, txn.deadline, std::move(txn.done));
+        }) {}
   ~GrpcChannel() override {
     for (const auto& call : calls_) call->abandon();
     for (const auto& weak : streams_) {
@@ -301,19 +308,16 @@ class GrpcChannel final : public Channel {
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
-    if (method == api::kTxnPath && request.size() <= api::kStreamedTxnBytesMax &&
-        deadline > executor_->now() && connected() && txn_stream_.prepare(channel_, auth_token)) {
-      return txn_stream_.send(request, deadline, std::move(done));
+    if (method == api::kTxnPath && deadline > executor_->now() && connected()) {
+      if (batcher_.prepare(request, auth_token, calls_.size())) {
+        return batcher_.add({std::move(request), deadline, std::move(done)});
+      }
+      if (request.size() <= api::kStreamedTxnBytesMax &&
+          txn_stream_.prepare(channel_, auth_token)) {
+        return txn_stream_.send(request, deadline, std::move(done));
+      }
     }
-    auto call = std::make_shared<UnaryCall>(*completions_, calls_, std::move(done));
-    calls_.insert(call);
-    renew_if_lost();
-    add_token(call->context(), auth_token);
-    call->context().set_deadline(
-        std::chrono::system_clock::now() +
-        std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
-    const OwnConnectionScope scope;
-    call->start(stub_, std::string(method), request);
+    start_call(method, request, auth_token, deadline, std::move(done));
   }
 
   std::unique_ptr<Stream> open(std::string_view method, std::string_view auth_token,
@@ -336,6 +340,19 @@ class GrpcChannel final : public Channel {
   }
 
  private:
+  void start_call(std::string_view method, const std::string& request, std::string_view auth_token,
+                  Instant deadline, UnaryDone done) {
+    auto call = std::make_shared<UnaryCall>(*completions_, calls_, std::move(done));
+    calls_.insert(call);
+    renew_if_lost();
+    add_token(call->context(), auth_token);
+    call->context().set_deadline(
+        std::chrono::system_clock::now() +
+        std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
+    const OwnConnectionScope scope;
+    call->start(stub_, std::string(method), request);
+  }
+
   // Replaces the gRPC channel. The old one would back off between attempts, and would not resolve
   // the name again for 30 s.
   void renew() {
@@ -362,6 +379,7 @@ class GrpcChannel final : public Channel {
   std::shared_ptr<grpc::Channel> channel_;
   grpc::GenericStub stub_;
   TxnStream txn_stream_;
+  TxnBatcher batcher_;
   bool used_ = false;  // since the gRPC channel was made
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;

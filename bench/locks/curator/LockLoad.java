@@ -18,9 +18,13 @@ public final class LockLoad {
 
   private record Settings(String[] endpoints, String name, long lengthMs, long warmUpMs) {}
 
+  private static final AtomicInteger NAMES = new AtomicInteger();
+
   private final Settings settings;
   private final String text;
   private final boolean isSemaphore;
+  private final boolean hasNewNames;
+  private final CuratorFramework shared; // null: each contender has its own
   private final int contenders;
   private final int permits;
   private final int turnsMax; // 0: the time ends the round
@@ -33,14 +37,23 @@ public final class LockLoad {
   private final List<Long> latenciesNs = Collections.synchronizedList(new ArrayList<>());
 
   private LockLoad(Settings settings, String text) {
-    if (!text.matches("(lock|age|semaphore:[1-9]\\d*):[1-9]\\d*")) giveUp("'" + text + "' is no round");
+    if (!text.matches("(lock|age|names|(semaphore|permits):[1-9]\\d*):[1-9]\\d*")) giveUp("'" + text + "' is no round");
     String[] parts = text.split(":");
     this.settings = settings;
     this.text = text;
-    isSemaphore = parts[0].equals("semaphore");
+    isSemaphore = parts.length == 3;
+    hasNewNames = parts[0].equals("names");
+    shared = hasNewNames || parts[0].equals("permits") ? connect(settings.endpoints[0]) : null;
     turnsMax = parts[0].equals("age") ? Integer.parseInt(parts[1]) : 0;
     contenders = turnsMax > 0 ? 1 : Integer.parseInt(parts[1]);
-    permits = isSemaphore ? Integer.parseInt(parts[2]) : 1;
+    permits = isSemaphore ? Integer.parseInt(parts[2]) : hasNewNames ? contenders : 1;
+  }
+
+  private static CuratorFramework connect(String endpoint) {
+    CuratorFramework client =
+        CuratorFrameworkFactory.newClient(endpoint, 10_000, 10_000, new ExponentialBackoffRetry(100, 3));
+    client.start();
+    return client;
   }
 
   private static void giveUp(Object why) {
@@ -76,6 +89,7 @@ public final class LockLoad {
     double cpuUs = cpuTime().minus(cpuBefore).toNanos() / 1e3;
     System.out.println("end");
     for (Thread thread : threads) thread.join();
+    if (shared != null) shared.close();
     if (permits == 1 && guardedCount != turns.get()) giveUp("the shared counter has lost a count");
     int counted = latenciesNs.size();
     if (counted == 0) giveUp(text + ": no turn in the measured time");
@@ -87,9 +101,8 @@ public final class LockLoad {
 
   private void contend(int self, CountDownLatch connected) {
     String endpoint = settings.endpoints[self % settings.endpoints.length];
-    try (CuratorFramework client =
-        CuratorFrameworkFactory.newClient(endpoint, 10_000, 10_000, new ExponentialBackoffRetry(100, 3))) {
-      client.start();
+    try (CuratorFramework own = shared == null ? connect(endpoint) : null) {
+      CuratorFramework client = shared == null ? own : shared;
       client.blockUntilConnected();
       InterProcessMutex mutex = new InterProcessMutex(client, "/" + settings.name);
       InterProcessSemaphoreV2 semaphore =
@@ -104,6 +117,7 @@ public final class LockLoad {
           counts = hold(self);
           lease.close();
         } else {
+          if (hasNewNames) mutex = new InterProcessMutex(client, "/" + settings.name + "-order-" + NAMES.incrementAndGet());
           mutex.acquire();
           counts = hold(self);
           mutex.release();
@@ -120,7 +134,7 @@ public final class LockLoad {
     if (holders.incrementAndGet() > permits) giveUp("there are more holders than permits");
     int count = guardedCount;
     boolean isHandover = lastHolder.getAndSet(self) != self;
-    boolean counts = phase == Phase.MEASURING && (contenders == 1 || isHandover);
+    boolean counts = phase == Phase.MEASURING && (contenders == 1 || shared != null || isHandover);
     turns.incrementAndGet();
     guardedCount = count + 1;
     holders.decrementAndGet();

@@ -50,31 +50,47 @@ type settings struct {
 type round struct {
 	settings
 	contenders int
-	turnsMax   int64 // 0: the time ends the round
+	turnsMax   int64                // 0: the time ends the round
+	shared     *concurrency.Session // if there is one, each turn locks a new name with it
 
 	phase, holders, lastHolder, turns atomic.Int64
 	guardedCount                      atomic.Int64 // read and written in two steps, so only the lock guards it
 }
 
+var names atomic.Int64
+
+func connect(endpoint string) *concurrency.Session {
+	client := checked(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second}))
+	return checked(concurrency.NewSession(client, concurrency.WithTTL(10)))
+}
+
+func disconnect(session *concurrency.Session) {
+	session.Close()
+	session.Client().Close()
+}
+
 // Returns the latencies of the turns that count.
 func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.Duration) {
-	endpoint := r.endpoints[self%len(r.endpoints)]
-	client := checked(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second}))
-	defer client.Close()
-	session := checked(concurrency.NewSession(client, concurrency.WithTTL(10)))
-	defer session.Close()
+	session := r.shared
+	if session == nil {
+		session = connect(r.endpoints[self%len(r.endpoints)])
+		defer disconnect(session)
+	}
 	mutex := concurrency.NewMutex(session, r.name)
 	connected.Done()
 	connected.Wait()
 	for r.phase.Load() != over && (r.turnsMax == 0 || r.turns.Load() < r.turnsMax) {
 		began := time.Now()
+		if r.shared != nil {
+			mutex = concurrency.NewMutex(session, fmt.Sprint(r.name, "-order-", names.Add(1)))
+		}
 		check(mutex.Lock(context.Background()))
-		if r.holders.Add(1) > 1 {
+		if r.holders.Add(1) > 1 && r.shared == nil {
 			check(fmt.Errorf("there are more holders than permits"))
 		}
 		count := r.guardedCount.Load()
 		isHandover := r.lastHolder.Swap(int64(self)) != int64(self)
-		counts := r.phase.Load() == measuring && (r.contenders == 1 || isHandover)
+		counts := r.phase.Load() == measuring && (r.contenders == 1 || r.shared != nil || isHandover)
 		r.turns.Add(1)
 		r.guardedCount.Store(count + 1)
 		r.holders.Add(-1)
@@ -107,7 +123,7 @@ func (r *round) run(text string) {
 	length, cpu := time.Since(began), cpuTime()-cpuBefore
 	fmt.Println("end")
 	ended.Wait()
-	if r.guardedCount.Load() != r.turns.Load() {
+	if r.shared == nil && r.guardedCount.Load() != r.turns.Load() {
 		check(fmt.Errorf("the shared counter has lost a count"))
 	}
 	all := slices.Concat(latencies...)
@@ -134,14 +150,20 @@ func main() {
 	for _, text := range os.Args[5:] {
 		kind, number, _ := strings.Cut(text, ":")
 		count, err := strconv.Atoi(number)
-		if err != nil || count < 1 || (kind != "lock" && kind != "age") {
-			check(fmt.Errorf("'%s' is neither lock:N nor age:N", text))
+		if err != nil || count < 1 || (kind != "lock" && kind != "age" && kind != "names") {
+			check(fmt.Errorf("'%s' is none of lock:N, names:N and age:N", text))
 		}
 		r := round{settings: given, contenders: count}
 		if kind == "age" {
 			r.contenders, r.turnsMax = 1, int64(count)
 		}
 		r.lastHolder.Store(-1)
+		if kind == "names" {
+			r.shared = connect(given.endpoints[0])
+		}
 		r.run(text)
+		if r.shared != nil {
+			disconnect(r.shared)
+		}
 	}
 }

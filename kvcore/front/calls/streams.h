@@ -19,5 +19,7 @@ std::shared_ptr<GrpcCall> make_watch_call(std::shared_ptr<Calls> calls, const Fi
 using OpenTxn = std::function<std::shared_ptr<GrpcCall>(const Fields& head)>;
 std::shared_ptr<GrpcCall> make_txn_stream_call(const std::shared_ptr<Calls>& calls,
                                                const Fields& head, OpenTxn open_txn);
+std::shared_ptr<GrpcCall> make_txn_batch_call(const std::shared_ptr<Calls>& calls,
+                                              const Fields& head, OpenTxn open_txn);
 
 }  // namespace conclave::front

@@ -9,6 +9,7 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include "conclave/api/txn_batch.h"
 #include "conclave/api/txn_stream.h"
 #include "conclave/api/wire_names.h"
 #include "conclave/base/check.h"
@@ -127,11 +128,11 @@ std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
     ++(found->second.type == "unary" ? version.unary : version.streams);
     return call;
   }
-  // It is no route, since the metrics count each of its transactions as a call.
-  if (path == api::kTxnStreamPath) {
-    return make_txn_stream_call(calls, head, [this, calls](const Fields& fields) {
-      return open(calls, fields, api::kTxnPath);
-    });
+  // These are no routes, since the metrics count each of their transactions as a call.
+  if (path == api::kTxnStreamPath || path == api::kTxnBatchPath) {
+    const auto make = path == api::kTxnBatchPath ? make_txn_batch_call : make_txn_stream_call;
+    return make(calls, head,
+                [this, calls](const Fields& fields) { return open(calls, fields, api::kTxnPath); });
   }
   return std::make_shared<RefusedCall>(
       calls, head, GrpcStatus{api::StatusCode::unimplemented, unknown_method(path)});

@@ -92,6 +92,7 @@ class Exchange {
   friend class Http1Session;
   friend class Http2Session;
   friend class JsonCall;
+  friend class TxnBatchCall;
   friend class TxnStreamCall;
 
   struct Trailer {

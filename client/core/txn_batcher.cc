@@ -1,0 +1,137 @@
+#include "conclave/client/core/txn_batcher.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include <grpcpp/support/status_code_enum.h>
+
+#include "conclave/api/txn_batch.h"
+#include "conclave/base/bytes.h"
+
+namespace conclave::client {
+namespace {
+
+// With fewer transactions under way, a batch would cost more than it saves.
+constexpr std::size_t kCrowdedCalls = 8;
+constexpr std::size_t kBatchedTxnBytesMax = 2 << 10;
+// While this many batches are under way, the next one waits for more transactions.
+constexpr std::size_t kBusyBatches = 2;
+constexpr Duration kLongestLinger = std::chrono::milliseconds(1);
+constexpr Duration kShortLinger = std::chrono::microseconds(100);
+constexpr Duration kBatchProbePause = std::chrono::minutes(1);
+
+}  // namespace
+
+TxnBatcher::~TxnBatcher() {
+  executor_.cancel(next_.timer);
+  for (const Batch& batch : sent_) executor_.cancel(batch.timer);
+}
+
+bool TxnBatcher::prepare(std::string_view request, std::string_view token, std::size_t open_calls) {
+  if (open_calls + unanswered_ < kCrowdedCalls || request.size() > kBatchedTxnBytesMax)
+    return false;
+  if (!is_served_) {
+    if (executor_.now() >= probe_at_ && sent_.empty()) {
+      probe_at_ = executor_.now() + kBatchProbePause;
+      start({});
+    }
+    return false;
+  }
+  if (next_.txns.size() == api::kBatchedTxnsMax ||
+      next_.request.size() + sizeof(std::uint32_t) + request.size() > api::kTxnBatchBytesMax) {
+    send_next();
+  }
+  if (next_.txns.empty()) next_.token = token;
+  return next_.token == token;
+}
+
+void TxnBatcher::add(Txn txn) {
+  append_le(next_.request, static_cast<std::uint32_t>(txn.request.size()));
+  next_.request += txn.request;
+  next_.txns.push_back(std::move(txn));
+  ++unanswered_;
+  if (next_.timer != 0) return;
+  const Duration linger = sent_.size() < kBusyBatches ? kShortLinger : kLongestLinger;
+  next_.timer = executor_.run_at(executor_.now() + linger, [this] { send_next(); });
+}
+
+void TxnBatcher::send_next() {
+  executor_.cancel(next_.timer);
+  if (!next_.txns.empty()) start(std::exchange(next_, {}));
+}
+
+void TxnBatcher::start(Batch unsent) {
+  const auto batch = sent_.insert(sent_.end(), std::move(unsent));
+  batch->stream = channel_.open(
+      api::kTxnBatchPath, batch->token,
+      {.message = [this, batch](std::string_view bytes) { on_answers(*batch, bytes); },
+       .closed = [this, batch](const CallStatus& status) { on_closed(batch, status); }});
+  batch->stream->send(std::move(batch->request));
+  batch->stream->finish_sending();
+  if (!batch->txns.empty()) expire(batch);
+}
+
+// What is malformed stays unanswered until the call ends.
+void TxnBatcher::on_answers(Batch& batch, std::string_view bytes) {
+  for (ByteReader reader(bytes); !reader.rest().empty();) {
+    const std::size_t index = reader.le<std::uint8_t>().value_or(0);
+    const int code = reader.le<std::uint8_t>().value_or(0);
+    const auto content = reader.take(reader.le<std::uint32_t>().value_or(0));
+    if (!content || index >= batch.txns.size()) return;
+    if (code == 0) {
+      answer(batch.txns[index], {}, *content);
+    } else {
+      answer(batch.txns[index], {code, std::string(*content)});
+    }
+  }
+}
+
+void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
+  // An earlier release may have taken the server's place.
+  const bool is_unknown = status.code == grpc::StatusCode::UNIMPLEMENTED;
+  if (batch->txns.empty() || is_unknown) is_served_ = status.code == 0;
+  for (Txn& txn : batch->txns) {
+    if (!txn.done) continue;
+    if (is_unknown) {
+      --unanswered_;
+      send_alone_(std::move(txn), batch->token);
+    } else if (status.code == 0) {
+      answer(txn, {grpc::StatusCode::INTERNAL, "the batch has ended without an answer"});
+    } else {
+      answer(txn, status);
+    }
+  }
+  executor_.cancel(batch->timer);
+  sent_.erase(batch);
+  send_next();
+}
+
+// The end of the call tells the server that nobody waits.
+void TxnBatcher::expire(Sent batch) {
+  const Instant now = executor_.now();
+  const Txn* first = nullptr;
+  for (Txn& txn : batch->txns) {
+    if (txn.deadline <= now)
+      answer(txn, {grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"});
+    if (txn.done && (first == nullptr || txn.deadline < first->deadline)) first = &txn;
+  }
+  if (first == nullptr) {
+    sent_.erase(batch);
+  } else {
+    batch->timer = executor_.run_at(first->deadline, [this, batch] { expire(batch); });
+  }
+}
+
+// A callback may send again, or destroy this object, so each is a task of its own.
+void TxnBatcher::answer(Txn& txn, CallStatus status, std::string_view reply) {
+  if (!txn.done) return;
+  executor_.post([this, alive = std::weak_ptr(alive_), done = std::exchange(txn.done, nullptr),
+                  status = std::move(status), reply = std::string(reply)] {
+    if (alive.expired()) return;
+    --unanswered_;
+    done(status, reply);
+  });
+}
+
+}  // namespace conclave::client

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/client/core/channel.h"
+#include "conclave/store/executor.h"
+
+namespace conclave::client {
+
+// Sends simultaneous transactions in one call, if the server has api/txn_batch.h. Each keeps its
+// own deadline, answer and status. A transaction waits for others for a millisecond at most.
+//
+// Threads: the executor's tasks. Destroying it cancels its transactions without a callback.
+class TxnBatcher {
+ public:
+  struct Txn {
+    std::string request;
+    Instant deadline;
+    Channel::UnaryDone done;  // empty: it has been answered
+  };
+  using SendAlone = std::function<void(Txn txn, std::string_view token)>;
+
+  TxnBatcher(Executor& executor, Channel& channel, SendAlone send_alone)
+      : executor_(executor), channel_(channel), send_alone_(std::move(send_alone)) {}
+  ~TxnBatcher();
+  TxnBatcher(const TxnBatcher&) = delete;
+  TxnBatcher& operator=(const TxnBatcher&) = delete;
+
+  // Call it before each transaction on a channel that is connected, with the number of that
+  // channel's unanswered calls. False: send this transaction in another way.
+  bool prepare(std::string_view request, std::string_view token, std::size_t open_calls);
+  // Only right after prepare() has returned true.
+  void add(Txn txn);
+
+ private:
+  struct Batch {
+    std::string token{};
+    std::string request{};
+    std::vector<Txn> txns{};
+    std::unique_ptr<Stream> stream{};
+    Executor::TimerId timer = 0;  // of the sending, and then of the first deadline
+  };
+  using Sent = std::list<Batch>::iterator;
+
+  void send_next();
+  void start(Batch unsent);
+  void on_answers(Batch& batch, std::string_view bytes);
+  void on_closed(Sent batch, const CallStatus& status);
+  void expire(Sent batch);
+  void answer(Txn& txn, CallStatus status, std::string_view reply = {});
+
+  Executor& executor_;
+  Channel& channel_;
+  SendAlone send_alone_;
+  bool is_served_ = false;  // the server has accepted an empty batch
+  Instant probe_at_ = Instant::min();
+  Batch next_;
+  std::list<Batch> sent_;
+  std::size_t unanswered_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client

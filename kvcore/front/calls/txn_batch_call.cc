@@ -1,0 +1,130 @@
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "conclave/api/txn_batch.h"
+#include "conclave/base/bytes.h"
+#include "conclave/front/calls/streams.h"
+#include "conclave/front/grpc/grpc_call.h"
+#include "conclave/front/http/session.h"
+
+namespace conclave::front {
+
+// Otherwise a transaction would wait for memory that its batch has reserved.
+static_assert(api::kTxnBatchBytesMax < kLongRequestBytes);
+
+// Serves api/txn_batch.h. It is the carrier of a unary call for each transaction, so rights, limits
+// and metrics are those of KV/Txn.
+class TxnBatchCall final : public GrpcCall, private Exchange::Carrier {
+ public:
+  TxnBatchCall(const std::shared_ptr<Calls>& calls, const Fields& head, OpenTxn open_txn)
+      : GrpcCall(calls, head, Kind::answered_once),
+        head_(head),
+        connection_(calls->client),
+        certificate_name_(calls->certificate_name),
+        open_txn_(std::move(open_txn)) {}
+
+  // Transactions that have begun are given up one by one.
+  void give_up(api::Refusal reason) override {
+    if (txns_.empty()) end(status_of(reason));
+  }
+
+ private:
+  static constexpr std::size_t kShortAnswerBytes = 1 << 10;
+
+  void on_message(std::string_view message) override {
+    if (message.size() > api::kTxnBatchBytesMax || !request_.empty()) return refuse();
+    request_ = message;
+    hold(request_.size(), MemoryKind::retained);
+  }
+
+  void on_last_message() override {
+    std::vector<std::string_view> requests;
+    for (ByteReader reader(request_); !reader.rest().empty();) {
+      const auto request = reader.take(reader.le<std::uint32_t>().value_or(0));
+      if (!request || requests.size() == api::kBatchedTxnsMax) return refuse();
+      requests.push_back(*request);
+    }
+    if (requests.empty()) return end({});
+    hold(2 * api::kTxnBatchBytesMax + requests.size() * bytes_of_stream(head_),
+         MemoryKind::retained);
+    if (client().share.retains_too_much()) return end(too_much_retained());
+    unanswered_ = requests.size();
+    for (const std::string_view request : requests) {
+      calls().client = connection_;
+      calls().certificate_name = certificate_name_;
+      GrpcCall& txn = *txns_.emplace_back(open_txn_(head_));
+      txn.carrier_ = this;
+      txn.on_begin();
+      txn.on_body(frame_head(request.size()).append(request));
+      txn.on_end();
+    }
+  }
+
+  void refuse() {
+    end({api::StatusCode::invalid_argument, "the batch is malformed, or too large"});
+  }
+
+  void on_drained() override { close_txns(/*also_unanswered=*/false); }
+  void on_over() override { close_txns(/*also_unanswered=*/true); }
+
+  void close_txns(bool also_unanswered) {
+    for (const std::shared_ptr<GrpcCall>& txn : txns_) {
+      if (txn->carrier_ != nullptr && (also_unanswered || txn->is_finished_)) txn->detach();
+    }
+  }
+
+  // Called by the transactions' calls.
+  void on_consumed(Exchange&, std::size_t) override {}
+
+  void on_answer(Exchange& txn, std::span<const HeaderField> fields, bool has_body) override {
+    if (!has_body) add_answer(txn, status_in(fields));
+  }
+
+  void on_more(Exchange& txn, std::size_t) override {
+    if (txn.is_finished_)
+      add_answer(txn, status_in(txn.trailers_[0].value, txn.trailers_[1].value));
+  }
+
+  // Short answers wait for the others. A long one leaves at once, since others may wait for its memory.
+  void add_answer(Exchange& txn, const GrpcStatus& status) {
+    const auto own =
+        std::ranges::find_if(txns_, [&](const auto& one) { return one.get() == &txn; });
+    const bool is_ok = status.code == api::StatusCode::ok;
+    if (!is_ok) txn.body_ = {};
+    const std::string first =
+        is_ok ? txn.body_.take_piece().substr(kFrameHeadBytes) : status.message;
+    const std::size_t rest_bytes = txn.body_.size();
+    append_le(answers_, static_cast<std::uint8_t>(own - txns_.begin()));
+    append_le(answers_, static_cast<std::uint8_t>(status.code));
+    append_le(answers_, static_cast<std::uint32_t>(first.size() + rest_bytes));
+    answers_ += first;
+    const bool is_short = rest_bytes == 0 && first.size() < kShortAnswerBytes;
+    if (--unanswered_ > 0 && is_short && answers_.size() < api::kTxnBatchBytesMax) return;
+    reply(frame_head(answers_.size() + rest_bytes).append(answers_));
+    answers_ = std::string();
+    while (txn.body_.size() > 0) send(txn.body_.take_piece());
+    if (unanswered_ == 0) end({});
+  }
+
+  const Fields head_;
+  const std::shared_ptr<Client> connection_;
+  const std::string certificate_name_;
+  const OpenTxn open_txn_;
+  std::string request_;
+  std::vector<std::shared_ptr<GrpcCall>> txns_;
+  std::size_t unanswered_ = 0;
+  std::string answers_;  // that have not been sent yet
+};
+
+std::shared_ptr<GrpcCall> make_txn_batch_call(const std::shared_ptr<Calls>& calls,
+                                              const Fields& head, OpenTxn open_txn) {
+  return std::make_shared<TxnBatchCall>(calls, head, std::move(open_txn));
+}
+
+}  // namespace conclave::front
