@@ -14,6 +14,7 @@
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
 #include "conclave/client/convert.h"
+#include "conclave/client/grpc/tls_files.h"
 
 namespace conclave {
 
@@ -92,6 +93,24 @@ std::unique_ptr<client::ClusterCheck> cluster_check_of(const ClientOptions& opti
       });
 }
 
+std::unique_ptr<client::SettingsCheck> settings_check_of(const ClientOptions& options,
+                                                         client::LoopExecutor& loop,
+                                                         StoreCore& core,
+                                                         ChannelFactory& channels) {
+  const std::string& file = options.tls.cert_file;
+  if (file.empty() && (!options.on_warning || options.endpoints.size() < 2)) return nullptr;
+  const auto certificate = [file] {
+    std::error_code absent;
+    return client::SettingsCheck::CertificateState{
+        std::filesystem::last_write_time(file, absent).time_since_epoch().count(),
+        client::expiry_warning(file)};
+  };
+  return std::make_unique<client::SettingsCheck>(
+      core, channels, certificate, [&loop, tell = options.on_warning](const std::string& line) {
+        if (tell) loop.call_user([tell, line] { tell(line); });
+      });
+}
+
 }  // namespace
 
 void Client::Destroy::operator()(Impl* impl) const {
@@ -101,6 +120,7 @@ void Client::Destroy::operator()(Impl* impl) const {
   auto end = [self = std::move(impl->self)] {
     self->loop.stop_after([raw = self.get()] {
       raw->cluster_check.reset();
+      raw->settings_check.reset();
       if (raw->core) raw->core->close();
     });
     // gRPC starts a thread when it shuts down.
@@ -152,6 +172,8 @@ Result<Client> Client::connect(ClientOptions options) {
         if (!made) return done(made.error());
         raw->core = *std::move(made);
         raw->cluster_check = cluster_check_of(raw->options, raw->loop, *raw->core, *raw->channels);
+        raw->settings_check =
+            settings_check_of(raw->options, raw->loop, *raw->core, *raw->channels);
         done({});
       });
   if (!opened) return opened.error();

@@ -11,6 +11,7 @@
 #include "conclave/client/client.h"
 #include "conclave/client/core/cluster_check.h"
 #include "conclave/client/core/core.h"
+#include "conclave/client/core/settings_check.h"
 #include "conclave/client/grpc/grpc_channel.h"
 #include "conclave/client/grpc/loop.h"
 #include "conclave/store/async_call.h"
@@ -75,9 +76,10 @@ struct Client::Impl {
   ClientOptions options;
   client::LoopExecutor loop;
   std::unique_ptr<client::GrpcChannelFactory> channels;
-  // Only the loop's tasks use these two.
+  // Only the loop's tasks use these three.
   std::unique_ptr<client::StoreCore> core;
-  std::unique_ptr<client::ClusterCheck> cluster_check;  // may be null
+  std::unique_ptr<client::ClusterCheck> cluster_check;    // may be null
+  std::unique_ptr<client::SettingsCheck> settings_check;  // likewise
 };
 
 }  // namespace conclave

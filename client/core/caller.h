@@ -81,6 +81,7 @@ class Caller {
   void with_token(TokenDone done);
   // To be called when a server has rejected this token: the next with_token() gets a new one.
   void forget_token(std::string_view token);
+  const std::string& token() const { return token_; }  // empty: there is none now
   bool has_credentials() const { return !credentials_.user.empty(); }
 
  private:

@@ -43,6 +43,8 @@ class ReconnectingStream {
   ReconnectingStream& operator=(const ReconnectingStream&) = delete;
 
   bool is_open() const { return stream_ != nullptr; }
+  Endpoints::Index endpoint() const { return endpoint_; }
+  const std::string& token() const { return token_; }
   Instant opened_at() const { return opened_at_; }
   // Whether its token is a JWT, which has three parts.
   bool has_signed_token() const { return std::ranges::count(token_, '.') == 2; }

@@ -1,9 +1,11 @@
 #include "conclave/client/core/watch_hub.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
 
@@ -14,6 +16,22 @@ namespace {
 constexpr std::string_view kWatchMethod = "/etcdserverpb.Watch/Watch";
 constexpr std::string_view kRangeMethod = "/etcdserverpb.KV/Range";
 constexpr Duration kCheckTimeout = std::chrono::seconds(5);
+constexpr std::string_view kStatusMethod = "/etcdserverpb.Maintenance/Status";
+constexpr std::int64_t kWholeStream = -1;
+// A gap ends a plain watch. One that follows a read has an owner who can read again, and thousands
+// of idle waiters have only such watches.
+constexpr Duration kPlainProgressInterval = std::chrono::seconds(4);
+constexpr Duration kFollowerProgressInterval = std::chrono::minutes(1);
+
+// conclaved gives the version of a current etcd.
+bool has_sound_progress(std::string_view version) {
+  std::array<int, 3> numbers{};
+  for (int& number : numbers) {
+    number = leading_integer<int>(version);
+    version.remove_prefix(version.find('.') + 1);
+  }
+  return numbers >= std::array{3, 5, 13} || (numbers >= std::array{3, 4, 31} && numbers[1] == 4);
+}
 
 }  // namespace
 
@@ -84,7 +102,57 @@ void WatchHub::cancel_on_stream(WatchId id) {
   if (stream_.is_open()) stream_.send(request.SerializeAsString());
 }
 
+void WatchHub::schedule_progress() {
+  progress_timer_ = executor_->run_at(executor_->now() + kPlainProgressInterval, [this] {
+    schedule_progress();
+    const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
+    if (executor_->now() >= progress_asked_at_ + kFollowerProgressInterval ||
+        std::ranges::any_of(entries_, is_plain)) {
+      ask_progress();
+    }
+  });
+}
+
+void WatchHub::ask_progress() {
+  progress_asked_at_ = executor_->now();
+  if (!trusts_progress_->has_value()) return ask_version();
+  if (*trusts_progress_ == false) return;
+  for (auto& [id, entry] : entries_) entry.is_asked = entry.phase == Phase::standing;
+  etcdserverpb::WatchRequest request;
+  request.mutable_progress_request();
+  stream_.send(request.SerializeAsString());
+}
+
+// The question bypasses the Caller, because its failure is no failure of the user's.
+void WatchHub::ask_version() {
+  endpoints_->channel(stream_.endpoint())
+      .unary(kStatusMethod, {}, stream_.token(), executor_->now() + kPlainProgressInterval,
+             [this, same_stream = std::weak_ptr(trusts_progress_)](const CallStatus& status,
+                                                                   std::string_view bytes) {
+               if (same_stream.expired()) return;
+               etcdserverpb::StatusResponse reply;
+               if (status.code == 0 && reply.ParseFromString(std::string(bytes))) {
+                 *trusts_progress_ = has_sound_progress(reply.version());
+               } else if (status.message.starts_with("etcdserver: ") &&
+                          judge(status).code == Errc::permission_denied) {
+                 // The releases with the fault tell their status to everybody.
+                 *trusts_progress_ = true;
+               }
+               if (trusts_progress_->has_value()) ask_progress();
+             });
+}
+
+void WatchHub::advance(Entry& entry, std::int64_t revision) const {
+  if (*trusts_progress_ != true || revision < entry.seen_revision || !entry.fragments.empty())
+    return;
+  entry.next_revision = std::max(entry.next_revision, revision + 1);
+  entry.seen_revision = revision;
+}
+
 void WatchHub::stream_opened() {
+  trusts_progress_ = std::make_shared<std::optional<bool>>();
+  progress_asked_at_ = executor_->now();
+  schedule_progress();
   for (const auto& [id, entry] : entries_) {
     if (entry.next_revision >= 0) create_on_stream(id, entry);
   }
@@ -114,9 +182,12 @@ void WatchHub::watch_for_silence() {
 
 void WatchHub::stream_dropped() {
   creating_.clear();
+  trusts_progress_.reset();
+  executor_->cancel(std::exchange(progress_timer_, 0));
   executor_->cancel(std::exchange(silence_timer_, 0));
   for (auto& [id, entry] : entries_) {
     entry.phase = Phase::waiting;
+    entry.is_asked = false;
     entry.fragments.clear();
   }
 }
@@ -133,6 +204,12 @@ void WatchHub::received(std::string_view bytes) {
     if (!reply.canceled()) {
       stream_.succeeded();
       return on_created(id, reply);
+    }
+  }
+  if (id == kWholeStream && !reply.canceled()) {
+    for (auto& [own_id, entry] : entries_) {
+      if (entry.is_asked && entry.phase == Phase::standing)
+        advance(entry, reply.header().revision());
     }
   }
   if (!entries_.contains(id)) return;
@@ -257,7 +334,7 @@ void WatchHub::on_events(WatchId id, etcdserverpb::WatchResponse& reply) {
 void WatchHub::on_progress(WatchId id, const etcdserverpb::ResponseHeader& header) {
   Entry& entry = entries_.at(id);
   const std::int64_t revision = header.revision();
-  entry.next_revision = std::max(entry.next_revision, revision + 1);
+  advance(entry, revision);
   deliver(entry,
           {.kind = WatchNotice::Kind::progress, .revision = revision, .header = from_wire(header)});
 }

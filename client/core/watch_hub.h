@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,9 +23,9 @@ namespace conclave::client {
 // that a watch has seen. A watch that went on there would miss events without notice, so the hub
 // ends it as if its revisions had been compacted.
 //
-// The hub computes a watch's resume revision from its delivered events and its own progress
-// notices. It ignores responses to progress requests, because some etcd releases send them ahead of
-// events.
+// The store may compact the revision of a quiet watch's last event. So the hub asks for the stream's
+// progress from time to time, and resumes from there. It believes only servers that never report
+// progress ahead of events: conclaved, and etcd from 3.4.31 and 3.5.13 on.
 //
 // Threads: the executor's tasks. Handles must not outlive the hub.
 class WatchHub {
@@ -59,6 +60,7 @@ class WatchHub {
     std::uint64_t cluster_id = 0;    // of the cluster that has created it
     std::int64_t seen_revision = 0;  // the store has surely had this revision
     bool token_renewed = false;      // since a server last accepted the watch
+    bool is_asked = false;           // it stood on this stream at a request for progress
     std::vector<Event> fragments;
   };
 
@@ -68,6 +70,10 @@ class WatchHub {
   void create_on_stream(WatchId id, const Entry& entry);
   void cancel_on_stream(WatchId id);
   void watch_for_silence();
+  void schedule_progress();
+  void ask_progress();
+  void ask_version();
+  void advance(Entry& entry, std::int64_t revision) const;
 
   void received(std::string_view bytes);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
@@ -96,6 +102,10 @@ class WatchHub {
   ReconnectingStream stream_;
   std::deque<WatchId> creating_;  // in the order of their requests; replies come in the same
   Executor::TimerId silence_timer_ = 0;
+  Executor::TimerId progress_timer_ = 0;
+  Instant progress_asked_at_{};
+  // About the server of the present stream. nullopt: it has not told its version yet.
+  std::shared_ptr<std::optional<bool>> trusts_progress_;
   // Watches that have seen a newer revision than the member that accepted them, each with that
   // revision. Either the member lags, or the store was replaced.
   std::map<WatchId, std::int64_t> doubted_;

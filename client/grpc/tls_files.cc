@@ -1,5 +1,8 @@
 #include "conclave/client/grpc/tls_files.h"
 
+#include <algorithm>
+#include <array>
+#include <ctime>
 #include <filesystem>
 #include <memory>
 #include <system_error>
@@ -89,6 +92,26 @@ Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
 }
 
 }  // namespace
+
+std::string expiry_warning(const std::string& cert_file) {
+  constexpr std::time_t kWarningTime_s = std::time_t{30} * 24 * 60 * 60;
+  std::error_code unknown;
+  if (!std::filesystem::is_regular_file(cert_file, unknown)) return {};
+  const Result<std::string> bytes = read_file(cert_file);
+  const auto certificate = first_certificate(bytes ? saved_text(*bytes) : "");
+  std::tm begin{};
+  std::tm end{};
+  if (!certificate || ASN1_TIME_to_tm(X509_get0_notBefore(certificate.get()), &begin) != 1 ||
+      ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &end) != 1) {
+    return {};
+  }
+  const std::time_t left_s = timegm(&end) - std::time(nullptr);
+  if (left_s >= std::min(kWarningTime_s, (timegm(&end) - timegm(&begin)) / 4)) return {};
+  std::array<char, 32> when{};
+  std::strftime(when.data(), when.size(), "%Y-%m-%dT%H:%M:%SZ", &end);
+  return "the certificate " + cert_file + (left_s < 0 ? " has expired at " : " expires at ") +
+         when.data();
+}
 
 Result<TlsFiles> TlsFiles::read(TlsOptions options) {
   if (options.cert_file.empty() != options.key_file.empty()) {

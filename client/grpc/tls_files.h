@@ -19,6 +19,10 @@ struct TlsTexts {
   friend bool operator==(const TlsTexts&, const TlsTexts&) = default;
 };
 
+// "the certificate FILE expires at …" if less than 30 days and less than a quarter of its lifetime
+// are left, and otherwise empty. Blocks while it reads the file.
+std::string expiry_warning(const std::string& cert_file);
+
 // Reads and checks a client's TLS files. gRPC would take unusable ones, and then fail each call as
 // if the store were unreachable.
 //

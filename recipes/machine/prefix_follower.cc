@@ -49,6 +49,7 @@ void PrefixFollower::reload(Instant now) {
   if (phase_ == Phase::ended) return;
   if (phase_ == Phase::watching) actions_.emplace_back(StopWatch{});
   next_.gap = true;
+  next_.is_only_compacted = false;
   load_present(now);
 }
 
@@ -131,7 +132,9 @@ void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
     case WatchNotice::Kind::events:
       return advance(notice.events);
     case WatchNotice::Kind::compacted:
-      return reload(now);
+      reload(now);
+      next_.is_only_compacted = notice.error.reason != ErrorReason::store_replaced;
+      return;
     case WatchNotice::Kind::failed:
       actions_.emplace_back(StopWatch{});
       return retry_or_end(now, notice.error);

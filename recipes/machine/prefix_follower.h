@@ -50,6 +50,8 @@ struct Loaded {
   // Changes since the last state that the owner knew may be missing: the store had compacted them,
   // or another store has taken its place, from a backup perhaps.
   bool gap = false;
+  // The gap is that of a compaction, and nothing has pointed to another store.
+  bool is_only_compacted = false;
 };
 // The next revision in which the range has changed, with all its events.
 struct Advanced {

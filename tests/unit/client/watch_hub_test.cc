@@ -226,17 +226,37 @@ TEST_F(WatchHubTest, RefusedCreateIsTheOldestUnanswered) {
   EXPECT_EQ(second->notices[0].error.code, Errc::invalid_argument);
 }
 
-TEST_F(WatchHubTest, ProgressMovesItOn) {
+TEST_F(WatchHubTest, OnlyTheProgressOfASoundServerMovesItOn) {
   open({"a:1"});
-  const auto watched = watch("x");
-  WatchResponse reply;
-  reply.set_watch_id(create(0, 5));
-  reply.mutable_header()->set_revision(100);
-  send(reply);
-  ASSERT_EQ(watched->count(Kind::progress), 1);
-  EXPECT_EQ(watched->notices[1].revision, 100);
-  lose_stream();
-  create(101, 100);
+  for (const auto& [version, is_sound] : {std::pair("3.3.40", false),
+                                          {"3.4.30", false},
+                                          {"3.4.31", true},
+                                          {"3.5.12", false},
+                                          {"3.5.13", true},
+                                          {"3.7.0", true},
+                                          {"", false}}) {
+    SCOPED_TRACE(version);
+    const auto quiet = watch("x");
+    WatchResponse progress;
+    progress.set_watch_id(create(0, 5));
+    executor_.advance(4 * kSecond);
+    etcdserverpb::StatusResponse status;
+    status.set_version(version);
+    network_.take_call().answer(status);
+    executor_.run();
+    EXPECT_EQ(std::exchange(network_.stream().received, {}).size(), is_sound ? 1U : 0U);
+    const auto later = watch("y", 3);
+    create(3, 100);
+    progress.mutable_header()->set_revision(50);
+    send(progress);
+    progress.set_watch_id(-1);
+    progress.mutable_header()->set_revision(100);
+    send(progress);
+    EXPECT_EQ(quiet->count(Kind::progress), 1) << "the hub keeps its own answers to itself";
+    lose_stream();
+    create(is_sound ? 101 : 6, 100);
+    create(3, 100);
+  }
 }
 
 TEST_F(WatchHubTest, DestroyedHandleCancelsAndHearsNothingMore) {

@@ -205,6 +205,7 @@ Result<void> serve(ServeOptions options) {
   // Standard error may be a pipe that nobody reads.
   options.client.on_request_failed = nullptr;
   options.client.on_clusters_differ = [&output](const std::string& line) { output.warn(line); };
+  options.client.on_warning = options.client.on_clusters_differ;
   options.client.on_login_refused = [&output](const Error& error) {
     output.warn("the cluster refuses the login: " + error.message);
   };

@@ -3,6 +3,8 @@
 #include <span>
 #include <string_view>
 
+#include <unistd.h>
+
 #include "conclave/base/bytes.h"
 #include "conclave/cli/args/member_requests.h"
 #include "conclave/cli/cluster/endpoints.h"
@@ -83,8 +85,12 @@ int run_member_add(const Arguments& arguments) {
 }
 
 int run_member_remove(const Arguments& arguments) {
-  return change_member<api::MemberRemoveCall>(
+  const int status = change_member<api::MemberRemoveCall>(
       arguments, request_for_operand<MemberRemoveRequest>(arguments), "removed from");
+  if (status == 0 && ::isatty(STDERR_FILENO) == 1) {
+    say("clients know only the endpoints that they were started with; give them the new ones");
+  }
+  return status;
 }
 
 int run_member_update(const Arguments& arguments) {

@@ -152,6 +152,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   set_login(arguments, "", options);
   options.on_request_failed = note_failed_request;
   options.on_clusters_differ = [](const std::string& line) { say("warning: " + printable(line)); };
+  options.on_warning = options.on_clusters_differ;
   advice().has_said_line = false;
   const bool has_password = arguments.has("password") || options.user != arguments.text("user");
   if (!options.user.empty() && !has_password) {
