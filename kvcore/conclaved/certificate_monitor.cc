@@ -14,7 +14,7 @@ CertificateMonitor::CertificateMonitor(Config& config, Log& log)
   tls::Files& members = config.node.peer_tls;
   clients.on_refused = members.on_refused = [this](const std::string& text) { warn_once(text); };
   if (config.serves_clients_with_tls) {
-    clients.shared =
+    client_port_ = clients.shared =
         watch(clients, "clients", config.auto_tls ? "auto-tls" : "cert-file", "trusted-ca-file");
   }
   if (config.proxy) {
@@ -79,9 +79,36 @@ void CertificateMonitor::check(std::time_t now) {
                        file.flag + " " + validity.describe(now));
     log_expiry(file, validity, now);
   }
+  const std::string clients = check_clients(now, warnings);
   const std::lock_guard guard(mutex_);
   warnings_ = std::move(warnings);
-  metrics_ = ends.take() + soon.take();
+  metrics_ = ends.take() + soon.take() + clients;
+}
+
+std::string CertificateMonitor::check_clients(std::time_t now, std::vector<std::string>& warnings) {
+  // A fleet's certificates tend to expire together.
+  constexpr std::size_t kNamedMax = 10;
+  if (!client_port_) return {};
+  auto due = client_port_->clients().expiring(now);
+  if (due.size() > kNamedMax) {
+    warnings.push_back("the certificates of " + std::to_string(due.size()) +
+                       " clients expire soon");
+    due.resize(kNamedMax);
+  }
+  MetricsText text;
+  text.begin(
+      "conclave_client_certificate_expiry_timestamp_seconds", "gauge",
+      "When a client's certificate expires; only for the first ten that are near their end.");
+  for (const auto& [name, host, validity, at] : due) {
+    text.add({{"client", name}, {"address", host}}, static_cast<double>(validity.not_after));
+    warnings.push_back(std::string("the certificate of the client ")
+                           .append(name)
+                           .append(" at ")
+                           .append(host)
+                           .append(" ") +
+                       validity.describe(now));
+  }
+  return text.take();
 }
 
 void CertificateMonitor::log_expiry(WatchedFile& file, const tls::Validity& validity,

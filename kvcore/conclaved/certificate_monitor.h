@@ -14,7 +14,7 @@
 
 namespace conclave::server {
 
-// Watches the certificates that this server uses, and tells the operator before one expires: in
+// Watches the certificates of this server and of its clients, and tells the operator before one expires: in
 // the log, in the metrics, and in the response of Status.
 //
 // Threads: check() and report() read files, and belong to one thread. warnings() and metrics() may
@@ -49,12 +49,15 @@ class CertificateMonitor {
 
   std::shared_ptr<tls::Certificates> watch(const tls::Files& files, const char* port,
                                            const char* flag, const char* ca_flag);
+  // Adds warnings, and returns the metrics.
+  std::string check_clients(std::time_t now, std::vector<std::string>& warnings);
   void warn_once(const std::string& text);
   void log_expiry(WatchedFile& file, const tls::Validity& validity, std::time_t now);
 
   Log& log_;
   const bool is_proxy_;
   std::vector<WatchedFile> files_;
+  std::shared_ptr<tls::Certificates> client_port_;  // null: it has no TLS
   std::time_t checked_at_ = 0;
 
   mutable std::mutex mutex_;

@@ -1,5 +1,5 @@
 conclave_room(tls
-  SOURCES certificates.cc chain.cc cipher_suites.cc common_name.cc client_check.cc client_rules.cc files.cc
+  SOURCES certificates.cc chain.cc cipher_suites.cc common_name.cc client_certificates.cc client_check.cc client_rules.cc files.cc
           self_signed.cc server_context.cc shared_key_session.cc tls_socket.cc validity.cc
   DEPENDS base
   LIBRARIES OpenSSL::SSL)

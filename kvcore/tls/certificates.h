@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "conclave/base/result.h"
+#include "conclave/tls/client_certificates.h"
 #include "conclave/tls/files.h"
 
 namespace conclave::tls {
@@ -36,6 +37,8 @@ class Certificates {
   std::string refusal() const;
 
   const Files& files() const { return files_; }
+  // Those that callers have shown in return. Whoever sets Files::shared has to look at them.
+  ClientCertificates& clients() { return clients_; }
 
  private:
   // Detects a changed file without reading it.
@@ -60,6 +63,7 @@ class Certificates {
   void warn_of_flaws(const Pem& former) const;
 
   const Files files_;
+  ClientCertificates clients_;
   mutable std::mutex mutex_;
   Stamps seen_;  // at the last read, whether or not the files were usable
   Pem latest_;   // of the last read that succeeded

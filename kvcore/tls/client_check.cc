@@ -42,22 +42,6 @@ struct TlsCaller {
 
 thread_local std::optional<std::string> address_in_scope;
 
-std::string peer_address_of(int socket) {
-  sockaddr_storage peer{};
-  socklen_t size = sizeof(peer);
-  auto* const address = reinterpret_cast<sockaddr*>(&peer);
-  if (::getpeername(socket, address, &size) != 0) return "a caller that has left";
-  std::array<char, NI_MAXHOST> host{};
-  std::array<char, NI_MAXSERV> port{};
-  if (peer.ss_family == AF_UNIX ||
-      ::getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-    return "a local caller";
-  }
-  const std::string text = host.data();
-  return (peer.ss_family == AF_INET6 ? "[" + text + "]" : text) + ":" + port.data();
-}
-
 void attach_caller(SSL* ssl, int slot, const std::string& address) {
   const int kept = SSL_set_ex_data(ssl, slot, new TlsCaller{address});
   CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a connection");
@@ -180,6 +164,22 @@ int check_slot() {
 }
 
 }  // namespace
+
+std::string peer_address_of(int socket) {
+  sockaddr_storage peer{};
+  socklen_t size = sizeof(peer);
+  auto* const address = reinterpret_cast<sockaddr*>(&peer);
+  if (::getpeername(socket, address, &size) != 0) return "a caller that has left";
+  std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
+  if (peer.ss_family == AF_UNIX ||
+      ::getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
+    return "a local caller";
+  }
+  const std::string text = host.data();
+  return (peer.ss_family == AF_INET6 ? "[" + text + "]" : text) + ":" + port.data();
+}
 
 void check_clients(ssl_ctx_st& context, const ClientRules& rules) {
   attach_check(&context, check_slot(), std::make_unique<ClientCheck>(rules, nullptr));

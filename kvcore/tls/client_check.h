@@ -35,4 +35,7 @@ class CallerScope {
 // the connection. Call it on the thread of the handshake, before OpenSSL's errors are cleared.
 std::string explain_failure(const ssl_st& connection);
 
+// For messages: "10.0.0.7:51234", or words if the socket has no such peer.
+std::string peer_address_of(int socket);
+
 }  // namespace conclave::tls

@@ -7,8 +7,11 @@
 #include <openssl/ssl.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/pem.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/tls/client_check.h"
+#include "conclave/tls/common_name.h"
 
 namespace conclave::tls {
 namespace {
@@ -111,6 +114,18 @@ Ssl ServerContext::accept(int fd) {
   CONCLAVE_CHECK(ssl != nullptr && SSL_set_fd(ssl.get(), fd) == 1, "OpenSSL takes no connection");
   SSL_set_accept_state(ssl.get());
   return ssl;
+}
+
+std::shared_ptr<const void> ServerContext::note_client(const ssl_st& connection) {
+  const X509* certificate = SSL_get0_peer_certificate(&connection);
+  if (certificate == nullptr || SSL_get_verify_result(&connection) != X509_V_OK) return nullptr;
+  constexpr std::size_t kNameBytesMax = 64;
+  const std::string address = peer_address_of(SSL_get_fd(&connection));
+  return certificates_->clients().note(
+      {.name = printable(as_utf8(common_name(*certificate).substr(0, kNameBytesMax))),
+       .host = address.substr(0, address.rfind(':')),
+       .validity = validity_of(*certificate),
+       .at = std::time(nullptr)});
 }
 
 }  // namespace conclave::tls

@@ -27,6 +27,8 @@ class ServerContext {
 
   // The server's side of a new connection, before the handshake.
   Ssl accept(int fd);
+  // To be called after the handshake; see ClientCertificates::note().
+  std::shared_ptr<const void> note_client(const ssl_st& connection);
 
  private:
   using Context = std::shared_ptr<ssl_ctx_st>;

@@ -8,8 +8,9 @@ namespace conclave::tls {
 // A socket with TLS on it, after the handshake.
 class TlsSocket final : public Socket {
  public:
-  // Takes ownership of the descriptor, to which `ssl` must be attached.
-  TlsSocket(int fd, Ssl ssl) : Socket(fd), ssl_(std::move(ssl)) {}
+  // Takes ownership of the descriptor, to which `ssl` must be attached. It keeps `client` alive.
+  TlsSocket(int fd, Ssl ssl, std::shared_ptr<const void> client = {})
+      : Socket(fd), ssl_(std::move(ssl)), client_(std::move(client)) {}
 
   Received receive(std::span<char> into) override;
   std::optional<std::size_t> send(std::string_view bytes) override;
@@ -18,6 +19,7 @@ class TlsSocket final : public Socket {
 
  private:
   const Ssl ssl_;
+  const std::shared_ptr<const void> client_;
 };
 
 }  // namespace conclave::tls

@@ -27,6 +27,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The certificate in --{{ $labels.flag }} of {{ $labels.instance }} is near or past its end."}
+      - alert: ConclaveClientCertificateExpires
+        expr: conclave_client_certificate_expiry_timestamp_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The certificate of {{ $labels.client }} at {{ $labels.address }} is near or past its end."}
       - alert: ConclaveSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
