@@ -42,6 +42,9 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   const election::Rank mark = memory.leader_position();
   status.remembered = true;
   if (entry.changing) status.position = entry.position;
+  if (entry.keeps_up && entry.lease != 0 && memory.vacant_after() == 0) {
+    status.priority = status.position = election::likely_position(memory, entry);
+  }
   if (status.position && mark && !election::is_of_other_history(*last, entry)) {
     status.lag = election::lag_of(*status.position, *mark);
   }

@@ -328,6 +328,8 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   // Following needs no session, and a store that is slow or full grants none.
   if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
   if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
+  // A follower compares its position with the leader's.
+  if (config.changing && config.has_follow_hook) return Interest::entries;
   // A leader that has to hand over must see when a successor is ready.
   if (is_drained_ && config.stays && place_.has_turn()) return Interest::entries;
   if (config.remembers && config.changing && is_vacant_) return Interest::entries;

@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
 // A candidate with a deadline stops waiting this long before it, to have time for its campaign.
 constexpr Duration kCampaignTime = std::chrono::seconds(1);
+constexpr int kReadingsInStepMin = 5;
 
 }  // namespace
 
@@ -31,6 +32,7 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
   facts_.max_lag = config.max_lag;
   facts_.copies = config.copies;
   if (config.copies != 0) facts_.upstreams = {std::string(kAnyUpstream)};
+  facts_.knows_pacing = config.changing;
   facts_.runs_on = config.runs_on;
   facts_.is_unread = config.changing || !config.rank;
   if (!facts_.is_unread) facts_.position = config.rank;
@@ -39,6 +41,7 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
 void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial,
                                     Provenance provenance) {
   answered_at_ = now;
+  note_pace(position);
   if (position && !facts_.is_unread && position != facts_.position) has_moved_ = true;
   if (position && position != facts_.position && facts_.led_position && !is_outdated() &&
       role_.state() == CandidateRole::State::leading) {
@@ -54,6 +57,25 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
   is_judged_ = false;
   answered_serial_ = std::max(answered_serial_, serial);
   if (serial >= needed_serial_) facts_.read_after = to_read_after_;
+}
+
+void CandidatePosition::note_pace(Rank position) {
+  const Rank leaders = std::exchange(leaders_at_reading_, memory_.view().leader_position());
+  const bool is_in_step = leaders && position >= leaders && position > facts_.position;
+  readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
+}
+
+// Whenever positions may decide something, each reading is published.
+bool CandidatePosition::keeps_up() const {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (readings_in_step_ < kReadingsInStepMin || !facts_.must_follow || snapshot == nullptr)
+    return false;
+  const Place* leader = snapshot->acting_leader();
+  if (leader == nullptr || leader->term() != facts_.synced) return false;
+  if (role_.state() != CandidateRole::State::idle || role_.reason() != Reason::none) return false;
+  if (is_outdated() || memory_.view().pause || snapshot->pending_request() != nullptr) return false;
+  return std::ranges::all_of(
+      snapshot->running(), [](const Entry* each) { return each->knows_pacing && !each->preempts; });
 }
 
 void CandidatePosition::on_following(TermId term, bool succeeded) {
@@ -100,6 +122,7 @@ Entry CandidatePosition::entry() const {
   if (!context_.config.remembers) return role_.entry();
   Entry entry = role_.entry(facts_);
   entry.is_outdated = is_outdated();
+  entry.keeps_up = keeps_up();
   entry.follow_runs = entry.must_follow && role_.following().is_busy();
   if (!entry.follow_runs) entry.follow_fails = false;
   if (entry.is_outdated) entry.read_after = 0;

@@ -77,6 +77,8 @@ class CandidatePosition {
   Rank best_follower_in(const Snapshot& snapshot) const;
   void load(const Entry& record);
   void note_highest();
+  void note_pace(Rank position);
+  bool keeps_up() const;
   void note_lag(Instant now, const Snapshot& snapshot, const Placement& placement);
   void note_silence();
   void note_overdue_reading(Instant now);
@@ -97,6 +99,9 @@ class CandidatePosition {
   TermId back_after_ = 0;
   std::optional<Instant> stale_since_;  // nobody leads, and it has no fresh position
   bool is_reading_overdue_ = false;
+
+  Rank leaders_at_reading_;   // the leader's position at this candidate's latest reading
+  int readings_in_step_ = 0;  // in a row; each rose, and reached the leader's of the one before
 
   bool is_just_promoted_ = false;  // until the first reading after the promotion
   Rank highest_;                   // see Entry::highest_position

@@ -1,5 +1,6 @@
 #include "conclave/election/failover/candidate/candidate_session.h"
 
+#include <chrono>
 #include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
@@ -97,6 +98,21 @@ void CandidateSession::invalidate() {
   if (writer_) writer_->invalidate();
 }
 
+// Every write stays in the store until it is compacted, and the followers would make most of them.
+const std::string& CandidateSession::paced(Instant now, const Entry& entry) {
+  constexpr Duration kPacedInterval = std::chrono::seconds(20);
+  std::string facts;
+  if (entry.keeps_up) {
+    Entry without_numbers = entry;
+    without_numbers.rank = without_numbers.position = without_numbers.max_lag = std::nullopt;
+    facts = without_numbers.encode();
+    if (facts == paced_facts_ && now < paced_until_) return paced_entry_;
+  }
+  paced_facts_ = std::move(facts);
+  paced_until_ = now + kPacedInterval;
+  return paced_entry_ = entry.encode();
+}
+
 void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded,
                                const PublishedRole& role, const std::string& queue_key) {
   using Kind = PublishedRole::Kind;
@@ -114,7 +130,7 @@ void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded
     if (own != nullptr && (!own->entry || lacks_ready)) invalidate();
   }
   const std::string record_key = is_recorded ? context_.keys.records + entry.candidate : "";
-  writer.keep(now, entry.encode(), record_key, role);
+  writer.keep(now, paced(now, entry), record_key, role);
   if (announced != watched_key_ && writer.is_published()) {
     watched_key_ = announced;
     context_.actions.emplace_back(machine::StartWatch{

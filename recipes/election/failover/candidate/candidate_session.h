@@ -64,6 +64,7 @@ class CandidateSession {
   bool is_open() const { return phase_ >= Phase::open; }
   void on_revision_went_back();
   void stop_watch();
+  const std::string& paced(Instant now, const Entry& entry);
 
   CandidateContext& context_;
   Phase phase_ = Phase::closed;
@@ -76,6 +77,10 @@ class CandidateSession {
   // Of lost sessions. Each is revoked at once, and again when the store has answered.
   std::vector<LeaseId> lost_leases_;
   bool has_tried_revoking_ = false;
+  // The entry that was last passed to the writer, as it is and without its numbers.
+  std::string paced_entry_;
+  std::string paced_facts_;
+  Instant paced_until_{};
   Instant revoke_predecessor_at_{};  // no earlier process is looked for before this time
 };
 

@@ -156,7 +156,8 @@ std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& 
   const bool is_comparable = shares_history(absent);
   return std::ranges::count_if(records_, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);
-    return is_current(running) && (!is_comparable || running->position >= absent.position);
+    return is_current(running) &&
+           (!is_comparable || likely_position(memory_, *running) >= absent.position);
   });
 }
 

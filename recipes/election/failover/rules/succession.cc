@@ -73,10 +73,16 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
          (before == nullptr || before->candidate != entry.candidate);
 }
 
+Rank likely_position(const Memory& memory, const Entry& entry) {
+  if (!entry.keeps_up || !has_followed_last_term(memory, entry)) return entry.position;
+  return std::max(entry.position, memory.leader_position());
+}
+
 Ranking Ranking::of(const Memory& memory, const Entry& entry) {
   bool is_drained = entry.is_drained;
   if (CONCLAVE_PLANTED(ranks_ignore_drain)) is_drained = false;
   Rank rank = entry.current_rank();
+  if (rank && entry.keeps_up && memory.vacant_after() == 0) rank = likely_position(memory, entry);
   // A fixed priority says nothing about the data, so a drain counts for more.
   if (is_drained && rank && !entry.changing) rank = std::numeric_limits<std::int64_t>::min();
   Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,

@@ -28,6 +28,9 @@ bool has_followed_last_term(const Memory& memory, const Entry& entry);
 // the last term runs, until its follow hook fails.
 bool is_in_sync(const Memory& memory, const Entry& entry);
 
+// The entry's position, or the last leader's if the candidate was keeping up with that one.
+Rank likely_position(const Memory& memory, const Entry& entry);
+
 // The order of candidates. The greater one leads.
 struct Ranking {
   bool in_sync = true;

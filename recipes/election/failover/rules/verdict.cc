@@ -101,7 +101,7 @@ const Entry* better_absentee(const Situation& at) {
     if (candidate == at.own.candidate || record.never_leads) continue;
     const Entry* running = at.snapshot->entry_of(candidate);
     const bool has_led = is_last_leader(at.memory, record);
-    Ranking ranking{is_in_sync(at.memory, record), record.position};
+    Ranking ranking{is_in_sync(at.memory, record), likely_position(at.memory, record)};
     if (running != nullptr && running->is_fit() && !running->is_unread) {
       // A candidate that is just leaving or entering the queue still says that it waits, and so
       // could not be given the turn yet.

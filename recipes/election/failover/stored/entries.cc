@@ -163,6 +163,8 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("released_roster", released_roster);
   codec.if_set("carries_term", carries_term);
   codec.if_set("across_terms", promises_across_terms);
+  codec.if_set("keeps_up", keeps_up);
+  codec.if_set("pacing", knows_pacing);
 }
 
 std::string Entry::encode() const {

@@ -135,6 +135,10 @@ struct Entry {
 
   bool promises_across_terms = false;  // false for release 0.4
 
+  // The follower has kept up with a busy leader at each reading, and so publishes only some of them.
+  bool keeps_up = false;
+  bool knows_pacing = false;  // it understands `keeps_up`; false for release 0.4
+
   // Of the key from which it was read.
   std::string key{};
   std::int64_t revision = 0;
