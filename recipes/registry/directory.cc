@@ -26,7 +26,7 @@ class CopyKeeper {
  public:
   CopyKeeper(std::shared_ptr<DirectoryCore> core, std::filesystem::path path)
       : core_(std::move(core)),
-        path_(std::move(path)),
+        writer_(std::move(path)),
         thread_(thread_without_signals<std::jthread>(
             [this](const std::stop_token& stop) { keep(stop); })) {}
 
@@ -43,7 +43,7 @@ class CopyKeeper {
   void write(const DirectoryCore::State& state);
 
   std::shared_ptr<DirectoryCore> core_;
-  std::filesystem::path path_;
+  CopyWriter writer_;
   mutable std::mutex mutex_;
   std::optional<Error> problem_;  // under mutex_
   std::jthread thread_;           // last, since it uses the others until it is joined
@@ -75,7 +75,7 @@ void CopyKeeper::write(const DirectoryCore::State& state) {
   const Duration age = core_->executor().now() - state.heard_at;
   copy->written_ms =
       session::wall_clock_ms() - std::chrono::duration_cast<std::chrono::milliseconds>(age).count();
-  const Result<void> written = write_copy(path_, *copy);
+  const Result<void> written = writer_.write(*std::move(copy));
   const std::lock_guard lock(mutex_);
   problem_.reset();
   if (!written) problem_ = written.error();

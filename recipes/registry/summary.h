@@ -16,7 +16,23 @@ namespace conclave {
 struct ServiceRecord {
   std::shared_ptr<const ServiceView> view = std::make_shared<const ServiceView>();
   std::int64_t vacant_since_ms = 0;
+  bool is_retired = false;  // its last instance has drained before it left
 };
+
+// Consul's own command sends the weight 1 unasked, while our default is 100. Returns the end of a
+// sentence about a service that has both, and otherwise "".
+inline std::string mixed_weights_text(const ServiceView& service) {
+  const auto available = service.available();
+  const auto light = std::ranges::find_if(available, [](const InstancePointer& one) {
+    const Instance& instance = one->instance;
+    return instance.weight == 1 && !one->decided && instance.metadata.contains("consul.id") &&
+           !instance.metadata.contains("consul.warning");
+  });
+  const auto has_default = [](const InstancePointer& one) { return one->instance.weight == 100; };
+  if (light == available.end() || std::ranges::none_of(available, has_default)) return {};
+  return "mixes Consul's default weight of 1 with the weight 100, so " + (*light)->instance.id +
+         " gets almost no requests; register it with Weights.Passing 100";
+}
 
 inline summary::Summary summarize(ServiceRecord service) {
   const auto instances = service.view->instances();
@@ -37,7 +53,9 @@ inline summary::Summary summarize(ServiceRecord service) {
   const std::string why = ill == instances.end()
                               ? ""
                               : "; " + (*ill)->instance.id + ": " + (*ill)->instance.check_failure;
-  if (available == 0) {
+  if (service.is_retired) {
+    out.notice("no_instance", "has no instance any more");
+  } else if (available == 0) {
     out.problem("no_instance",
                 all == 0 ? "has no instance" : "has no instance that gets requests" + why,
                 service.vacant_since_ms);
@@ -47,6 +65,8 @@ inline summary::Summary summarize(ServiceRecord service) {
   } else if (!why.empty()) {
     out.notice("starting", "has an instance that is not up yet" + why);
   }
+  if (const std::string mixed = mixed_weights_text(*service.view); !mixed.empty())
+    out.notice("weights", mixed);
   out.state = std::move(service);
   return out;
 }

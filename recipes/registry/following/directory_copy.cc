@@ -1,5 +1,7 @@
 #include "conclave/registry/following/directory_copy.h"
 
+#include <fstream>
+#include <map>
 #include <system_error>
 #include <utility>
 
@@ -11,6 +13,10 @@ namespace conclave::registry {
 namespace {
 
 constexpr std::string_view kForm = "conclave directory 1\n";
+constexpr std::size_t kChecksumBytes = 4;
+constexpr std::int64_t kDeletedRevision = -1;
+// A smaller copy is always written whole.
+constexpr std::size_t kJournalledBytesMin = 32 << 10;
 
 void append_text(std::string& out, std::string_view text) {
   append_le(out, static_cast<std::uint32_t>(text.size()));
@@ -19,6 +25,41 @@ void append_text(std::string& out, std::string_view text) {
 
 std::string take_text(ByteReader& reader) {
   return std::string(reader.take(reader.le<std::uint32_t>().value_or(0)).value_or(""));
+}
+
+std::filesystem::path journal_of(const std::filesystem::path& file) {
+  return file.parent_path() / ("." + file.filename().string() + ".changes");
+}
+
+std::vector<KeyValue> differences(const std::vector<KeyValue>& before,
+                                  const std::vector<KeyValue>& after) {
+  std::vector<KeyValue> changed;
+  auto old = before.begin();
+  const auto drop_old = [&] {
+    changed.push_back({.key = old++->key, .mod_revision = kDeletedRevision});
+  };
+  for (const KeyValue& kv : after) {
+    while (old != before.end() && old->key < kv.key) drop_old();
+    const bool is_known = old != before.end() && old->key == kv.key;
+    if (!is_known || *old != kv) changed.push_back(kv);
+    if (is_known) ++old;
+  }
+  while (old != before.end()) drop_old();
+  return changed;
+}
+
+void replay(std::string_view journal, std::string_view checksum, DirectoryCopy& copy) {
+  std::map<std::string, KeyValue> keys;
+  for (const KeyValue& kv : std::exchange(copy.kvs, {})) keys[kv.key] = kv;
+  ByteReader reader(journal);
+  while (const std::optional<DirectoryCopy> change = decode_copy(take_text(reader))) {
+    if (change->prefix != checksum) break;
+    copy = {copy.prefix, change->cluster_id, change->revision, change->written_ms};
+    for (const KeyValue& kv : change->kvs) keys[kv.key] = kv;
+  }
+  for (auto& [key, kv] : keys) {
+    if (kv.mod_revision != kDeletedRevision) copy.kvs.push_back(std::move(kv));
+  }
 }
 
 }  // namespace
@@ -71,8 +112,16 @@ std::optional<DirectoryCopy> decode_copy(std::string_view text) {
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {
   const Result<std::string> text = read_file(path);
   if (!text) return text.error();
-  if (std::optional<DirectoryCopy> copy = decode_copy(*text)) return std::move(*copy);
-  if (text->substr(0, kForm.size()) == kForm.substr(0, text->size())) {
+  if (std::optional<DirectoryCopy> copy = decode_copy(*text)) {
+    const Result<FilePlace> place = find_place(path);
+    if (const Result<std::string> journal = read_file(journal_of(place ? place->path : path))) {
+      replay(*journal, text->substr(text->size() - kChecksumBytes), *copy);
+    }
+    return std::move(*copy);
+  }
+  // After a crash, some file systems show zeros in place of the last write.
+  const bool is_blank = text->find_first_not_of('\0') == std::string::npos;
+  if (is_blank || text->substr(0, kForm.size()) == kForm.substr(0, text->size())) {
     return Error{Errc::corrupt, path.string() + " is damaged"};
   }
   return Error{Errc::refused, path.string() + " is something else than a copy of a directory"};
@@ -85,8 +134,37 @@ Result<void> write_copy(const std::filesystem::path& path, const DirectoryCopy& 
   Result<void> written = write_successor(part, place->path, encode(copy));
   if (written) written = rename_over(part, place->path);
   std::error_code ignored;
-  if (!written) std::filesystem::remove(part, ignored);
+  std::filesystem::remove(written ? journal_of(place->path) : part, ignored);
   return written;
+}
+
+Result<void> CopyWriter::write(DirectoryCopy copy) {
+  const Result<FilePlace> place = find_place(path_);
+  if (!place || !append_changes(place->path, copy)) {
+    file_bytes_ = journal_bytes_ = 0;
+    if (Result<void> written = write_copy(path_, copy); !written) return written;
+    const std::string text = encode(copy);
+    file_bytes_ = text.size();
+    checksum_ = text.substr(text.size() - kChecksumBytes);
+  }
+  written_ = std::move(copy.kvs);
+  return {};
+}
+
+// A journal that a crash has cut short is only an older state, so it is not synced.
+bool CopyWriter::append_changes(const std::filesystem::path& file, const DirectoryCopy& copy) {
+  std::error_code absent;
+  if (file_bytes_ < kJournalledBytesMin || std::filesystem::file_size(file, absent) != file_bytes_)
+    return false;
+  std::string record;
+  append_text(record, encode(DirectoryCopy{checksum_, copy.cluster_id, copy.revision,
+                                           copy.written_ms, differences(written_, copy.kvs)}));
+  const std::size_t before = std::exchange(journal_bytes_, journal_bytes_ + record.size());
+  if (journal_bytes_ > file_bytes_) return false;
+  const std::filesystem::path journal = journal_of(file);
+  if (before == 0) return write_successor(journal, file, record).has_value();
+  if (std::filesystem::file_size(journal, absent) != before) return false;
+  return !(std::ofstream(journal, std::ios::app | std::ios::binary) << record << std::flush).fail();
 }
 
 }  // namespace conclave::registry

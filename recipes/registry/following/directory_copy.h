@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -35,6 +36,7 @@ std::string encode(const DirectoryCopy& copy);
 // nullopt: the text is damaged, or of another form.
 std::optional<DirectoryCopy> decode_copy(std::string_view text);
 
+// Reads the file, with the changes that a CopyWriter has journalled beside it.
 // Errors: io, with the path; not_found: there is no such file; corrupt: it is damaged; refused: it
 // is something else.
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path);
@@ -42,10 +44,35 @@ Result<DirectoryCopy> read_copy(const std::filesystem::path& path);
 // path; the old file stays then.
 Result<void> write_copy(const std::filesystem::path& path, const DirectoryCopy& copy);
 
+// Keeps a copy on disk, and writes about as much as has changed.
+//
+// The changes of a large copy are appended to a journal, `.NAME.changes` beside the file. Each record
+// is a string with a copy that has only the changed keys; a deleted key has the mod_revision -1. Its
+// prefix is the file's checksum, so a journal counts only for the file that it continues. A damaged
+// record ends the journal. Release 0.4 reads only the file, which is an older state.
+//
+// Not thread-safe.
+class CopyWriter {
+ public:
+  explicit CopyWriter(std::filesystem::path path) : path_(std::move(path)) {}
+
+  // The keys must be sorted. Errors: those of write_copy().
+  Result<void> write(DirectoryCopy copy);
+
+ private:
+  bool append_changes(const std::filesystem::path& file, const DirectoryCopy& copy);
+
+  std::filesystem::path path_;
+  std::vector<KeyValue> written_;
+  std::string checksum_;
+  std::size_t file_bytes_ = 0;  // 0: the next write replaces the file
+  std::size_t journal_bytes_ = 0;
+};
+
 // How soon a directory's copy may be written again. Pure.
 //
 // A copy that lags gives a restarted process an old list, or an empty one, for as long as the store
-// is away. So a few changes in a row are written promptly. Each write costs as much as the whole
+// is away. So a few changes in a row are written promptly. Each write goes through the whole
 // directory, so one that never stops changing is written only every kSteady.
 class CopyPace {
  public:

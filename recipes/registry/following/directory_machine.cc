@@ -66,12 +66,12 @@ void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   take_updates(now);
 }
 
-// Whether instances that `loaded` lacks may be alive all the same. A directory that was following
-// the store cannot tell a restore with higher revisions from a compaction, so it assumes a restore.
+// Whether instances that `loaded` lacks may be alive all the same. A restore with higher revisions
+// looks like a compaction, unless a key has gone back.
 // For a copy, a compaction while the process was not running is the usual thing.
 bool DirectoryMachine::distrusts(Instant now, const machine::Loaded& loaded) const {
   if (CONCLAVE_PLANTED(believe_restore)) return false;
-  if (live_) return true;
+  if (live_) return !loaded.is_only_compacted || !state_.may_precede(loaded.revision, loaded.kvs);
   if (!begun_with_copy_) return false;
   const bool was_away = now > started_at_ + kOutage;
   const bool is_replaced = cluster_id_ != state_cluster_id_ || loaded.revision < state_.revision();

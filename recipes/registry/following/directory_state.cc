@@ -87,6 +87,13 @@ void DirectoryState::yield_to(std::int64_t revision, const std::vector<KeyValue>
   }
 }
 
+bool DirectoryState::may_precede(std::int64_t revision, const std::vector<KeyValue>& kvs) const {
+  return revision >= revision_ && std::ranges::all_of(kvs, [this](const KeyValue& kv) {
+           const auto known = keys_.find(kv.key);
+           return kv.mod_revision > revision_ || (known != keys_.end() && known->second == kv);
+         });
+}
+
 std::vector<KeyValue> DirectoryState::sorted_keys() const {
   std::vector<KeyValue> kvs;
   kvs.reserve(keys_.size());

@@ -75,6 +75,8 @@ class DirectoryState {
 
   std::int64_t revision() const { return revision_; }
   std::vector<KeyValue> sorted_keys() const;
+  // Whether the store that has had this state can have these keys at `revision`.
+  bool may_precede(std::int64_t revision, const std::vector<KeyValue>& kvs) const;
 
   // Whether the last view() is out of date.
   bool changed() const { return changed_; }

@@ -64,6 +64,31 @@ TEST(DirectoryCopyTest, AFileIsReplacedAsAWhole) {
   EXPECT_EQ(write_copy(folder.path() + "/no/copy", later).error().code, Errc::io);
 }
 
+TEST(DirectoryCopyTest, ALargeOneIsWrittenAsItsChanges) {
+  const test::FreshDirectory folder;
+  const std::filesystem::path path = folder.path() + "/copy";
+  const std::filesystem::path journal = folder.path() + "/.copy.changes";
+  DirectoryCopy copy;
+  for (int i = 1000; i < 2000; ++i) copy.kvs.push_back({.key = std::to_string(i)});
+  CopyWriter writer(path);
+  const auto change = [&] {
+    copy.kvs.erase(copy.kvs.begin());
+    copy.kvs.at(7).value = "changed";
+    copy.kvs.push_back({.key = std::to_string(2000 + ++copy.revision)});
+    ASSERT_TRUE(writer.write(copy));
+    EXPECT_EQ(read_copy(path).value().kvs, copy.kvs);
+  };
+  for (int i = 0; i < 5; ++i) change();
+  EXPECT_LT(std::filesystem::file_size(journal), 1000U);
+  std::filesystem::resize_file(journal, std::filesystem::file_size(journal) - 1);
+  EXPECT_EQ(read_copy(path).value().revision, 4) << "the last whole record";
+  for (int i = 0; i < 300; ++i) change();
+  EXPECT_LT(std::filesystem::file_size(journal), std::filesystem::file_size(path));
+  std::ofstream(path) << encode(sample());
+  EXPECT_EQ(read_copy(path).value().kvs, sample().kvs)
+      << "an earlier release has replaced the file";
+}
+
 TEST(DirectoryCopyTest, AFewChangesAreWrittenPromptlyAndEndlessOnesSteadily) {
   CopyPace pace;
   Instant now{std::chrono::hours(1)};
