@@ -144,8 +144,22 @@ class Agent(Rig):
         self.comes_to(a="down")
         with socket.create_server(("127.0.0.1", port)):
             self.register("admin", Name="admin", **fields)
-            self.comes_to()
-            self.assertEqual(list(self.read("agent/services")), ["admin"])
+            self.until("the newcomer", lambda: self.read("health/service/admin?passing"))
+            self.until("the reason", lambda: "admin may be answering" in self.read("agent/checks")["service:a"]["Output"])
+            self.comes_to(a="down")
+
+    def test_it_starts_with_a_damaged_copy_outlasts_sighup_and_lists_nodes(self) -> None:
+        (self.folder / f"agent-{self.agent_port}").mkdir()
+        (self.folder / f"agent-{self.agent_port}/registry").write_text("garbage")
+        self.start_agent().send_signal(signal.SIGHUP)
+        self.assertEqual(self.read("catalog/services"), {})
+        self.register("a")
+        self.register("b", Weights={"Passing": 1, "Warning": 1})
+        self.until("the warning", lambda: "default weight" in self.recent())
+        self.assertIn("default weight", self.output("status"))
+        self.assertEqual([node["Node"] for node in self.read("catalog/nodes")], ["127.0.0.1"])
+        self.assertEqual(list(self.read("catalog/node/127.0.0.1")["Services"]), ["a", "b"])
+        self.assertIsNone(self.read("catalog/node/other"))
 
     def test_an_application_starts_while_the_cluster_is_unreachable(self) -> None:
         self.store.send_signal(signal.SIGSTOP)
@@ -153,7 +167,7 @@ class Agent(Rig):
         self.assertEqual(get(self.agent_port, "/v1/kv/config/web/?recurse")[0], 404)
         self.register("a", Check={"TTL": "1h"})
         self.assertEqual(self.put("check/pass/service:a"), 200)
-        self.assertEqual(list(self.read("catalog/services")), ["web"])
+        self.assertEqual(get(self.agent_port, "/v1/catalog/services")[0], 503)
         self.assertEqual(get(self.agent_port, "/v1/health/service/web")[0], 503)
         self.store.send_signal(signal.SIGCONT)
         self.comes_to(a="up")

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,9 +25,13 @@ class AgentTest : public ::testing::Test, public AgentPorts {
 
   void restart(const std::string& host = "10.0.0.1") {
     instances_.clear();
-    agent_.emplace(
-        AgentConfig{.host = host, .services_max = 2, .checks_max = 3, .checks_of_service_max = 2},
-        disk_, *this);
+    agent_.emplace(AgentConfig{.host = host,
+                               .machine = machine_,
+                               .own_hosts = own_hosts_,
+                               .services_max = 2,
+                               .checks_max = 3,
+                               .checks_of_service_max = 2},
+                   disk_, *this);
     EXPECT_TRUE(agent_->start(now_));
     pass(1s);
   }
@@ -43,6 +48,11 @@ class AgentTest : public ::testing::Test, public AgentPorts {
   std::string enroll(const std::string& fields, const std::string& query = "") {
     return ask("PUT", "service/register" + query, R"({"Name":"web","Port":80,)" + fields + "}");
   }
+  void end_probes(const Result<void>& result) {
+    pass(1s);
+    for (const auto& [id, target] : std::exchange(probes_, {}))
+      agent_.value().on_probed(now_, id, result);
+  }
   const Instance& web() const { return instances_.at("web@10.0.0.1:80"); }
 
   void announce(const Instance& instance) override { instances_[instance.id] = instance; }
@@ -53,6 +63,8 @@ class AgentTest : public ::testing::Test, public AgentPorts {
   void forget_probe(const ProbeId&) override {}
   void warn(const std::string& line) override { warnings_.push_back(line); }
 
+  std::string machine_ = "original";
+  std::set<std::string> own_hosts_{"10.0.0.1"};
   Instant now_{1h};
   sim::ModelDisk disk_;
   std::optional<Agent> agent_;
@@ -96,7 +108,7 @@ TEST_F(AgentTest, ABadRequestNamesItsFieldAndChangesNothing) {
            {"Meta", R"("Meta":{"a":")" + large + "\"}"},
            {"Meta", R"("Meta":{"consul.id":"x"})"},
            {"Meta.a", R"("Meta":{"a":1})"},
-           {"Weights.Passing", R"("Weights":{"Passing":257})"},
+           {"Weights.Passing", R"("Weights":{"Passing":65536})"},
            {"Check", R"("Check":"x")"},
            {"Check.Args", R"("Check":{"Args":["true"],"Interval":"1s"})"},
            {"Check.Interval", R"("Check":{"HTTP":"http://localhost/"})"},
@@ -107,7 +119,6 @@ TEST_F(AgentTest, ABadRequestNamesItsFieldAndChangesNothing) {
            {"Check.Method", R"("Check":{"HTTP":"http://localhost/","Method":"GET /\r\n"})"},
            {"Check.Header", R"("Check":{"HTTP":"http://localhost/","Header":{"a":["b\r\nc: d"]}})"},
            {"Checks", R"("Checks":[{"TTL":"1s"},{"TTL":"1s"}])"},
-           {"CheckID", R"("ID":"other","Check":{"TTL":"1s","CheckID":"service:web"})"},
            {"the body", R"("Tags":)" + std::string(30'000, '[') + std::string(30'000, ']')},
            {"the body", ","}}) {
     EXPECT_THAT(enroll(fields), ::testing::StartsWith("400 " + field)) << fields.substr(0, 80);
@@ -190,7 +201,7 @@ TEST_F(AgentTest, AnApplicationThatRegistersAgainGetsItsWholeTimeToRecover) {
   EXPECT_EQ(ask("PUT", "check/pass/service:web"), "200");
 }
 
-TEST_F(AgentTest, ANewcomerReplacesOnlyAnApplicationThatHasStoppedListening) {
+TEST_F(AgentTest, ANewcomerTakesOutOnlyAnApplicationThatHasStoppedListening) {
   const Error refused{Errc::unavailable, "refused"};
   const Error unhealthy{Errc::io, "it answers 503"};
   const auto stays_after = [this](const std::vector<Result<void>>& results) {
@@ -201,13 +212,76 @@ TEST_F(AgentTest, ANewcomerReplacesOnlyAnApplicationThatHasStoppedListening) {
     }
     EXPECT_EQ(ask("PUT", "service/register", R"({"Name":"admin","Port":80})"), "200");
     ask("PUT", "service/deregister/admin");
-    return agent_.value().services().contains("web");
+    return agent_.value().services().at("web").successor.empty();
   };
   EXPECT_TRUE(stays_after({refused})) << "it is still starting";
   EXPECT_TRUE(stays_after({{}, unhealthy}));
   EXPECT_TRUE(stays_after({{}, refused, {}, {}, {}, {}, {}})) << "it has long been back";
   EXPECT_FALSE(stays_after({{}, refused}));
   EXPECT_FALSE(stays_after({{}, refused, {}})) << "the newcomer has answered that probe";
+}
+
+TEST_F(AgentTest, OnASharedPortOnlyACheckThatNamesItsServiceIsBelieved) {
+  for (const std::string path : {"/web/", "/health", "/website"}) {
+    SCOPED_TRACE(path);
+    const std::string check = R"("Check":{"Interval":"1s","HTTP":"http://localhost)" + path + "\"}";
+    enroll(check);
+    end_probes({});
+    end_probes(Error{Errc::unavailable, "refused"});
+    EXPECT_EQ(ask("PUT", "service/register", R"({"Name":"admin","Port":80})"), "200");
+    restart();
+    end_probes({});
+    EXPECT_EQ(web().status, path == "/web/" ? InstanceStatus::up : InstanceStatus::down);
+    enroll(check);
+    end_probes({});
+    EXPECT_EQ(web().status, InstanceStatus::up);
+    ask("PUT", "service/deregister/admin");
+  }
+}
+
+TEST_F(AgentTest, ACloneSaysNothingAboutTheAddressesOfItsOriginal) {
+  enroll(R"("ID":"named","Address":"10.0.0.1")");
+  enroll(R"("ID":"other","Address":"db.example")");
+  const auto image = disk_.files;
+  own_hosts_ = {"10.0.0.2"};
+  restart("10.0.0.2");
+  EXPECT_THAT(instances_, ::testing::ElementsAre(::testing::Key("other@db.example:80")));
+  disk_.files = image;
+  machine_ = "clone";
+  restart();
+  ask("PUT", "service/deregister/other");
+  EXPECT_THAT(instances_, ::testing::IsEmpty());
+  agent_.value().on_addresses(now_, "", {"10.0.0.1"});
+  EXPECT_EQ(instances_.at("named@10.0.0.1:80").status, InstanceStatus::up);
+}
+
+TEST_F(AgentTest, SaysWhyACheckHasNeverPassedAndKeepsItsCountOverARestart) {
+  const Error missing{Errc::io, "it answers 404"};
+  enroll(R"("Check":{"TCP":":80","Interval":"1s","FailuresBeforeCritical":2})");
+  for (int i = 0; i < 2; ++i) end_probes(missing);
+  EXPECT_EQ(web().check_failure, "service:web: it answers 404");
+  end_probes({});
+  restart();
+  end_probes(missing);
+  EXPECT_EQ(web().status, InstanceStatus::up);
+  end_probes(missing);
+  restart();
+  end_probes(missing);
+  EXPECT_EQ(web().status, InstanceStatus::down);
+}
+
+TEST_F(AgentTest, AnApplicationReturnsWithANewIdAndTheSameCheck) {
+  const std::string rest =
+      R"("Locality":{"Zone":"a"},"Namespace":"default","Weights":{"Passing":1000},
+                              "Check":{"CheckID":"alive","TTL":"10s","Status":"passing"})";
+  EXPECT_EQ(enroll(rest), "200");
+  EXPECT_EQ(enroll(R"("ID":"new",)" + rest), "200");
+  restart();
+  pass(5s);
+  EXPECT_EQ(ask("PUT", "check/pass/alive"), "200");
+  pass(5s);
+  EXPECT_EQ(web().status, InstanceStatus::down);
+  EXPECT_EQ(instances_.at("new@10.0.0.1:80").status, InstanceStatus::up);
 }
 
 TEST_F(AgentTest, ARestartLeavesADamagedFileAloneAndKeepsTheOthers) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "conclave/catalog/agent/front.h"
 #include "conclave/catalog/catalog.h"
 #include "conclave/http/directory_source.h"
+#include "conclave/registry/following/directory_copy.h"
 
 namespace conclave::catalog {
 namespace {
@@ -32,10 +34,11 @@ class Bridge {
   void handle(const http::Request& request, const http::Reply& reply) {
     Result<Query, http::Response> query = read_query(request, catalog_.options().datacenter);
     if (!query) return reply.send(std::move(query).error());
-    if (!catalog_.has_view()) {
-      return reply.send(http::text_response(503, "the registry has not been read yet"));
-    }
-    if (!catalog_.is_current(*query)) return answer(*query, reply);
+    // Spring's health page asks for the services, and the copy on disk comes within a second.
+    const bool awaits_view = !catalog_.has_view() && query->route == Route::services;
+    if (awaits_view) query->wait = kCutOffWait;
+    if (!awaits_view && (!catalog_.has_view() || !catalog_.is_current(*query)))
+      return answer(*query, reply);
     const Key key{query->service, ++last_waiter_};
     reply.on_gone([this, key] { waiters_.erase(key); });
     reply.after(is_cut_off_ ? std::min(query->wait, kCutOffWait) : query->wait, [this, key] {
@@ -49,9 +52,10 @@ class Bridge {
   // The view may be the same as before.
   void show(std::shared_ptr<const DirectoryView> view, const DirectoryStatus& status) {
     outage_ = status.problem || !status.live ? std::optional(status.age) : std::nullopt;
+    const bool is_first = !catalog_.has_view();
     const std::vector<std::string> changed = catalog_.show(std::move(view));
     for (const std::string& service : changed) wake(service);
-    if (!changed.empty()) wake(std::nullopt);
+    if (is_first || !changed.empty()) wake(std::nullopt);
     if (std::exchange(is_cut_off_, is_cut_off(status)) || !is_cut_off_) return;
     for (const auto& [key, one] : std::exchange(waiters_, {})) answer(one.query, one.reply);
   }
@@ -85,6 +89,9 @@ class Bridge {
   }
 
   void answer(const Query& query, const http::Reply& reply) {
+    if (!catalog_.has_view()) {
+      return reply.send(http::text_response(503, "the registry has not been read yet"));
+    }
     http::Response response = catalog_.answer(query);
     response.closes_connection = is_cut_off_;
     reply.send(
@@ -99,6 +106,17 @@ class Bridge {
   bool is_cut_off_ = false;
   std::optional<std::chrono::milliseconds> outage_;  // for how long the store has not answered
 };
+
+// A directory leaves a file alone that is not a copy, but this one can be nobody else's.
+void discard_damaged_copy(const ServeOptions& options) {
+  const std::filesystem::path& path = options.directory.copy;
+  if (!options.agent || path != options.agent->directory / "registry") return;
+  const auto copy = registry::read_copy(path);
+  if (copy || copy.error().code == Errc::not_found) return;
+  options.log.warn(copy.error().message + "; it is made anew");
+  std::error_code ignored;
+  std::filesystem::remove(path, ignored);
+}
 
 }  // namespace
 
@@ -121,7 +139,8 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     auto running = AgentDriver::start(store, *options.agent, options.log);
     if (!running) return running.error();
     agent = *std::move(running);
-    front.emplace(*agent, server, *options.agent);
+    front.emplace(*agent, server, *options.agent, options.log);
+    discard_damaged_copy(options);
   }
   const auto handle = [&](const http::Request& request, const http::Reply& reply) {
     if (!front || !front->handle(request, reply)) bridge.handle(request, reply);

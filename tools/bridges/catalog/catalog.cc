@@ -77,7 +77,9 @@ std::uint64_t Catalog::index_of(const Query& query) const {
   }
   // As in Consul, the list of names gets a new index also if it reads the same: old versions of
   // APISIX watch nothing else, and would never learn that an instance has come or gone.
-  return query.lists_instances() || query.route == Route::services ? instances_index_ : 1;
+  return query.lists_instances() || query.lists_nodes() || query.route == Route::services
+             ? instances_index_
+             : 1;
 }
 
 bool Catalog::is_current(const Query& query) const {
@@ -94,6 +96,15 @@ http::Response Catalog::answer(const Query& query) {
 }
 
 std::shared_ptr<const http::Body> Catalog::body_of(const Query& query) {
+  if (query.lists_nodes()) {
+    std::vector<InstancePointer> selected;
+    for (const auto& [name, service] : services_) {
+      for (const std::shared_ptr<Row>& row : *service.rows) {
+        if (is_selected(*row->known, query)) selected.push_back(row->known);
+      }
+    }
+    return http::Body::of(nodes_answer(query, selected, options_));
+  }
   const bool is_list = query.lists_instances();
   if (!is_list && query.route != Route::services) {
     return http::Body::of(fixed_answer(query.route, options_));

@@ -239,6 +239,32 @@ std::string service_entry(std::string_view name, const std::set<std::string_view
          dumped(std::vector<std::string>(tags.begin(), tags.end()));
 }
 
+std::string nodes_answer(const Query& query, const std::vector<InstancePointer>& instances,
+                         const CatalogOptions& options) {
+  std::map<std::string, Json> nodes;
+  Json services = Json::object();
+  for (const InstancePointer& known : instances) {
+    const InstanceFields fields(*known, static_cast<std::uint64_t>(known->revision), options);
+    const std::string& host = fields.at.host;
+    if (query.route == Route::node ? host != query.node : nodes.contains(host)) continue;
+    Json entry = health_json(fields);
+    entry["Node"]["ID"] = "";
+    nodes.emplace(host, entry["Node"]);
+    if (query.route != Route::node) continue;
+    // Our ids are unique only within a service.
+    const std::string id = as_utf8(fields.id());
+    services[services.contains(id) ? as_utf8(known->instance.service + "/" + known->instance.id)
+                                   : id] = entry["Service"];
+  }
+  if (query.route == Route::node) {
+    return nodes.empty() ? "null"
+                         : dumped({{"Node", nodes.begin()->second}, {"Services", services}});
+  }
+  Json list = Json::array();
+  for (auto& [host, node] : nodes) list.push_back(std::move(node));
+  return dumped(list);
+}
+
 std::string fixed_answer(Route route, const CatalogOptions& options) {
   if (route == Route::datacenters) return dumped(Json::array({options.datacenter}));
   // Clients only look whether it is empty.

@@ -4,6 +4,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/catalog/query.h"
 #include "conclave/registry/directory_view.h"
@@ -30,6 +31,9 @@ std::string instance_entry(Route route, const KnownInstance& known, std::uint64_
                            const CatalogOptions& options);
 // One member of the object /v1/catalog/services: "web":["a","b"]
 std::string service_entry(std::string_view name, const std::set<std::string_view>& tags);
+// The whole answer of Route::nodes or Route::node, from the selected instances of all services.
+std::string nodes_answer(const Query& query, const std::vector<InstancePointer>& instances,
+                         const CatalogOptions& options);
 // The whole answer of Route::agent, datacenters or leader.
 std::string fixed_answer(Route route, const CatalogOptions& options);
 

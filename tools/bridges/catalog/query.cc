@@ -10,6 +10,7 @@ namespace conclave::catalog {
 namespace {
 
 constexpr std::chrono::minutes kWaitMax(10);
+constexpr std::string_view kNodePath = "/v1/catalog/node/";
 
 struct KnownPath {
   std::string_view path;  // if it ends in "/", a service's name follows
@@ -27,6 +28,7 @@ constexpr KnownPath kKnownPaths[] = {
     {"/http_sd", Route::targets},
     {"/http_sd/", Route::targets},
     {"/v1/catalog/services", Route::services},
+    {"/v1/catalog/nodes", Route::nodes},
     {"/v1/catalog/datacenters", Route::datacenters},
     {"/v1/agent/self", Route::agent},
     {"/v1/status/leader", Route::leader},
@@ -34,6 +36,8 @@ constexpr KnownPath kKnownPaths[] = {
 
 Result<Query, http::Response> query_at(const std::string& path) {
   if (path.starts_with("/v1/kv/")) return Query{.route = Route::keys};
+  if (path.starts_with(kNodePath))
+    return Query{.route = Route::node, .node = path.substr(kNodePath.size())};
   for (const KnownPath& known : kKnownPaths) {
     if (!known.path.ends_with('/')) {
       if (path == known.path) return Query{.route = known.route, .state = known.state};
@@ -47,6 +51,7 @@ Result<Query, http::Response> query_at(const std::string& path) {
   for (const KnownPath& known : kKnownPaths) {
     text.append("\n  ").append(known.path).append(known.path.ends_with('/') ? "SERVICE" : "");
   }
+  text.append("\n  ").append(kNodePath).append("HOST");
   return http::text_response(path.starts_with("/v1/") ? 501 : 404, text);
 }
 

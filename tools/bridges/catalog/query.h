@@ -21,6 +21,8 @@ enum class Route : std::uint8_t {
   targets,    // /http_sd, /http_sd/NAME
 
   services,     // /v1/catalog/services
+  nodes,        // /v1/catalog/nodes
+  node,         // /v1/catalog/node/HOST
   agent,        // /v1/agent/self
   datacenters,  // /v1/catalog/datacenters
   leader,       // /v1/status/leader
@@ -37,10 +39,12 @@ struct Query {
   std::optional<std::string> service{};  // nullopt: all
   State state = State::any;
   InstanceSelector selector{};
+  std::string node{};
 
   std::uint64_t index = 0;  // of the answer that the client has; 0: none
   Duration wait = std::chrono::minutes(5);
 
+  bool lists_nodes() const { return route == Route::nodes || route == Route::node; }
   bool lists_instances() const { return static_cast<std::size_t>(route) < kInstanceRoutes; }
 };
 

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <csignal>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -63,6 +64,8 @@ Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
 }
 
 int run_catalog(const Arguments& arguments) {
+  // Scripts that were written for Consul send this to reload it, and we have nothing to reload.
+  if (arguments.has("agent")) std::signal(SIGHUP, SIG_IGN);
   return run_bridge(arguments, catalog_flags(arguments), catalog::serve);
 }
 
@@ -115,6 +118,7 @@ constexpr std::string_view kCatalogDetails =
     "  /v1/catalog/service/SERVICE   the instances, healthy or not\n"
     "  /v1/health/checks/SERVICE, /v1/health/state/STATE   the checks\n"
     "  /v1/catalog/services          the names with their tags\n"
+    "  /v1/catalog/nodes, /v1/catalog/node/HOST\n"
     "  /v1/catalog/datacenters, /v1/agent/self, /v1/status/leader\n"
     "  /http_sd, /http_sd/SERVICE    targets for Prometheus's http_sd_configs\n"
     "  /health, /metrics             the health and metrics of this bridge\n"

@@ -22,6 +22,8 @@ std::string numeric_host_of(const SocketAddress& address) {
   return host.substr(0, host.find('%'));
 }
 
+}  // namespace
+
 // Several machines may have the same address on their loopback interfaces, so those come last.
 std::vector<std::string> own_addresses() {
   ifaddrs* first = nullptr;
@@ -44,8 +46,6 @@ std::vector<std::string> own_addresses() {
   }
   return addresses;
 }
-
-}  // namespace
 
 std::vector<std::string> with_addresses(const std::string& host) {
   std::vector<std::string> hosts{host};

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <string_view>
 
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/catalog/agent/marks.h"
 #include "conclave/catalog/agent/planted_bugs.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::catalog {
@@ -19,6 +21,8 @@ constexpr Duration kSavePause = std::chrono::seconds(5);
 constexpr Duration kProbeSpacing = std::chrono::microseconds(500);
 // An application registers at most this long after it has begun to listen.
 constexpr Duration kRegistrationDelayMax = std::chrono::seconds(30);
+// An output may change with each probe, and every gateway hears of each write.
+constexpr Duration kExplanationPause = std::chrono::seconds(30);
 constexpr std::size_t kOutputBytesMax = 4096;
 constexpr std::size_t kReasonBytesMax = 256;
 
@@ -46,6 +50,42 @@ std::string label_in(const ServiceDefinition& service, const std::string& name) 
   const auto found = service.meta.find(name);
   return found != service.meta.end() && session::check_part(name, found->second) ? found->second
                                                                                  : "";
+}
+
+// What a probe asks for, apart from the address.
+std::string subject_of(const Agent::Check& check) {
+  const std::optional<ProbeTarget>& target = check.definition.target;
+  if (!target) return {};
+  std::string subject = target->path + " " + target->server_name;
+  for (const auto& [name, value] : target->headers) {
+    if (name == "host") subject += " " + value;
+  }
+  return lower_cased(subject);
+}
+
+bool has_word(const std::string& text, const std::string& word) {
+  const auto is_letter = [&](std::size_t at) {
+    return at < text.size() && text[at] >= 'a' && text[at] <= 'z';
+  };
+  for (std::size_t at = text.find(word); at != std::string::npos; at = text.find(word, at + 1)) {
+    if (!is_letter(at - 1) && !is_letter(at + word.size())) return true;
+  }
+  return false;
+}
+
+// Whether a probe asks for the service by its name, as those of several sites on one port do. Any
+// application passes a check of the port, or of /health.
+bool has_own_check(const Agent::Service& service, const Agent::Service& newcomer) {
+  return std::ranges::any_of(service.checks, [&](const Agent::Check& check) {
+    const std::string subject = subject_of(check);
+    return has_word(subject, lower_cased(service.definition.name)) &&
+           std::ranges::count(newcomer.checks, subject, subject_of) == 0;
+  });
+}
+
+std::string doubt_text(const std::string& successor) {
+  return "it has stopped listening, and " + successor +
+         " may be answering in its place; if it runs, register it again";
 }
 
 }  // namespace
@@ -81,7 +121,11 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
   Service service{.definition = std::move(record.registration.service),
                   .maintenance = std::move(record.maintenance),
                   .file = file,
-                  .host = config_.host.empty() ? record.host : config_.host};
+                  .host = record.host,
+                  .was_up = record.was_up,
+                  .origin = record.origin,
+                  .successor = record.successor};
+  locate(service);
   if (services_.contains(service.definition.id)) {
     static_cast<void>(save(now, file, service.definition.id));
     return;
@@ -90,7 +134,9 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
       record.boot_id != config_.boot_id && !CONCLAVE_PLANTED(trust_former_boot);
   service.is_of_former_boot = has_rebooted;
   for (CheckDefinition& definition : record.registration.checks) {
-    if (definition.target || has_rebooted) definition.status = CheckStatus::critical;
+    // Release 0.4, which recorded no machine, did not keep a probe's status up to date.
+    if (has_rebooted || (definition.target && record.origin.machine.empty()))
+      definition.status = CheckStatus::critical;
     Check& check = service.checks.emplace_back(new_check(now, std::move(definition)));
     if (!check.definition.target) continue;
     check.has_connected = true;
@@ -100,6 +146,16 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
   }
   if (const Result<void> good = validate(service); !good) {
     return ports_.warn(disk_.path_of(file).string() + " is left out: " + good.error().message);
+  }
+  if (service.is_dormant) {
+    ports_.warn(service.definition.id + " is not announced until it registers again, because " +
+                host_of(service) + " may be another machine now");
+  }
+  // A later service has its id, and the file could not be changed then.
+  for (Check& check : service.checks) {
+    while (owners_.contains(check.definition.id))
+      check.definition.id += ":" + service.definition.id;
+    check.probe.check_id = check.definition.id;
   }
   install(now, std::move(service));
 }
@@ -131,7 +187,11 @@ Result<Agent::Change> Agent::register_service(Instant now, ServiceRegistration r
   const auto old = services_.find(registration.service.id);
   Service service = old == services_.end() ? Service() : old->second;
   service.definition = std::move(registration.service);
-  if (!config_.host.empty()) service.host = config_.host;
+  if (!config_.host.empty() || service.is_dormant) service.host = config_.host;
+  service.is_dormant = false;
+  service.origin = {config_.machine, has_own_address(service)};
+  const bool returns = !std::exchange(service.successor, {}).empty();
+  const bool is_capped = service.definition.weights.value_or(Weights()).is_capped;
   if (replaces_checks) {
     std::erase_if(service.checks, [&](const Check& check) {
       return std::ranges::count(registration.checks, check.definition.id, &CheckDefinition::id) ==
@@ -146,19 +206,21 @@ Result<Agent::Change> Agent::register_service(Instant now, ServiceRegistration r
     check.vanished_at.reset();
   }
   const bool has_port = service.definition.port != 0;
-  const bool is_new = old == services_.end() || address_of(old->second) != address_of(service);
+  const bool is_new =
+      returns || old == services_.end() || address_of(old->second) != address_of(service);
   const std::string id = service.definition.id;
   Result<Change> change = accept(now, std::move(service));
   if (!change || !is_new) return change;
+  if (is_capped) ports_.warn(id + " gets the weight 256, which is the highest");
   if (!has_port) {
     ports_.warn(id + " has no Port, so the registry does not list it");
   } else if (!CONCLAVE_PLANTED(keep_predecessor)) {
-    deregister_predecessors(now, services_.at(id));
+    doubt_predecessors(now, services_.at(id));
   }
   return change;
 }
 
-void Agent::deregister_predecessors(Instant now, const Service& newcomer) {
+void Agent::doubt_predecessors(Instant now, const Service& newcomer) {
   const std::string address = address_of(newcomer);
   const auto has_vanished = [now](const Check& check) {
     const Duration next_probe = check.definition.period + check.definition.timeout;
@@ -170,10 +232,68 @@ void Agent::deregister_predecessors(Instant now, const Service& newcomer) {
       gone.push_back(id);
     }
   }
+  const std::string& successor = newcomer.definition.id;
   for (const std::string& id : gone) {
-    ports_.warn(id + " is deregistered, because it has stopped and " + newcomer.definition.id +
-                " has its address now");
-    static_cast<void>(deregister_service(now, id));
+    Service& service = services_.at(id);
+    if (service.definition.name == newcomer.definition.name &&
+        service.definition.tags == newcomer.definition.tags) {
+      ports_.warn(
+          std::string(id).append(" is deregistered, because it has stopped and is back as ") +
+          successor);
+      static_cast<void>(deregister_service(now, id));
+    } else if (!has_own_check(service, newcomer)) {
+      service.successor = successor;
+      ports_.warn(id + " gets no requests: " + doubt_text(successor));
+      publish(now, service);
+      static_cast<void>(save(now, service.file, id));
+    }
+  }
+}
+
+// An application that returns after a crash may have a new id, and the same id for its check. The
+// former service keeps that check under another id, because without one it would be up for ever.
+void Agent::free_check_ids(Instant now, const Service& newcomer) {
+  for (const Check& wanted : newcomer.checks) {
+    const Service* const owner = find_check(wanted.definition.id).first;
+    if (owner == nullptr || owner->definition.id == newcomer.definition.id) continue;
+    Service former = *owner;
+    Check& check = *std::ranges::find(former.checks, wanted.definition.id, id_of_check);
+    std::string& id = check.definition.id;
+    while (owners_.contains(id) || std::ranges::count(newcomer.checks, id, id_of_check) > 0) {
+      id += ":" + former.definition.id;
+    }
+    check.probe = {id, ++last_probe_};
+    if (check.definition.target) check.due = now;
+    install(now, std::move(former));
+    static_cast<void>(save(now, owner->file, owner->definition.id));
+  }
+}
+
+bool Agent::has_own_address(const Service& service) const {
+  return config_.own_hosts.contains(registry::canonical_host(host_of(service)));
+}
+
+// A clone may have the original's --advertise, too. That counts only if it is a new one.
+void Agent::locate(Service& service) const {
+  const bool has_new_host = !config_.host.empty() && config_.host != service.host;
+  const bool names_former_host = has_new_host && service.definition.address == service.host;
+  const bool moves = has_new_host && service.definition.address.empty();
+  const Origin& origin = service.origin;
+  const bool is_elsewhere = origin.had_own_address || names_former_host ||
+                            (!origin.machine.empty() && origin.machine != config_.machine);
+  service.is_dormant = is_elsewhere && !moves && !has_own_address(service);
+  if (service.is_dormant) return;
+  if (has_new_host) service.host = config_.host;
+  service.origin = {config_.machine, has_own_address(service)};
+}
+
+void Agent::on_addresses(Instant now, std::string host, std::set<std::string> own_hosts) {
+  config_.host = std::move(host);
+  config_.own_hosts = std::move(own_hosts);
+  for (auto& [id, service] : services_) {
+    if (!service.is_dormant) continue;
+    locate(service);
+    publish(now, service);
   }
 }
 
@@ -203,12 +323,6 @@ Result<void> Agent::validate(const Service& service) const {
       owners_.size() - (old == services_.end() ? 0 : old->second.checks.size());
   if (others + service.checks.size() > config_.checks_max) {
     return at_most("Checks", config_.checks_max, " checks for one agent");
-  }
-  for (const Check& check : service.checks) {
-    const auto owner = owners_.find(check.definition.id);
-    if (owner != owners_.end() && owner->second != definition.id) {
-      return wrong_field("CheckID", owner->first + " belongs to the service " + owner->second);
-    }
   }
   for (const auto& [name, value] : definition.meta) {
     if (name.starts_with(marks::kPrefix)) return wrong_field("Meta", name + " is a reserved name");
@@ -256,6 +370,7 @@ Result<Agent::Change> Agent::accept(Instant now, Service service) {
     // The file has all else, so a full disk need not keep the application from starting.
     static_cast<void>(save(now, service.file, id));
   }
+  free_check_ids(now, service);
   return install(now, std::move(service));
 }
 
@@ -287,7 +402,9 @@ Result<Agent::Change> Agent::deregister_service(Instant now, const std::string& 
   const Service& service = removed.mapped();
   unlist_checks(service, {});
   // If the service is not announced yet, the key of the agent's former process may stand.
-  const Change change = service.definition.port == 0 ? Change() : retire(now, instance_of(service));
+  const Change change = service.definition.port == 0 || service.is_dormant
+                            ? Change()
+                            : retire(now, instance_of(service));
   if (const Result<void> saved = save(now, service.file, id); !saved) return saved.error();
   return change;
 }
@@ -323,6 +440,11 @@ Result<Agent::Change> Agent::update_check(Instant now, const std::string& id,
   if (check == nullptr) return unknown_id("check", id);
   if (check->definition.target) return wrong_field("CheckID", id + " has no TTL");
   schedule(*check, now + check->definition.period);
+  // Only the application itself sends heartbeats.
+  if (!std::exchange(service->successor, {}).empty()) {
+    publish(now, *service);
+    static_cast<void>(save(now, service->file, service->definition.id));
+  }
   Change change = set_status(now, *service, *check, update);
   deregister_if_overdue(now, *service, *check);
   return change;
@@ -345,12 +467,17 @@ Agent::Change Agent::set_status(Instant now, Service& service, Check& check,
                                 const CheckUpdate& update) {
   check.output = update.output.substr(0, kOutputBytesMax);
   const bool was_known = std::exchange(check.is_known, true);
-  if (std::exchange(check.definition.status, update.status) == update.status && was_known)
-    return {};
-  check.critical_since = now;
+  const bool is_news = std::exchange(check.definition.status, update.status) != update.status;
+  const bool explains = update.status == CheckStatus::critical && !check.output.empty() &&
+                        (is_news || check.explained_at <= now - kExplanationPause);
+  if (!is_news && was_known && !explains) return {};
+  if (is_news || !was_known) check.critical_since = now;
+  if (explains && (std::exchange(check.explained_at, now) == Instant::min() || is_news)) {
+    ports_.warn(check.definition.id + " fails: " + check.output.substr(0, kReasonBytesMax));
+  }
   Change change = publish(now, service);
-  // A heartbeat must not fail because the disk is full, and a probe runs again after a restart.
-  if (!check.definition.target) static_cast<void>(save(now, service.file, service.definition.id));
+  // A heartbeat must not fail because the disk is full.
+  if (is_news || !was_known) static_cast<void>(save(now, service.file, service.definition.id));
   return change;
 }
 
@@ -376,12 +503,19 @@ void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result
   } else if (check->has_connected) {
     check->vanished_at = now;
   }
+  const bool is_port_free = !result && result.error().code == Errc::unavailable;
+  if (is_port_free && !services_.contains(service->successor)) service->successor.clear();
   check->count.add(result.has_value());
   const auto agreeing = result ? HealthCount::State::healthy : HealthCount::State::ill;
-  if (check->count.state() == agreeing || !check->is_known) {
+  if (!service->successor.empty()) {
+    set_status(now, *service, *check, {CheckStatus::critical, doubt_text(service->successor)});
+  } else if (check->count.state() == agreeing) {
     set_status(now, *service, *check,
                result ? CheckUpdate{CheckStatus::passing}
                       : CheckUpdate{CheckStatus::critical, result.error().message});
+  } else if (!check->is_known) {
+    // A restart does not shorten the count of results.
+    set_status(now, *service, *check, {check->definition.status});
   }
   deregister_if_overdue(now, *service, *check);
 }
@@ -419,11 +553,15 @@ Instant Agent::timer() const {
   return std::min({due_.empty() ? Instant::max() : due_.begin()->first, withdraws_at_, saves_at_});
 }
 
-std::string Agent::address_of(const Service& service) {
+std::string Agent::host_of(const Service& service) {
   const ServiceDefinition& definition = service.definition;
   std::string host = definition.address.empty() ? service.host : definition.address;
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return Url{"", host, definition.port}.address();
+  return host;
+}
+
+std::string Agent::address_of(const Service& service) {
+  return Url{"", host_of(service), service.definition.port}.address();
 }
 
 Instance Agent::instance_of(const Service& service) const {
@@ -449,6 +587,9 @@ Instance Agent::instance_of(const Service& service) const {
   if (service.maintenance) {
     instance.status = InstanceStatus::draining;
     instance.metadata[marks::kMaintenance] = *service.maintenance;
+  } else if (!service.successor.empty()) {
+    instance.status = InstanceStatus::down;
+    instance.check_failure = doubt_text(service.successor);
   } else if (const Check* const failing = first_with(service, CheckStatus::critical)) {
     instance.status = service.was_up ? InstanceStatus::down : InstanceStatus::starting;
     if (!failing->output.empty()) {
@@ -468,7 +609,8 @@ Agent::Change Agent::publish(Instant now, Service& service) {
   }
   const bool is_up = instance.status == InstanceStatus::up;
   const bool is_unknown = is_up && !std::ranges::all_of(service.checks, &Check::is_known);
-  if (service.definition.port == 0 || is_unknown || before == instance) return change;
+  if (service.definition.port == 0 || service.is_dormant || is_unknown || before == instance)
+    return change;
   service.was_up = service.was_up || is_up;
   service.announced = instance;
   draining_.erase({instance.service, instance.id});
@@ -485,7 +627,8 @@ Agent::Change Agent::retire(Instant now, Instance instance) {
 }
 
 std::string Agent::record_of(const Service& service) const {
-  ServiceRecord record{{service.definition}, service.maintenance, config_.boot_id, service.host};
+  ServiceRecord record{{service.definition}, service.maintenance, config_.boot_id, service.host,
+                       service.origin,       service.successor,   service.was_up};
   for (const Check& check : service.checks) record.registration.checks.push_back(check.definition);
   return encode_record(record);
 }

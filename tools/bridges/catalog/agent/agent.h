@@ -44,6 +44,8 @@ class AgentPorts {
 struct AgentConfig {
   std::string host{};  // for services that name no address; empty: they are refused
   std::string boot_id{};
+  std::string machine{};              // differs on a clone
+  std::set<std::string> own_hosts{};  // the machine's addresses and names, in their canonical form
   // How long a deregistered instance stays listed as draining.
   Duration draining_time = std::chrono::seconds(3);
   std::size_t services_max = 2000;
@@ -65,8 +67,14 @@ struct AgentConfig {
 // TTL again, because the application could not report meanwhile; after a reboot it is critical.
 //
 // An application that crashes does not deregister, and its checks would pass again when another one
-// listens on its port. So a service that comes to an address deregisters those at that address
-// whose checks have lately found nobody listening, or whose machine has just rebooted.
+// listens on its port. So a service that comes to an address casts doubt on those there whose
+// checks have lately found nobody listening, or whose machine has just rebooted. They stay down
+// until they register again, unless they have a check that only they can pass. One that the newcomer
+// merely repeats under another id is deregistered.
+//
+// The directory may have been copied from another machine, and the machine may have lost an address.
+// A restored service whose address may be another machine's is dormant: it is not announced until it
+// registers again, or this machine has the address.
 //
 // Pure. Not thread-safe. The disk and the ports must outlive it.
 class Agent {
@@ -78,6 +86,7 @@ class Agent {
     HealthCount count{1, 1};
     bool is_known = true;  // false: its first probe after a restart has not ended
     Instant critical_since{};
+    Instant explained_at = Instant::min();  // when its output was last published
     // These two count from the service's last registration, which proves that it was alive.
     bool has_connected = false;
     std::optional<Instant> vanished_at{};  // its latest probe that could no longer connect
@@ -91,6 +100,9 @@ class Agent {
     std::string host{};  // stands for an empty address
     bool was_up = false;
     bool is_of_former_boot = false;  // it has not registered since the machine has started
+    Origin origin{};
+    bool is_dormant = false;
+    std::string successor{};  // the service that may be answering in its place
     std::optional<Instance> announced{};
   };
   // The instance as it now is, if the call has changed it.
@@ -115,6 +127,8 @@ class Agent {
   // Errors: not_found; invalid_argument: the check has no TTL.
   Result<Change> update_check(Instant now, const std::string& id, const CheckUpdate& update);
 
+  // Replaces these two fields of the configuration.
+  void on_addresses(Instant now, std::string host, std::set<std::string> own_hosts);
   void on_probed(Instant now, const ProbeId& id, const Result<void>& result);
   void on_timer(Instant now);
   Instant timer() const;
@@ -138,8 +152,13 @@ class Agent {
   void schedule(Check& check, Instant due);
   Change set_status(Instant now, Service& service, Check& check, const CheckUpdate& update);
   void deregister_if_overdue(Instant now, const Service& service, const Check& check);
-  void deregister_predecessors(Instant now, const Service& newcomer);
+  void doubt_predecessors(Instant now, const Service& newcomer);
+  void free_check_ids(Instant now, const Service& newcomer);
+  bool has_own_address(const Service& service) const;
+  // Decides whether a restored service is dormant.
+  void locate(Service& service) const;
 
+  static std::string host_of(const Service& service);
   static std::string address_of(const Service& service);
   Instance instance_of(const Service& service) const;
   Change publish(Instant now, Service& service);

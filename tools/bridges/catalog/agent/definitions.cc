@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <chrono>
 #include <utility>
 
@@ -75,6 +76,13 @@ class FieldReader {
   }
   // To be called after all supported fields have been taken.
   void refuse_rest() {
+    for (const char* ignored :
+         {"Locality", "Token", "SocketPath", "Shell", "CreateIndex", "ModifyIndex"})
+      take(ignored);
+    for (const char* scope : {"Namespace", "Partition"}) {
+      if (const std::string name = text(scope); !name.empty() && name != "default")
+        refuse(scope, "the only one is default");
+    }
     for (const auto& [key, field] : unread_) {
       if (is_blank(*field.second)) continue;
       const bool is_command = key == "args" || key == "scriptargs" || key == "script";
@@ -124,8 +132,9 @@ class FieldReader {
     if (value.is_number()) seconds = value.get<double>() / 1e9;
     if (value.is_string()) seconds = seconds_in(value.get<std::string>());
     const std::chrono::duration<double> length(seconds.value_or(-1));
-    if (length >= 0s && length <= kTimeMax) return std::chrono::ceil<Duration>(length);
-    refuse(name, "must be a time such as 10s, and at most 8760h");
+    if (length >= 0s && length < Duration::max())
+      return std::min(std::chrono::ceil<Duration>(length), kTimeMax);
+    refuse(name, "must be a time such as 10s");
     return {};
   }
   std::optional<CheckStatus> status(std::string_view name) {
@@ -165,8 +174,9 @@ void read_request(FieldReader& fields, ProbeTarget& target) {
   target.statuses = {{200, fields.flag("DisableRedirects") ? 299 : 399}, {429, 429}};
   target.body = fields.text("Body");
   if (const std::string method = fields.text("Method"); !method.empty()) target.method = method;
+  for (char& c : target.method) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   if (target.method.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ") != std::string::npos) {
-    fields.refuse("Method", "must be a word in capital letters, such as GET");
+    fields.refuse("Method", "must be a word, such as GET");
   }
   for (const auto& header : fields.collection("Header", Value::value_t::object).items()) {
     // A string iterates as a list of itself.
@@ -254,7 +264,7 @@ CheckDefinition read_check(FieldReader& fields, const Value& sent) {
   if (check.type.empty()) fields.refuse("TTL", "a check needs one of HTTP, TCP, GRPC and TTL");
   if (!check.target) return check;
   if (interval == 0s) fields.refuse("Interval", "this check needs one, such as 10s");
-  if (check.timeout > kTimeoutMax) fields.refuse("Timeout", "must be at most 5m");
+  check.timeout = std::min(check.timeout, kTimeoutMax);
   if (check.timeout == 0s) check.timeout = kDefaultTimeout;
   check.period = std::max(interval, kIntervalMin);
   return check;
@@ -278,6 +288,8 @@ ServiceDefinition read_service(FieldReader& fields) {
                             .enables_tag_override = fields.flag("EnableTagOverride"),
                             .tagged_addresses = read_tagged_addresses(fields)};
   if (service.name.empty()) fields.refuse("Name", "a service needs one");
+  if (const std::string kind = fields.text("Kind"); !kind.empty() && kind != "typical")
+    fields.refuse("Kind", "there are no proxies or gateways of a mesh");
   if (service.id.empty()) service.id = service.name;
   for (const Value& tag : fields.collection("Tags", Value::value_t::array)) {
     service.tags.push_back(fields.as_text("Tags", tag));
@@ -287,11 +299,12 @@ ServiceDefinition read_service(FieldReader& fields) {
   }
   const Value& sent = fields.take("Weights");
   FieldReader weights = fields.object("Weights", sent);
-  const Weights read{weights.number("Passing", kWeightMax), weights.number("Warning", kWeightMax)};
+  const Weights read{weights.number("Passing", UINT16_MAX), weights.number("Warning", UINT16_MAX)};
   weights.refuse_rest();
   if (is_blank(sent)) return service;
   if (read.passing == 0) weights.refuse("Passing", "must be at least 1");
-  service.weights = read;
+  service.weights = {std::min(read.passing, kWeightMax), std::min(read.warning, kWeightMax),
+                     std::max(read.passing, read.warning) > kWeightMax};
   return service;
 }
 
@@ -395,6 +408,10 @@ std::string encode_record(const ServiceRecord& record) {
   fields["Name"] = service.name;
   fields["BootID"] = record.boot_id;
   fields["Host"] = record.host;
+  fields["Machine"] = record.origin.machine;
+  fields["OwnAddress"] = record.origin.had_own_address;
+  fields["Successor"] = record.successor;
+  fields["WasUp"] = record.was_up;
   if (record.maintenance) fields["Maintenance"] = *record.maintenance;
   for (const CheckDefinition& check : checks) {
     fields["Checks"].push_back({{"ID", check.id},
@@ -409,7 +426,10 @@ Result<ServiceRecord> decode_record(std::string_view text) {
   const auto read = [](FieldReader& fields, const Value&) {
     ServiceRecord record{.registration = {read_service(fields)},
                          .boot_id = fields.text("BootID"),
-                         .host = fields.text("Host")};
+                         .host = fields.text("Host"),
+                         .origin = {fields.text("Machine"), fields.flag("OwnAddress")},
+                         .successor = fields.text("Successor"),
+                         .was_up = fields.flag("WasUp")};
     if (const Value& reason = fields.take("Maintenance"); !reason.is_null()) {
       record.maintenance = fields.as_text("Maintenance", reason);
     }

@@ -14,7 +14,8 @@
 // What applications tell Consul's agent about themselves, and the JSON in which they do. Pure.
 //
 // As in Consul, the names of fields may have any letter case, and underscores. A field that is not
-// supported is refused unless it is empty, because clients send many empty ones. All errors are
+// supported is refused unless it is empty, because clients send many empty ones. Those
+// that only describe the service, or concern features of Consul that we lack, are passed over. All errors are
 // invalid_argument, and begin with the name of the field.
 namespace conclave::catalog {
 
@@ -39,6 +40,7 @@ struct CheckDefinition {
 struct Weights {
   std::int64_t passing = 1;
   std::int64_t warning = 1;
+  bool is_capped = false;  // a higher one was sent
 };
 
 struct ServiceDefinition {
@@ -74,12 +76,21 @@ Result<CheckUpdate> read_check_update(std::string_view body);
 // The answer to GET agent/service/ID.
 std::string service_json(const ServiceDefinition& service);
 
+// Where a service was registered. Release 0.4 has not recorded it.
+struct Origin {
+  std::string machine{};
+  bool had_own_address = false;  // the service's address was one of that machine
+};
+
 // What the agent keeps on disk for one service. The `status` of each check is its present one.
 struct ServiceRecord {
   ServiceRegistration registration{};
   std::optional<std::string> maintenance{};  // the reason
   std::string boot_id{};                     // of the machine, when the record was written
   std::string host{};                        // that stood for an empty address then
+  Origin origin{};
+  std::string successor{};  // the service that may have taken its port over
+  bool was_up = false;
 };
 std::string encode_record(const ServiceRecord& record);
 Result<ServiceRecord> decode_record(std::string_view text);

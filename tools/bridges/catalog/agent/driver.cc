@@ -19,9 +19,13 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/text/text.h"
+#include "conclave/election/failover/host/machine_identity.h"
 #include "conclave/http/thread_pool.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/registry/registry_core.h"
+#include "conclave/runner/permit/own_address.h"
 #include "conclave/runner/permit/state_directory.h"
+#include "conclave/session/queue.h"
 
 namespace conclave::catalog {
 namespace {
@@ -46,12 +50,22 @@ std::string only_own_address() {
   return found.size() == 1 ? *found.begin() : "";
 }
 
+// It asks no name server, since the checks must not wait.
+std::set<std::string> local_hosts() {
+  const std::vector<std::string> addresses = runner::own_addresses();
+  std::set<std::string> hosts(addresses.begin(), addresses.end());
+  hosts.insert(registry::canonical_host(HolderInfo::of_this_process("").host));
+  return hosts;
+}
+
 class RunningAgent final : public AgentDriver, private AgentPorts {
  public:
   RunningAgent(Store& store, const session::SessionConfig& session, AgentConfig config,
-               runner::StateDirectory directory, const http::OperatorLog& log)
+               runner::StateDirectory directory, const http::OperatorLog& log,
+               std::string advertised)
       : executor_(store.executor()),
         log_(log),
+        advertised_(std::move(advertised)),
         directory_(std::move(directory)),
         agent_(std::move(config), directory_, *this),
         registry_(std::make_shared<registry::RegistryCore>(store, session, OtherForms{},
@@ -102,6 +116,8 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
       for (const auto& task : tasks) task(agent_, BootClock::now());
       agent_.on_timer(taken_at);
       if (taken_at >= review_at) {
+        agent_.on_addresses(taken_at, advertised_.empty() ? only_own_address() : advertised_,
+                            local_hosts());
         review();
         review_at = taken_at + kReviewInterval;
       }
@@ -116,6 +132,8 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
       const registry::RegistrationStatus standing = registration->standing();
       if (standing.state == RegistrationState::registered) continue;
       ++unpublished;
+      if (standing.state == RegistrationState::replaced)
+        problem = "another process announces " + name.first + "/" + name.second;
       if (standing.problem && !machine::is_transient(standing.problem->code) &&
           standing.problem->code != Errc::session_lost) {
         problem = "the store refuses " + name.first + "/" + name.second + ": " +
@@ -173,6 +191,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
 
   Executor& executor_;
   const http::OperatorLog& log_;
+  const std::string advertised_;
   // For the agent's thread.
   runner::StateDirectory directory_;
   Agent agent_;
@@ -209,10 +228,12 @@ Result<std::unique_ptr<AgentDriver>> AgentDriver::start(Store& store, const Agen
   if (!*is_locked) return Error{Errc::io, "another agent uses " + options.directory.string()};
   const Result<std::string> boot_id = read_file("/proc/sys/kernel/random/boot_id");
   AgentConfig config{.host = options.host.empty() ? only_own_address() : options.host,
-                     .boot_id = boot_id ? std::string(trimmed(*boot_id)) : ""};
+                     .boot_id = boot_id ? std::string(trimmed(*boot_id)) : "",
+                     .machine = election::MachineIdentity::of_this_process().machine,
+                     .own_hosts = local_hosts()};
   config.draining_time += options.drain;
   auto agent = std::make_unique<RunningAgent>(store, *session, std::move(config),
-                                              *std::move(directory), log);
+                                              *std::move(directory), log, options.host);
   if (Result<void> begun = agent->begin(); !begun) return begun.error();
   return std::unique_ptr<AgentDriver>(std::move(agent));
 }

@@ -5,6 +5,7 @@
 
 #include "conclave/catalog/agent/routes.h"
 #include "conclave/catalog/entries.h"
+#include "conclave/registry/summary.h"
 
 namespace conclave::catalog {
 namespace {
@@ -40,29 +41,33 @@ bool AgentFront::handle(const http::Request& request, const http::Reply& reply) 
   return true;
 }
 
-// A Spring application reads keys when it starts, and its health page asks for the Raft leader and
-// the services' names. None of that may fail because the store is unreachable.
+// A Spring application reads keys when it starts, and its health page asks for the Raft leader.
+// Neither may fail because the store is unreachable.
 bool AgentFront::handle_before_view(const http::Request& request, const http::Reply& reply) {
   if (request.method != "GET") return false;
   if (request.path == "/v1/status/leader") {
     reply.send(http::json_response(200, http::Body::of(fixed_answer(Route::leader, {}))));
   } else if (request.path.starts_with("/v1/kv/")) {
     reply.send(with_query_headers(http::text_response(404, "conclave catalog serves no keys")));
-  } else if (request.path == "/v1/catalog/services") {
-    // A gateway would drop its routes for an empty list. For any other it asks for the instances,
-    // gets 503, and keeps what it has.
-    driver_.post([reply](Agent& agent, Instant) {
-      reply.send(agent.services().empty()
-                     ? http::text_response(503, "the registry has not been read yet")
-                     : with_query_headers(own_catalog(agent)));
-    });
   } else {
     return false;
   }
   return true;
 }
 
+void AgentFront::warn_of_weights(const DirectoryView& view) {
+  for (const std::string& name : changed_services(*view_, view)) {
+    if (view.service(name)->instances().empty()) own_services_.erase(name);
+    if (!own_services_.contains(name)) continue;
+    const std::string text = mixed_weights_text(*view.service(name));
+    if (text.empty()) continue;
+    log_.warn(std::string(name).append(" ") + text);
+    own_services_.erase(name);
+  }
+}
+
 void AgentFront::await(Waiter waiter) {
+  own_services_.insert(waiter.instance.service);
   if (is_cut_off_ || is_shown(waiter.instance)) return release(waiter);
   const std::uint64_t number = ++last_waiter_;
   waiter.reply.on_gone([this, number] { waiters_.erase(number); });
@@ -73,6 +78,7 @@ void AgentFront::await(Waiter waiter) {
 }
 
 void AgentFront::show(std::shared_ptr<const DirectoryView> view, bool is_cut_off) {
+  if (view_) warn_of_weights(*view);
   view_ = std::move(view);
   is_cut_off_ = is_cut_off;
   std::erase_if(waiters_, [this](const auto& one) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -21,8 +22,9 @@ namespace conclave::catalog {
 // Threads: the server's. Lifetime: destroy the driver before the server, and stop the server first.
 class AgentFront {
  public:
-  AgentFront(AgentDriver& driver, const http::Server& server, AgentOptions options)
-      : driver_(driver), server_(server), options_(std::move(options)) {}
+  AgentFront(AgentDriver& driver, const http::Server& server, AgentOptions options,
+             const http::OperatorLog& log)
+      : driver_(driver), server_(server), options_(std::move(options)), log_(log) {}
 
   // Returns false if the request is one for the catalog.
   bool handle(const http::Request& request, const http::Reply& reply);
@@ -35,6 +37,7 @@ class AgentFront {
   };
 
   bool handle_before_view(const http::Request& request, const http::Reply& reply);
+  void warn_of_weights(const DirectoryView& view);
   void await(Waiter waiter);
   bool is_shown(const Instance& instance) const;
   void release(const Waiter& waiter) const;
@@ -42,6 +45,8 @@ class AgentFront {
   AgentDriver& driver_;
   const http::Server& server_;
   AgentOptions options_;
+  const http::OperatorLog& log_;
+  std::set<std::string> own_services_;         // that have registered here, until the warning
   std::shared_ptr<const DirectoryView> view_;  // nullptr: there is none yet
   bool is_cut_off_ = true;
   std::map<std::uint64_t, Waiter> waiters_;

@@ -201,12 +201,4 @@ AgentAnswer answer_agent(Agent& agent, Instant now, const http::Request& request
   return route->answer({agent, now, request, id});
 }
 
-http::Response own_catalog(const Agent& agent) {
-  auto names = nlohmann::json::object();
-  for (const auto& [id, service] : agent.services()) {
-    names[service.definition.name] = nlohmann::json::array();
-  }
-  return json_answer(names).response;
-}
-
 }  // namespace conclave::catalog

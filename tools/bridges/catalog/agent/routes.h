@@ -20,7 +20,5 @@ bool is_agent_path(std::string_view path);
 // no web page.
 std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view token);
 AgentAnswer answer_agent(Agent& agent, Instant now, const http::Request& request);
-// /v1/catalog/services with only the agent's own services, and without their tags.
-http::Response own_catalog(const Agent& agent);
 
 }  // namespace conclave::catalog
