@@ -334,7 +334,7 @@ constexpr std::string_view kOverallStatusDetails =
     "problems:\n"
     "  - a member that is unreachable, cut off, stalled or nearly full\n"
     "  - endpoints that are in different clusters\n"
-    "  - an alarm, or a member's certificate that expires soon\n"
+    "  - an alarm, a certificate that expires soon, or an etcd that nobody compacts\n"
     "  - an election without a leader, or with fewer current copies than --copies\n"
     "  - a candidate that is unhealthy, out of sync, or has data and is not running\n"
     "  - a frozen semaphore\n"

@@ -8,6 +8,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/client/api_call.h"
 #include "conclave/client/core/cluster_check.h"
+#include "conclave/client/grpc/tls_files.h"
 #include "conclave/console/reading/store_reading.h"
 
 namespace conclave::console {
@@ -147,6 +148,7 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   // Conclave's server gives the version of etcd that it imitates, and its own release beside that.
   const std::string release = api::server_name(status);
   member.version = release.empty() ? status.version() : release;
+  member.is_etcd = release.empty();
   member.lag = newest_index - std::min(newest_index, status.raftappliedindex());
   member.size_bytes = status.dbsize();
   member.used_bytes = status.dbsizeinuse();
@@ -154,6 +156,30 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.errors = client::own_errors(status);
   member.warnings = api::warnings_of(status);
   member.knows_leader = status.leader() != 0;
+}
+
+void find_stale_endpoints(const EndpointAnswers& answers, ClusterState& cluster) {
+  const auto is_silent = [](const MemberState& one) {
+    return one.role == MemberState::Role::unreachable;
+  };
+  if (cluster.members.empty() || std::ranges::any_of(cluster.members, is_silent)) return;
+  for (const auto& [endpoint, answer] : answers) {
+    if (answer.member_id == 0 && !answer.is_refused()) cluster.stale_endpoints.push_back(endpoint);
+  }
+}
+
+// A user who may not read the key learns nothing.
+void measure_history(Client& client, const CallOptions& options, ClusterState& cluster) {
+  constexpr std::int64_t kYoungRevisions = 500;
+  constexpr std::int64_t kLongHistoryRevisions = 200'000;
+  if (cluster.revision < kYoungRevisions || !cluster.has_leader) return;
+  const auto has = [&](std::int64_t revision) {
+    return client.get({.key = "+elect/", .revision = revision, .count_only = true}, options)
+        .has_value();
+  };
+  cluster.has_long_history =
+      has(std::max(cluster.revision / 2, cluster.revision - kLongHistoryRevisions));
+  cluster.was_never_compacted = cluster.has_long_history && has(1);
 }
 
 }  // namespace
@@ -195,6 +221,9 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
       if (is_it && answer.is_refused()) member.role = MemberState::Role::unknown;
     }
   }
+  find_stale_endpoints(answers, cluster);
+  measure_history(client, options, cluster);
+  cluster.certificate_warning = client::expiry_warning(client.options().tls.cert_file);
   return cluster;
 }
 

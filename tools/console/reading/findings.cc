@@ -45,6 +45,35 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
   return found.findings;
 }
 
+// What is well today, and will stop the cluster or this client one day.
+std::vector<summary::Finding> findings_of_age(const ClusterState& cluster) {
+  // etcd before 3.6 does not tell its quota.
+  constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;
+  summary::Summary found;
+  const bool is_etcd = std::ranges::any_of(cluster.members, &MemberState::is_etcd);
+  const bool fills_up =
+      cluster.has_long_history && std::ranges::any_of(cluster.members, [](const MemberState& one) {
+        return 4 * one.used_bytes >= (one.quota_bytes > 0 ? one.quota_bytes : kDefaultQuotaBytes);
+      });
+  // conclaved compacts by default, so its history is most likely just young.
+  if (fills_up || (is_etcd && cluster.was_never_compacted)) {
+    found.findings.push_back(
+        {fills_up && is_etcd, "uncompacted",
+         std::string(cluster.was_never_compacted ? "has never been compacted"
+                                                 : "keeps a long history") +
+             ", and fills up unless its members run with --auto-compaction-retention, such as 1h"});
+  }
+  if (!cluster.certificate_warning.empty()) {
+    found.problem("certificate", "will refuse this client: " + cluster.certificate_warning);
+  }
+  if (!cluster.stale_endpoints.empty()) {
+    found.notice("stale_endpoint",
+                 "does not answer at " + joined(cluster.stale_endpoints, ", ") +
+                     "; if that member was replaced, give all clients the new endpoints");
+  }
+  return found.findings;
+}
+
 }  // namespace
 
 std::vector<Finding> findings_of(const StoreState& state) {
@@ -71,6 +100,8 @@ std::vector<Finding> findings_of(const StoreState& state) {
              (foreign.size() == 1 ? " is" : " are") + " not in the same cluster as " +
              state.cluster.own_endpoint});
   }
+  for (const summary::Finding& finding : findings_of_age(state.cluster))
+    add(Section::cluster, "", finding);
   for (const MemberState& member : members) {
     for (const summary::Finding& finding : member_findings(member, state.cluster)) {
       add(Section::cluster, member.name, finding);

@@ -101,6 +101,7 @@ void StateCache::apply(const std::vector<Event>& events, std::int64_t now_ms) {
     const bool is_kept = owner.has_value();
     if (const auto old = keys_.values.find(kv.key); old != keys_.values.end()) {
       if (!owner) owner = owner_of(old->second);
+      if (event.type == Event::Type::erase) note_departure(old->second);
       keys_.values.erase(old);
     }
     if (!owner) continue;
@@ -112,6 +113,17 @@ void StateCache::apply(const std::vector<Event>& events, std::int64_t now_ms) {
       elections.push_back(owner->name);
     }
     if (is_kept) keys_.values[kv.key] = kv;
+  }
+}
+
+void StateCache::note_departure(const KeyValue& last) {
+  const auto name = registry::parse_key(last.key);
+  if (!name || name->kind != registry::EntryName::Kind::instance) return;
+  const Result<Instance> instance = registry::decode_instance(*name, last);
+  if (instance && instance->status == InstanceStatus::draining) {
+    withdrawn_.insert(name->service);
+  } else {
+    withdrawn_.erase(name->service);
   }
 }
 
@@ -355,10 +367,13 @@ void StateCache::decode_service(const std::string& name, std::int64_t now_ms) {
     service.vacant_since_ms =
         earlier->vacant_since_ms == 0 || has_just_emptied ? now_ms : earlier->vacant_since_ms;
   }
+  if (!is_empty) withdrawn_.erase(name);
+  service.is_retired = withdrawn_.contains(name) && !is_expected(Section::services, name);
   if (!is_empty || is_retained(Section::services, name, service.vacant_since_ms, now_ms)) {
     state_[Section::services][name] = summarize(std::move(service));
   } else {
     state_[Section::services].erase(name);
+    withdrawn_.erase(name);
   }
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -65,6 +66,7 @@ class StateCache {
   void decode(Section section, const std::string& name, std::int64_t now_ms);
   void decode_queue(const std::string& name, std::int64_t now_ms);
   void decode_election(const std::string& name, std::int64_t now_ms);
+  void note_departure(const KeyValue& last);
   void decode_service(const std::string& name, std::int64_t now_ms);
   void complete_rollout(summary::Summary& item, std::int64_t now_ms);
   // Replaces an item whose keys below `prefix` are not visible by a finding that says so.
@@ -79,6 +81,7 @@ class StateCache {
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
   LostInstances lost_instances_;
+  std::set<std::string> withdrawn_;  // services whose latest instance to go had announced that
   std::vector<Finding> findings_;
   // The items that have to be decoded again, and when; 0: at once.
   std::map<std::pair<Section, std::string>, std::int64_t> due_ms_;

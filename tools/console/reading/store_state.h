@@ -35,6 +35,7 @@ struct MemberState {
   std::vector<client::MemberError> errors{};  // its alarms, and whether its disk hangs
   std::vector<std::string> warnings{};        // such as a certificate that expires soon
   bool knows_leader = true;
+  bool is_etcd = false;
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
@@ -50,6 +51,11 @@ struct ClusterState {
   // The endpoint of this cluster that answered first, and those at which another cluster answers.
   std::string own_endpoint{};
   std::vector<std::string> foreign_endpoints{};
+  std::vector<std::string> stale_endpoints{};  // silent, while every member answers elsewhere
+  std::string certificate_warning{};           // about the reader's own
+  // Whether the store still has its first revision, and one that is far back.
+  bool was_never_compacted = false;
+  bool has_long_history = false;
 
   // Whether the state of some member could not be seen.
   bool is_partly_unknown() const {
