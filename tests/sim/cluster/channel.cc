@@ -97,6 +97,12 @@ class SimChannels::MemberChannel final : public Channel {
     if (name == "LeaseRevoke") {
       return carry<LeaseRevokeRequest, LeaseRevokeResponse>(*node, request, answer);
     }
+    if (name == "Status") {
+      // The watches ask whether they can trust this server's notices of progress.
+      StatusResponse status;
+      status.set_version("3.7.0");
+      return answer->give({}, status.SerializeAsString());
+    }
     CONCLAVE_CHECK(name == "LeaseTimeToLive", "a method that no recipe uses");
     carry<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(*node, request, answer);
   }

@@ -95,7 +95,11 @@ void FailoverChecker::check_preference(const Replica& replica, const Signal& giv
     }
     const auto record = snapshot_.records.find(
         election::candidate_id(other.config.value, other.config.process.host));
-    if (record == snapshot_.records.end() || record->second.position <= replica.position) continue;
+    if (record == snapshot_.records.end()) continue;
+    // A follower that withholds its readings must not be passed over for that.
+    const election::Rank known =
+        record->second.keeps_up ? std::min(other.position, mark_) : record->second.position;
+    if (known <= replica.position) continue;
     const bool is_absent =
         snapshot_.entry_of(record->first) == nullptr && last_queued_[&other] + 500ms < now();
     if (!is_absent || !given.key.empty()) continue;

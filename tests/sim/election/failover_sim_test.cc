@@ -119,6 +119,24 @@ TEST(FailoverSimulation, AFollowHookThatRestartsTheServiceMakesNoLoop) {
   expect_bugs_found(5, run, {{PLANTED_BUG(runner, excuses_no_restart), "loop"}});
 }
 
+TEST(FailoverSimulation, AStaleFollowerThatBootsFirstWaitsForTheOthers) {
+  const auto run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    simulation.start_calm(std::nullopt, 12s);
+    Replica& stale = *std::ranges::find(simulation.replicas(), false, &Replica::takes_writes);
+    stale.stalled_until = Instant::max();
+    simulation.advance(3s);
+    for (Replica& replica : simulation.replicas()) FailoverSimulation::power_off(replica);
+    simulation.advance(15s);
+    FailoverSimulation::power_on(stale);
+    if (simulation.await_leader(30s) >= 30s) simulation.fail("it waits for ever");
+    return simulation.report;
+  };
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) EXPECT_TRUE(run(seed).violations.empty());
+  expect_bugs_found(
+      20, run, {{PLANTED_BUG(election, waits_for_nobody), "does not wait for a better candidate"}});
+}
+
 TEST(FailoverSimulation, AReadingCostsOneWriteAndNoRead) {
   for (const int candidates : {3, 8}) {
     FailoverSimulation simulation(1, false, candidates);
@@ -402,8 +420,7 @@ TEST(FailoverSimulation, FindsEachPlantedBug) {
                     {{PLANTED_BUG(election, hands_over_at_once), "loses data"}});
   expect_bugs_found(
       200, under({Incident::stall, Incident::stall, Incident::stall, Incident::cold_start}),
-      {{PLANTED_BUG(election, waits_for_nobody), "does not wait for a better candidate"},
-       {PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"}});
+      {{PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::cold_start}),
                     {{PLANTED_BUG(election, promotes_in_pause), "promoted in a pause"},
                      {PLANTED_BUG(election, resumes_without_leader), "has no process"},

@@ -20,9 +20,8 @@ class Age(Rig):
             self.do("put", "other", "x")
 
         def answers() -> int:
-            [line] = [each for each in get(port, "/metrics")[1].splitlines()
-                      if each.startswith('grpc_server_msg_sent_total{grpc_method="Watch"')]
-            return int(line.split()[-1])
+            return sum(int(each.split()[-1]) for each in get(port, "/metrics")[1].splitlines()
+                       if each.startswith('grpc_server_msg_sent_total{grpc_method="Watch"'))
 
         before = answers()
         self.until("the progress", lambda: answers() > before)

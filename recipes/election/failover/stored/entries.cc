@@ -292,6 +292,7 @@ bool Snapshot::take_reading(const KeyValue& kv) {
          {&Entry::rank, &Entry::position, &Entry::led_position, &Entry::max_lag}) {
       into.*number = (*newer).*number;
     }
+    into.keeps_up = newer->keeps_up;
     into.revision = kv.mod_revision;
   };
   Entry updated = *entry;

@@ -135,7 +135,8 @@ struct Entry {
 
   bool promises_across_terms = false;  // false for release 0.4
 
-  // The follower has kept up with a busy leader at each reading, and so publishes only some of them.
+  // The follower has kept up with a busy leader at each reading, and so publishes only some of
+  // them.
   bool keeps_up = false;
   bool knows_pacing = false;  // it understands `keeps_up`; false for release 0.4
 
