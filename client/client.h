@@ -50,8 +50,9 @@ struct ClientOptions {
   // client that has lived for a second briefly connects to each endpoint to find that out. It runs
   // on the loop thread, and must be quick.
   std::function<void(const std::string&)> on_clusters_differ{};
-  // Called with a line for people about what would strand this client later: its certificate expires
-  // soon, or the member behind an endpoint has been removed. It runs on the loop thread, and must be quick.
+  // Called with a line for people about what would strand this client later: its certificate
+  // expires soon, or the member behind an endpoint has been removed. It runs on the loop thread,
+  // and must be quick.
   std::function<void(const std::string&)> on_warning{};
 };
 

@@ -1,5 +1,5 @@
-// Takes locks and permits through the library, as a user's program does. Each contender is a thread.
-// go/ and curator/ have twins with the same arguments and
+// Takes locks and permits through the library, as a user's program does. Each contender is a
+// thread. go/ and curator/ have twins with the same arguments and
 // output.
 #include <algorithm>
 #include <atomic>

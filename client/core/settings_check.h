@@ -14,10 +14,10 @@ namespace conclave::client {
 // Warns a client that runs for months before its settings go out of date: its certificate nears its
 // end, or the members behind its endpoints are removed one by one.
 //
-// It looks at growing intervals, and soon after the client has changed to another endpoint. When the
-// members or the certificate have changed, it connects to each endpoint. That tells who is there
-// now, since a name may have moved to a new member. It also shows a renewed certificate to the
-// members, which then stop warning of the old one.
+// It looks at growing intervals, and soon after the client has changed to another endpoint. When
+// the members or the certificate have changed, it connects to each endpoint. That tells who is
+// there now, since a name may have moved to a new member. It also shows a renewed certificate to
+// the members, which then stop warning of the old one.
 //
 // Threads: the executor's tasks. Lifetime: the core and the factory must outlive it.
 class SettingsCheck {

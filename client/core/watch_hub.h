@@ -23,9 +23,9 @@ namespace conclave::client {
 // that a watch has seen. A watch that went on there would miss events without notice, so the hub
 // ends it as if its revisions had been compacted.
 //
-// The store may compact the revision of a quiet watch's last event. So the hub asks for the stream's
-// progress from time to time, and resumes from there. It believes only servers that never report
-// progress ahead of events: conclaved, and etcd from 3.4.31 and 3.5.13 on.
+// The store may compact the revision of a quiet watch's last event. So the hub asks for the
+// stream's progress from time to time, and resumes from there. It believes only servers that never
+// report progress ahead of events: conclaved, and etcd from 3.4.31 and 3.5.13 on.
 //
 // Threads: the executor's tasks. Handles must not outlive the hub.
 class WatchHub {

@@ -14,8 +14,8 @@
 
 namespace conclave::server {
 
-// Watches the certificates of this server and of its clients, and tells the operator before one expires: in
-// the log, in the metrics, and in the response of Status.
+// Watches the certificates of this server and of its clients, and tells the operator before one
+// expires: in the log, in the metrics, and in the response of Status.
 //
 // Threads: check() and report() read files, and belong to one thread. warnings() and metrics() may
 // be called on any thread, and do not block.

@@ -90,7 +90,8 @@ void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& ser
     candidates.push_back({known, load, weights});
   }
   // Start at a random instance, so that gateways that start together spread their requests. A turn
-  // among other candidates means nothing: two selections that alternate would skip every second one.
+  // among other candidates means nothing: two selections that alternate would skip every second
+  // one.
   const bool same =
       std::ranges::equal(candidates, pool.candidates, {}, &Candidate::load, &Candidate::load);
   if (!same && !candidates.empty()) pool.turn = random_.below(candidates.size());

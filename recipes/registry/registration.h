@@ -54,8 +54,8 @@ class [[nodiscard]] Registration {
   Result<void> set_status(InstanceStatus status);
 
   // For workers that share a port, and so announce the same id. Lets any of the others take the
-  // instance over, whenever it was started; state() then becomes `replaced`. Call it a moment before
-  // you drain, so that the address stays listed while one worker serves. It does not block.
+  // instance over, whenever it was started; state() then becomes `replaced`. Call it a moment
+  // before you drain, so that the address stays listed while one worker serves. It does not block.
   void step_aside();
 
   // Blocks until the store has the instance as it was last set. Errors: timed_out: `deadline` has

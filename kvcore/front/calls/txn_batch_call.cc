@@ -91,7 +91,8 @@ class TxnBatchCall final : public GrpcCall, private Exchange::Carrier {
       add_answer(txn, status_in(txn.trailers_[0].value, txn.trailers_[1].value));
   }
 
-  // Short answers wait for the others. A long one leaves at once, since others may wait for its memory.
+  // Short answers wait for the others. A long one leaves at once, since others may wait for its
+  // memory.
   void add_answer(Exchange& txn, const GrpcStatus& status) {
     const auto own =
         std::ranges::find_if(txns_, [&](const auto& one) { return one.get() == &txn; });

@@ -69,12 +69,12 @@ struct AgentConfig {
 // An application that crashes does not deregister, and its checks would pass again when another one
 // listens on its port. So a service that comes to an address casts doubt on those there whose
 // checks have lately found nobody listening, or whose machine has just rebooted. They stay down
-// until they register again, unless they have a check that only they can pass. One that the newcomer
-// merely repeats under another id is deregistered.
+// until they register again, unless they have a check that only they can pass. One that the
+// newcomer merely repeats under another id is deregistered.
 //
-// The directory may have been copied from another machine, and the machine may have lost an address.
-// A restored service whose address may be another machine's is dormant: it is not announced until it
-// registers again, or this machine has the address.
+// The directory may have been copied from another machine, and the machine may have lost an
+// address. A restored service whose address may be another machine's is dormant: it is not
+// announced until it registers again, or this machine has the address.
 //
 // Pure. Not thread-safe. The disk and the ports must outlive it.
 class Agent {

@@ -15,8 +15,8 @@
 //
 // As in Consul, the names of fields may have any letter case, and underscores. A field that is not
 // supported is refused unless it is empty, because clients send many empty ones. Those
-// that only describe the service, or concern features of Consul that we lack, are passed over. All errors are
-// invalid_argument, and begin with the name of the field.
+// that only describe the service, or concern features of Consul that we lack, are passed over. All
+// errors are invalid_argument, and begin with the name of the field.
 namespace conclave::catalog {
 
 enum class CheckStatus : std::uint8_t { passing, warning, critical };
