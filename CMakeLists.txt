@@ -78,6 +78,7 @@ if(CONCLAVE_SERVER)
     tools/bridges/render
     tools/bridges/xds
     tools/console
+    tools/setup
     tools/cli
   )
 endif()

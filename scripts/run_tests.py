@@ -49,6 +49,8 @@ def main() -> int:
     jobs = os.environ.get("TEST_JOBS") or str(len(os.sched_getaffinity(0)) + 6)
     # Tests use programs such as ip and nft, which Debian leaves off an ordinary user's path.
     os.environ["PATH"] += ":/usr/sbin:/sbin"
+    # This machine may be a client of a real cluster.
+    os.environ["CONCLAVE_SETTINGS_FILE"] = os.devnull
     with tempfile.TemporaryDirectory() as scratch:
         results = pathlib.Path(scratch, "results.xml")
         run = subprocess.run(["ctest", "--output-on-failure", "--no-tests=error", "--no-label-summary", "-j", jobs,

@@ -26,7 +26,7 @@ class Cluster:
     def __init__(self, manual: Manual, members: list[Host], workstation: Host, etcd: pathlib.Path | None) -> None:
         self.manual, self.members, self.workstation, self.etcd = manual, members, workstation, etcd
         self.keeps_history = True
-        self.rights = ""  # the commands that create the users and roles
+        self.rights = ""  # the commands that create the users and roles in an empty store
         # An operator who replaces the data of all members does not start one of them meanwhile.
         self.maintenance = threading.Lock()
         if etcd:
@@ -40,41 +40,47 @@ class Cluster:
     def step(self, words: str) -> str:
         return self.manual.block("production.md", words)
 
-    def set_up(self, clients: list[Host]) -> None:
-        self.workstation.do("mkdir -p build/packages; touch build/packages/conclave{,d}_1.deb\n" + self.step("-keyout ca.key")
-                            + self.step("issue()") + "".join(f"issue {host.name} {host.name} DNS:{host.name}\n" for host in clients))
-        self.hand_out(self.workstation, "root", "root")
-        self.workstation.do("install -D ca.pem /etc/conclave/ca.pem\n" + self.step("admin.env <<"))
+    def set_up(self, clients: dict[Host, list[str]]) -> None:
+        """Each client gets the rights for these commands."""
+        self.workstation.do(self.manual.command("production.md", "conclave setup cluster")
+                            + "\ninstall -D conclave-ca/admin.env /etc/conclave/admin.env")
         on_all(self.members, self.set_up_member)
+        for host, commands in clients.items():
+            flags = " ".join(f"--for '{command}'" for command in commands)
+            self.workstation.do(f"conclave setup client {host.name} {flags} --command-timeout 60s")
+            self.note_user(host, f"conclave role grant-permission {host.name} {flags}\n")
         on_all(clients, self.set_up_client)
 
-    def hand_out(self, host: Host, name: str, as_name: str) -> None:
-        for source, target in ("ca.pem", "ca.pem"), (f"{name}.pem", f"{as_name}.pem"), (f"{name}.key", f"{as_name}.key"):
-            shutil.copy(self.workstation.folder / "root/conclave-ca" / source, host.folder / "root" / target)
+    def install(self, host: Host, name: str) -> None:
+        shutil.copy(self.workstation.folder / f"root/conclave-ca/{name}.bundle", host.folder / "root")
+        host.do(f"conclave setup install {name}.bundle")
+
+    def add_server(self, host: Host) -> None:
+        host.do("id conclave || useradd --system --no-log-init conclave\ninstall -d -o conclave /var/lib/conclave")
+        history = "" if self.keeps_history else "{0}_AUTO_COMPACTION_MODE=periodic {0}_AUTO_COMPACTION_RETENTION=3s"
+        # The command's own settings are not the server's.
+        clean = "unset ${!CONCLAVE_*}; set -a\n" + history.format("ETCD" if self.etcd else "CONCLAVE") + "\n"
+        host.units["conclaved"] = Unit(clean + (f"{ETCD_SETTINGS}{AS_SERVICE} etcd" if self.etcd else
+                                               f". /etc/default/conclaved; {AS_SERVICE} conclaved"))
 
     def set_up_member(self, host: Host) -> None:
-        self.hand_out(host, host.name[-1], host.name[-1])
-        host.do("id conclave || useradd --system --no-log-init conclave\ninstall -d -o conclave /var/lib/conclave\n"
-                f"NAME={host.name[-1]} IP={host.address}\n" + self.step("CONCLAVE_PEER_CERT_ALLOWED_CN"))
-        if not self.keeps_history:
-            host.do("printf 'CONCLAVE_AUTO_COMPACTION_%s\\n' MODE=periodic RETENTION=3s >> /etc/default/conclaved")
-        # The command's own settings are not the server's.
-        clean = "unset ${!CONCLAVE_*}\n"
-        host.enable("conclaved", Unit(clean + (f"{ETCD_SETTINGS}{AS_SERVICE} etcd" if self.etcd else
-                                               f"set -a; . /etc/default/conclaved; {AS_SERVICE} conclaved")))
+        self.add_server(host)
+        self.install(host, host.name[-1])
 
     def set_up_client(self, host: Host) -> None:
-        self.hand_out(host, host.name, "app")
-        host.do(self.step("rm app.key"))
+        self.install(host, host.name)
+        # The operator also looks at the site as this user.
+        for kind in "pem", "key":
+            shutil.copy(host.folder / f"etc/conclave/client.{kind}", self.workstation.folder / f"root/conclave-ca/{host.name}.{kind}")
 
-    def add_user(self, host: Host, grants: str, *roles: str) -> None:
+    def note_user(self, host: Host, grants: str, *roles: str) -> None:
         """Each host has a user and a role of its own name."""
         self.rights += f"conclave user add {host.name} --no-password\nconclave role add {host.name}\n{grants}"
         self.rights += "".join(f"conclave user grant-role {host.name} {role}\n" for role in (host.name, *roles))
 
     def enable_authentication(self) -> None:
         """A command that fails is repeated, because after a wipe other faults may be going on."""
-        for line in (self.rights + self.step("auth enable")).splitlines():
+        for line in (self.rights + "conclave user add root --no-password\nconclave auth enable").splitlines():
             deadline = time.monotonic() + 90
             while not (result := self.workstation.run(AS_ROOT + line))[0] and "already exists" not in result[1]:
                 if time.monotonic() > deadline:

@@ -34,14 +34,6 @@ class Manual:
         """One command of an example, without a closing &."""
         return next(line for line in self.block(page, words).splitlines() if words in line).removesuffix(" &")
 
-    def grants(self, role: str, command: str, **names: str) -> str:
-        """The commands that give a role the rights which the table in security.md lists for `command`."""
-        for row in re.findall(r"^\| (.*?) \| `(\w+)` \| (.*) \|$", self.pages["security.md"], re.M):
-            if command in row[0]:
-                prefixes = [re.sub(r"[A-Z]{2,}", lambda name: names[name[0]], each) for each in re.findall(r"`(\S+/)`", row[2])]
-                return "".join(f"conclave role grant-permission {role} {row[1]} {each} --prefix\n" for each in prefixes)
-        raise NotInManual(f"security.md lists no rights for {command!r}")
-
 
 @dataclasses.dataclass(frozen=True)
 class Release:

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 
 from .__main__ import ISOLATED, SKIPPED, TREE
-from .cluster import AS_ROOT, Cluster, on_all
+from .cluster import Cluster, on_all
 from .host import Host, SetUpError, Unit
 from .manual import Release
 from .postgresql import PAGE, create_cluster
@@ -56,16 +56,11 @@ class Newcomer:
         until("a status without problems", lambda: self.servers[1].run("conclave status --expect-elections db")[0])
 
     def set_up(self) -> None:
-        cluster, issue = self.cluster, "issue database database DNS:database"
-        assert self.manual.says(issue)
-        cluster.set_up([])
-        cluster.enable_authentication()
-        self.workstation.do("cd conclave-ca\n" + cluster.step("issue()").partition("\nissue a")[0] + f"\n{issue}")
-        self.workstation.do(AS_ROOT + self.step("user add database"))
+        self.cluster.set_up({})
+        self.workstation.do(self.step("conclave setup client"))
 
         def set_up_server(host: Host) -> None:
-            cluster.hand_out(host, "database", "database")
-            host.do(cluster.step("rm app.key").replace("app.", "database."))
+            self.cluster.set_up_client(host)
             create_cluster(host)
             if host is self.servers[0]:
                 host.do(self.step("CREATE DATABASE app"))

@@ -3,6 +3,7 @@ import contextlib
 import random
 import shlex
 import shutil
+import subprocess
 
 import redis
 
@@ -51,6 +52,8 @@ class Redis(Database):
 
     def __init__(self, *arguments) -> None:
         super().__init__(*arguments)
+        self.key_and_certificate = subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout -".split(),
+                                                  capture_output=True, text=True, check=True).stdout
         self.is_durable = self.settings["persistence"] == "append-only"
         self.page = "redis.md" if "redis.md" in self.manual.pages else "postgresql.md"
         self.variables, self.login = f"REDISCLI_AUTH={PASSWORD}", {"password": PASSWORD}
@@ -78,8 +81,9 @@ class Redis(Database):
             lines.append(self.manual.block(self.page, "masteruser"))
         host.write("/etc/redis/redis.conf", "\n".join(
             ["dir /var/lib/redis", "maxclients 100", "loglevel warning", "repl-diskless-sync-delay 1", *lines]))
-        host.do("cd /etc/conclave; cp ca.pem ../redis; cp app.pem ../redis/client.pem; cp app.key ../redis/client-key.pem\n"
-                "id redis || useradd --system --no-log-init redis; chown -R redis: /etc/redis /var/lib/redis")
+        for name in "ca", "client", "client-key":
+            host.write(f"/etc/redis/{name}.pem", self.key_and_certificate)
+        host.do("id redis || useradd --system --no-log-init redis; chown -R redis: /etc/redis /var/lib/redis")
         host.units[self.unit] = Unit("flags=$(cat start-flags 2> /dev/null || true); rm -f start-flags\n"
                                      "exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf $flags",
                                      restart_s=0.1, restarts_after_success=True)

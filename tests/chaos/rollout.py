@@ -1,4 +1,4 @@
-"""The rollout `upgrades`: its roles, each host's scripts and timer, and its plans."""
+"""The rollout `upgrades`: each host's scripts and timer, and its plans."""
 from .host import Host, Unit
 from .manual import Manual
 
@@ -12,12 +12,6 @@ class Rollout:
         self.version = 0
         self.hosts: list[Host] = []
         self.timers: dict[Host, Unit] = {}
-
-    def host_role(self) -> str:
-        text = self.manual.block("security.md", "conclave role add host")
-        if self.manual.says("+elect/db/s/drain/"):
-            text += self.manual.block("security.md", "+elect/db/s/drain/").replace("db/", f"{self.site.database.name}/")
-        return "".join(line for line in text.splitlines(keepends=True) if line.startswith("conclave"))
 
     def zone(self, host: Host) -> str:
         return host.name.partition("-")[0]

@@ -13,6 +13,7 @@ from . import disks, network
 from .checks import Rules, impairments
 from .clients import Clients
 from .cluster import Cluster, on_all
+from .hand_made_cluster import HandMadeCluster
 from .history import History, Remark
 from .host import ROOT, Host, SetUpError, mount
 from .manual import Release
@@ -63,7 +64,8 @@ class Site:
         backends = [self.add_host(f"web-{number}", 10 + number) for number in (1, 2, 3, 4)]
         gateway, spare = self.add_host("gateway-1", 21), self.add_host("gateway-2", 22)
         self.workstation = self.add_host("workstation", 100)
-        self.cluster = Cluster(self.manual, members, self.workstation, programs.etcd)
+        cluster_kind = Cluster if self.manual.says("conclave setup cluster") else HandMadeCluster
+        self.cluster = cluster_kind(self.manual, members, self.workstation, programs.etcd)
         self.cluster.keeps_history = settings["history"] == "long"
         kind = {"postgresql": PostgreSQL, "redis": Redis}[settings["database"]]
         self.database = kind(self.manual, servers, settings, ttl_s, programs.peers)
@@ -101,26 +103,19 @@ class Site:
         thread.start()
         return thread
 
-    def add_users(self) -> None:
-        grants, name = self.manual.grants, self.database.name
-        self.cluster.rights = self.rollout.host_role()
-        for host in self.hosts[:-1]:
-            # For --drain-host.
-            rights = grants(host.name, "`services`")
-            if host in self.database.hosts:
-                rights += grants(host.name, "--register", NAME=name, SERVICE=name)
-            elif host in self.web.servers:
-                command = "`catalog --agent`" if self.web.has_agents else "`register SERVICE`"
-                rights += "".join(grants(host.name, command, SERVICE=service) for service in ("web", "admin"))
-            elif host in self.web.bridges:
-                rights += grants(host.name, "to report [missing")
-            self.cluster.add_user(host, rights, "host")
+    def commands_of(self, host: Host) -> list[str]:
+        commands = ["rollout run upgrades"]
+        if host in self.database.hosts:
+            commands.append(f"elect {self.database.name} --register {self.database.name}")
+        elif host in self.web.servers:
+            commands += ["register web", "register admin"]
+        elif host in self.web.bridges:
+            commands.append("catalog")
+        return commands
 
     def set_up(self) -> None:
         on_all(self.hosts, Host.boot)
-        self.cluster.set_up(self.hosts[:-1])
-        self.add_users()
-        self.cluster.enable_authentication()
+        self.cluster.set_up({host: self.commands_of(host) for host in self.hosts[:-1]})
         on_all(self.hosts, self.set_up_host)
         self.clients.start()
         # A new election would wait one TTL for its first leader.

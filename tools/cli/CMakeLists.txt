@@ -29,11 +29,12 @@ cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
 cli_folder(sources status status.cc)
 cli_folder(sources console console.cc)
+cli_folder(sources setup setup.cc)
 
 conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc
   DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
-          pipe console
+          pipe console setup
   LIBRARIES Boost::program_options OpenSSL::Crypto nlohmann_json::nlohmann_json)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc)

@@ -1,11 +1,16 @@
+#include <algorithm>
+#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <span>
 #include <string>
 #include <vector>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/os/program_start.h"
+#include "conclave/base/text/saved_text.h"
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
@@ -15,6 +20,7 @@
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/setup/settings_file.h"
 
 namespace {
 
@@ -22,6 +28,38 @@ std::optional<std::string> variable(const std::string& name) {
   const char* value = std::getenv(name.c_str());  // NOLINT(concurrency-mt-unsafe): one thread yet
   if (value == nullptr) return std::nullopt;
   return std::string(value);
+}
+
+// Any explicit setting of the connection turns the whole file off, so that its credentials go to no
+// other cluster.
+conclave::Result<conclave::cli::Arguments> parse_with_settings(
+    const std::vector<std::string>& words) {
+  using namespace conclave;  // NOLINT: the command's own main
+  constexpr std::array kConnectionFlags{"endpoints", "cacert",   "cert",         "key",
+                                        "user",      "password", "password-file"};
+  auto arguments = cli::parse_arguments(words, cli::all_verbs(), variable);
+  if (!arguments || arguments->help || arguments->verb == nullptr ||
+      arguments->verb->name.starts_with("setup ") ||
+      std::ranges::any_of(kConnectionFlags,
+                          [&](const char* flag) { return arguments->has(flag); })) {
+    return arguments;
+  }
+  const std::string path =
+      variable(setup::kSettingsFileVariable).value_or(setup::kClientSettingsPath);
+  std::error_code unknown;
+  if (!std::filesystem::is_regular_file(path, unknown)) return arguments;
+  const Result<std::string> text = read_file(path);
+  if (!text) return text.error();
+  const setup::Settings settings = setup::settings_in(saved_text(*text));
+  arguments = cli::parse_arguments(words, cli::all_verbs(), [&](const std::string& name) {
+    const bool is_from_file = variable(name).value_or("").empty() && settings.contains(name);
+    return is_from_file ? settings.at(name) : variable(name);
+  });
+  if (!arguments) return Error{Errc::io, path + ": " + arguments.error().message};
+  // The default address may be another store, with other locks.
+  if (!arguments->has("endpoints")) return Error{Errc::io, path + " has no CONCLAVE_ENDPOINTS"};
+  arguments->has_installed_settings = true;
+  return arguments;
 }
 
 // The bytes of all arguments, which the kernel lays out one after another.
@@ -43,7 +81,7 @@ int main(int argc, char** argv) {
   conclave::client::turn_off_deadlock_search();
   conclave::client::keep_openssl_at_exit();
   const std::vector<std::string> words(argv + 1, argv + argc);
-  auto arguments = parse_arguments(words, all_verbs(), variable);
+  auto arguments = parse_with_settings(words);
   if (!arguments) return fail(arguments.error());
   if (arguments->help || words.empty()) {
     const std::string text = arguments->verb != nullptr  ? help_text(*arguments->verb)

@@ -29,8 +29,8 @@ class Machine:
         self.commands = 0
         (self.root / "home").mkdir(parents=True)
         variables = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": str(self.root / "home"),
-                     "tree": tree, "programs": programs, "address": ADDRESSES[name]}
-        self.shell = subprocess.Popen(["unshare", "--mount", "bash"], stdin=subprocess.PIPE, env=variables, text=True)
+                     "tree": tree, "programs": programs, "address": ADDRESSES[name], "name": name}
+        self.shell = subprocess.Popen(["unshare", "--mount", "--uts", "bash"], stdin=subprocess.PIPE, env=variables, text=True)
         # Without its own folders, the shell must not go on to the page's commands.
         self.send(f"set -e; . '{STAND_INS}/machine.sh'; set +e")
 
@@ -38,8 +38,7 @@ class Machine:
         print(line, file=self.shell.stdin, flush=True)
 
     def localized(self, text: str) -> str:
-        # Any of the members may be the one that answers.
-        return re.sub(r"from https://\S+,", "from …,", text)
+        return text
 
     def start(self, command: str, in_background: bool) -> Job:
         assert not in_background
@@ -79,13 +78,13 @@ def main() -> int:
     tree, programs = (os.path.realpath(path) for path in sys.argv[1:3])
     page = parse_page("docs/production.md", pathlib.Path(tree, "docs/production.md").read_text(encoding="utf-8"))
     blocks = [block for block in page.blocks if machines_of(block)]
-    findings = [] if len(blocks) == len(page.blocks) - 1 else ["every block but `make package` must name its machines"]
+    findings = [] if len(blocks) == len(page.blocks) else ["every block must name its machines"]
     with tempfile.TemporaryDirectory(prefix="manual-", ignore_cleanup_errors=True) as work:
         try:
             follow(blocks, {name: PageRun(Machine(pathlib.Path(work), name, tree, programs), PATIENCE_S)
                             for name in ADDRESSES})
         except Failure as failure:
-            logs = "".join(log.read_text() for log in sorted(pathlib.Path(work).glob("*/conclaved.log")))
+            logs = "".join(log.read_text() for log in sorted(pathlib.Path(work).glob("*/var/lib/conclaved.log")))
             findings.append(f"{page.name}:{failure}{logs}")
     return report(findings, f"followed {len(blocks)} blocks")
 

@@ -34,7 +34,7 @@ class Files(Rig):
     def test_systemd_takes_the_units(self) -> None:
         units = [path for path in (PACKAGING / "systemd").rglob("*") if path.suffix in (".service", ".timer")]
         for unit in units:
-            text = re.sub(r"^ExecStart=(/usr/bin/)?", f"ExecStart={BIN}/", unit.read_text(), flags=re.M)
+            text = re.sub(r"^ExecStart=(/usr/bin/)?(?=conclave)", f"ExecStart={BIN}/", unit.read_text(), flags=re.M)
             (self.folder / unit.name).write_text(text)
         said = self.run_tool("systemd-analyze", "verify", "--man=no", *[self.folder / unit.name for unit in units])
         self.assertNotIn(str(self.folder), said)

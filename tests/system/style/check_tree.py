@@ -17,7 +17,7 @@ sys.path.insert(0, str(ROOT / "tests/system/manual"))
 from pages import files_of  # noqa: E402
 
 # The folders from the ground up. One may include those before it, and no other.
-FLOORS = ["common", "client", "kvcore", "recipes", "tools/runner", "tools/bridges", "tools/console", "tools/cli",
+FLOORS = ["common", "client", "kvcore", "recipes", "tools/runner", "tools/bridges", "tools/console", "tools/setup", "tools/cli",
           "packaging", "bench"]
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.

@@ -11,6 +11,7 @@
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/verbs/api_calls.h"
+#include "conclave/cli/verbs/recipe_rights.h"
 
 namespace conclave::cli {
 namespace {
@@ -188,7 +189,25 @@ int run_role_list(const Arguments& arguments) {
   return call_and_print<api::RoleListCall>(arguments, AuthRoleListRequest());
 }
 
+int grant_for_commands(const Arguments& arguments) {
+  if (arguments.operands.size() > 1)
+    return fail(usage_error("--for takes the place of TYPE and KEY"));
+  const std::string& role = arguments.operands.front();
+  const auto rights = rights_for(arguments.values("for"));
+  if (!rights) return fail(rights.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  if (const auto granted = setup::grant_rights(*client, role, *rights); !granted)
+    return fail(of_store(granted.error()));
+  std::string text = "Role " + role + " updated\n";
+  for (const setup::Right& right : *rights) text += "  " + right.text() + "\n";
+  return print(text);
+}
+
 int run_role_grant_permission(const Arguments& arguments) {
+  if (arguments.has("for")) return grant_for_commands(arguments);
+  if (arguments.operands.size() < 3)
+    return fail(usage_error("too few arguments: give TYPE and KEY, or --for COMMAND"));
   const auto request = grant_permission_request(arguments);
   if (!request) return fail(request.error());
   return change<api::RoleGrantPermissionCall>(arguments, *request,
@@ -214,7 +233,7 @@ int run_auth_enable(const Arguments& arguments) {
     grant.set_user("root");
     grant.set_role("root");
     const auto granted = call<api::UserGrantRoleCall>(*client, grant);
-    if (!granted) return fail(granted.error());
+    if (!granted) return fail(of_store(granted.error()));
     enabled = call<api::AuthEnableCall>(*client);
   }
   return enabled ? print(std::string("Authentication Enabled\n")) : fail(enabled.error());
@@ -242,15 +261,11 @@ constexpr Flag kRangeFlags[] = {
     {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
     {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"}};
 
+constexpr Flag kGrantFlags[] = {kForFlag, kRangeFlags[0], kRangeFlags[1]};
+
 constexpr std::string_view kGrantDetails =
-    "TYPE is read, write or readwrite. The recipes need readwrite with --prefix on these keys:\n"
-    "  NAME/           a lock or an election\n"
-    "  +elect/NAME/    also for an election with hooks, checks or priorities\n"
-    "  +sem/NAME/      a semaphore\n"
-    "  +once/NAME/     a job of conclave once\n"
-    "  +svc/SERVICE/   a service\n"
-    "\n"
-    "The manual's page on security has the whole list, including the roles for rollouts.";
+    "With --for, the role gets the rights that a command needs. For other keys, give a TYPE and a "
+    "KEY. TYPE is read, write or readwrite.";
 
 constexpr Verb kRows[] = {
     {.name = "auth enable",
@@ -334,12 +349,13 @@ constexpr Verb kRows[] = {
      .example = "  conclave --user root role list",
      .run = run_role_list},
     {.name = "role grant-permission",
-     .operands = "ROLE TYPE KEY [RANGE_END]",
+     .operands = "ROLE [TYPE] [KEY] [RANGE_END]",
      .operand_kinds = {ValueKind::account, ValueKind::word},
      .summary = "let a role read or write keys",
      .details = kGrantDetails,
-     .example = "  conclave --user root role grant-permission deployer readwrite deploy/ --prefix",
-     .flags = kRangeFlags,
+     .example = "  conclave --user root role grant-permission deployer --for 'lock deploy'\n"
+                "  conclave --user root role grant-permission deployer read config/ --prefix",
+     .flags = kGrantFlags,
      .run = run_role_grant_permission},
     {.name = "role revoke-permission",
      .operands = "ROLE KEY [RANGE_END]",

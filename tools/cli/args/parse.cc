@@ -81,7 +81,8 @@ std::size_t operands_min(const Verb& verb) {
 
 // "NAME [VALUE]" has NAME and VALUE.
 std::string_view operand_word(const Verb& verb, std::size_t index) {
-  const std::string_view word = operand_words(verb).at(index);
+  const std::string_view word =
+      operand_words(verb).at(std::min(index, operand_words(verb).size() - 1));
   return word.starts_with('[') ? word.substr(1, word.size() - 2) : word;
 }
 
@@ -373,7 +374,7 @@ class Parser {
   Result<void> clean_operands() {
     const Verb& verb = *arguments_.verb;
     for (std::size_t i = 0; i < arguments_.operands.size(); ++i) {
-      ValueKind kind = verb.operand_kinds.at(i);
+      ValueKind kind = verb.operand_kinds.at(std::min(i, operand_words(verb).size() - 1));
       if (kind == ValueKind::exclusive_name && acts_on_existing()) kind = ValueKind::name;
       std::string& word = arguments_.operands[i];
       word = cleaned_input(kind, word);
@@ -474,7 +475,7 @@ class Parser {
     if (operands.size() < operands_min(*verb)) {
       return wrong("too few arguments: " + usage);
     }
-    if (operands.size() > operands_max) {
+    if (operands.size() > operands_max && !verb->operands.ends_with("…]")) {
       return wrong("unexpected argument " + go_quoted(operands[operands_max]) + ": " + usage);
     }
     return {};

@@ -48,7 +48,8 @@ class Arguments {
 
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
-  std::string group{};  // for `conclave lease --help`: "lease"
+  bool has_installed_settings = false;  // the connection is that of settings_file.h
+  std::string group{};                  // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
   std::vector<std::string> command;
   std::vector<std::string> warnings;  // about input that is accepted, but looks like a mistake

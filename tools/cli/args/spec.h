@@ -66,7 +66,7 @@ class Arguments;
 struct Verb {
   std::string_view name{};  // "put", "lease grant"
   // As --help shows them: "KEY [RANGE_END]". The parser counts the words up to the first flag, and
-  // demands those without brackets.
+  // demands those without brackets. A last word with "…" may be repeated.
   std::string_view operands{};
   // The parser does not demand the last of those, because the verb's flags decide whether it is
   // needed.
@@ -81,8 +81,6 @@ struct Verb {
   // The recipe of which the first operand names an item. The Tab key offers those names, and the
   // error "permission denied" says which rights the user needs.
   const summary::Recipe* recipe = nullptr;
-  // Words that advice, if the verb needs other rights than to read and write the item's keys.
-  std::string (*needed_rights)(const summary::Recipe& recipe, const std::string& item) = nullptr;
   int (*run)(const Arguments& arguments) = nullptr;  // returns the exit status
   std::string_view job{};                            // its heading in --help; set by all_verbs()
 };

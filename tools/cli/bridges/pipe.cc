@@ -8,11 +8,7 @@
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
-#include "conclave/election/summary.h"
-#include "conclave/lock/summary.h"
 #include "conclave/pipe/serve.h"
-#include "conclave/registry/summary.h"
-#include "conclave/semaphore/summary.h"
 
 namespace conclave::cli {
 namespace {
@@ -27,14 +23,12 @@ Error with_pipe_advice(Error error, const std::string& op, const std::string& na
     error.message += "; authentication is on, so log in";
   }
   if (error.reason != ErrorReason::missing_right || name.empty()) return error;
-  const summary::Recipe& recipe = op == "lock"                         ? kLockRecipe
-                                  : op == "semaphore"                  ? kSemaphoreRecipe
-                                  : op == "campaign" || op == "leader" ? kElectionRecipe
-                                                                       : kServiceRecipe;
-  const bool only_reads = op == "leader" || op == "instances" || op == "pick";
-  error.message += "; the user needs: " + grant_command(only_reads ? "read" : "readwrite",
-                                                        recipe.prefixes_of(name).front());
-  return error;
+  std::vector<std::string> command{"register", name};
+  if (op == "lock" || op == "semaphore") command.front() = op;
+  if (op == "campaign" || op == "leader") command.front() = "elect";
+  if (op == "instances" || op == "pick") command.front() = "discover";
+  if (op == "leader") command.emplace_back("--leader");
+  return with_needed_rights(command, std::move(error));
 }
 
 int run_pipe(const Arguments& arguments) {

@@ -139,7 +139,6 @@ constexpr Verb kDiscoverVerbs[] = {
                 "  conclave discover web --watch -w json --copy /var/lib/conclave-web",
      .flags = kDiscoverFlags,
      .recipe = &kServiceRecipe,
-     .needed_rights = rights_of_reader,
      .run = run_discover},
     {.name = "services",
      .summary = "list the services",

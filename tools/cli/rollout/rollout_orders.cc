@@ -235,11 +235,6 @@ constexpr std::string_view kRolloutSkipDetails =
     "If the host holds a permit, it loses the permit, and its upgrade is terminated. If the "
     "host is already done, the next wave no longer waits for its recheck.";
 
-std::string rights_of_operator(const summary::Recipe& recipe, const std::string& name) {
-  return "an operator, but no host, needs: " +
-         grant_command("readwrite", recipe.prefixes_of(name).front());
-}
-
 template <OrderKind kKind>
 constexpr Verb order_row(std::string_view name, std::string_view operands, std::string_view summary,
                          std::string_view example, std::span<const Flag> flags = {},
@@ -255,7 +250,6 @@ constexpr Verb order_row(std::string_view name, std::string_view operands, std::
           .example = example,
           .flags = flags,
           .recipe = &kRolloutRecipe,
-          .needed_rights = rights_of_operator,
           .run = [](const Arguments& arguments) { return run_order(arguments, kKind); }};
 }
 

@@ -61,18 +61,6 @@ int run_rollout_run(const Arguments& arguments) {
   return finish(arguments, runner::run_rollout_host(*options));
 }
 
-// A host gets no right to write the plan, which has the version that all other hosts install.
-std::string rights_of_host(const summary::Recipe& /*recipe*/, const std::string& name) {
-  const rollout::Keys keys(name);
-  std::string text = "a host needs: " + grant_command("read", keys.root);
-  for (const auto& [first, end] : keys.host_ranges()) {
-    text.append(" && ").append(grant_command("write", first, end));
-  }
-  return text +
-         "; with --drain-host also read on the prefix '+svc/', and write on the prefix "
-         "'+svc/SERVICE/ID/' of each of its instances";
-}
-
 constexpr Flag kRolloutRunFlags[] = {
     {.name = "id",
      .kind = ValueKind::key_part,
@@ -190,7 +178,6 @@ constexpr Verb kRolloutRunVerbs[] = {
      .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh",
      .flags = kRolloutRunFlags,
      .recipe = &kRolloutRecipe,
-     .needed_rights = rights_of_host,
      .run = run_rollout_run},
 };
 

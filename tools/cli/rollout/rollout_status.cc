@@ -82,7 +82,7 @@ int list_rollouts(Client& client, bool json) {
   Result<std::vector<std::string>> names = Rollout::names(client);
   if (!names && names.error().reason == ErrorReason::missing_right) {
     const std::string need =
-        "the user needs: " + grant_command("read", std::string(kRolloutRecipe.root));
+        "the user needs: conclave role grant-permission ROLE --for 'rollout status'";
     Error refusal = names.error();
     refusal.message += "; " + need;
     names = console::read_visible_names(client, kRolloutRecipe);
@@ -265,7 +265,6 @@ constexpr Verb kRolloutStatusVerbs[] = {
      .example = "  conclave rollout status upgrades --watch",
      .flags = kRolloutStatusFlags,
      .recipe = &kRolloutRecipe,
-     .needed_rights = rights_of_reader,
      .run = run_rollout_status},
     {.name = "rollout wait",
      .operands = "NAME",
@@ -275,7 +274,6 @@ constexpr Verb kRolloutStatusVerbs[] = {
      .example = "  conclave rollout wait upgrades --timeout 12h",
      .flags = kRolloutWaitFlags,
      .recipe = &kRolloutRecipe,
-     .needed_rights = rights_of_reader,
      .run = run_rollout_wait},
     {.name = "rollout watch",
      .operands = "NAME",
@@ -285,7 +283,6 @@ constexpr Verb kRolloutStatusVerbs[] = {
      .example = "  conclave rollout watch upgrades --exec ./notify.sh",
      .flags = kRolloutWatchFlags,
      .recipe = &kRolloutRecipe,
-     .needed_rights = rights_of_reader,
      .run = run_rollout_watch},
 };
 

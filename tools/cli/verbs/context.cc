@@ -190,6 +190,8 @@ void set_login(const Arguments& arguments, const std::string& prefix, ClientOpti
 
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments) {
   std::vector<std::pair<std::string, std::string>> variables;
+  // The command reads that file by itself, unless it names another cluster.
+  if (arguments.has_installed_settings) return variables;
   for (const char* flag : {"endpoints", "dial-timeout", "user"}) {
     if (arguments.has(flag)) variables.emplace_back(variable_of(flag), arguments.raw_text(flag));
   }

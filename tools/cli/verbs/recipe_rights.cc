@@ -1,31 +1,256 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 
+#include <algorithm>
+#include <exception>
+#include <optional>
+#include <utility>
+
+#include <boost/program_options/parsers.hpp>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/text/display.h"
+#include "conclave/cli/args/requests.h"
+#include "conclave/cli/verbs/verb_table.h"
+#include "conclave/election/failover/stored/entries.h"
+#include "conclave/mirror/state.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/following/missing_report.h"
+#include "conclave/registry/other_forms.h"
+#include "conclave/rollout/entries.h"
 #include "conclave/session/summary.h"
 
 namespace conclave::cli {
+namespace {
 
-std::string grant_command(const std::string& access, const std::string& key,
-                          const std::string& end) {
-  return "conclave role grant-permission ROLE " + access + " '" + key + "' " +
-         (end.empty() ? "--prefix" : "'" + end + "'");
+using setup::Right;
+
+// Stands for an operand that a line of --for leaves out.
+constexpr char kOmittedOperand[] = "OMITTED:1";
+
+// Collects the rights of one command.
+struct Needs {
+  const Arguments& command;
+  std::vector<Right> rights{};
+  bool lacks_name = false;
+
+  // The first operand.
+  std::string name() {
+    lacks_name = command.operands.empty() || command.operands.front().empty() ||
+                 command.operands.front() == kOmittedOperand;
+    return lacks_name ? "" : command.operands.front();
+  }
+  bool has(std::string_view flag) const {
+    const auto found = std::ranges::find(command.verb->flags, flag, &Flag::name);
+    return found != command.verb->flags.end() && command.is_in_effect(*found);
+  }
+  bool only_looks() const { return has("list") || has("status") || has("watch") || has("history"); }
+
+  void prefix(const std::string& key, bool reads, bool writes) {
+    add_right(rights, {reads, writes, key.empty() ? std::string(1, '\0') : key, prefix_end(key)});
+  }
+  void read(const std::string& key) { prefix(key, true, false); }
+  void use(const std::string& key) { prefix(key, true, true); }
+  void item(const std::string& item_name, bool writes) {
+    for (const std::string& key : command.verb->recipe->prefixes_of(item_name))
+      prefix(key, true, writes);
+  }
+};
+
+void needs_of_item(Needs& needs) {
+  needs.item(needs.name(), !needs.only_looks());
 }
 
-std::string rights_of_reader(const summary::Recipe& recipe, const std::string& item) {
-  return "the user needs: " + grant_command("read", recipe.prefixes_of(item).front());
+void needs_of_reader(Needs& needs) {
+  if (needs.command.operands.empty())
+    return needs.read(std::string(needs.command.verb->recipe->root));
+  needs.item(needs.name(), false);
+}
+
+void needs_of_lock(Needs& needs) {
+  needs_of_item(needs);
+  for (const std::string& other : needs.command.list("also")) needs.item(other, true);
+}
+
+// Whoever reads an election's own keys has the secret of its failsafe mode.
+void needs_of_election(Needs& needs) {
+  if (needs.has("leader") || needs.has("listen"))
+    return needs.read(election::Keys(needs.name()).queue);
+  needs_of_item(needs);
+  if (!needs.has("register")) return;
+  for (const char* suffix : {"", "-replica"})
+    needs.use(registry::service_prefix(needs.command.text("register") + suffix));
+}
+
+// A host gets no right to write the plan, which has the version that all other hosts install. It
+// reads the services for --keep-up and --drain, and drains with the rights of `register` and
+// `elect`.
+void needs_of_host(Needs& needs, const std::string& plan) {
+  const rollout::Keys keys(plan);
+  needs.read(keys.root);
+  for (const auto& [first, end] : keys.host_ranges())
+    add_right(needs.rights, {false, true, first, end});
+  needs.read(registry::registry_prefix());
+}
+
+void needs_of_fleetlock(Needs& needs) {
+  for (const std::string& group : needs.command.list("groups")) needs_of_host(needs, group);
+  needs.lacks_name = needs.rights.empty();
+}
+
+void needs_of_instance(Needs& needs) {
+  const Instance instance{.service = needs.name(), .id = "id", .address = "host:1"};
+  needs.use(registry::service_prefix(instance.service));
+  const OtherForms forms{needs.command.text("go-naming"), needs.command.text("skydns")};
+  for (const registry::OtherForm& form : registry::other_forms(instance, forms)) {
+    needs.use(form.key.substr(0, form.key.rfind('/') + 1));
+  }
+}
+
+void needs_of_override(Needs& needs) {
+  needs.use(needs.has("host") ? registry::registry_prefix()
+                              : registry::service_prefix(needs.name()));
+}
+
+void needs_of_bridge(Needs& needs) {
+  needs.read(registry::registry_prefix());
+  needs.prefix(std::string(registry::kMissingRoot), false, true);
+  if (needs.has("prefix")) needs.read(needs.command.text("prefix"));
+}
+
+void needs_of_mirror(Needs& needs) {
+  needs.read(needs.name());
+  needs.read(mirror::kMirrorStates);
+}
+
+void needs_of_range(Needs& needs) {
+  if (needs.name().empty()) return;
+  const auto range = key_range(needs.command, 0);
+  add_right(needs.rights, {true, needs.command.verb->name == "del", range.key, range.range_end});
+}
+
+struct RightsRow {
+  std::string_view verb;  // if it ends with a blank, the remaining verbs of that group
+  void (*collect)(Needs& needs);
+  const char* who = "the user";
+};
+constexpr RightsRow kRightsTable[] = {
+    {"lock", needs_of_lock},
+    {"elect", needs_of_election},
+    {"semaphore", needs_of_item},
+    {"once", needs_of_item},
+    {"rollout run", [](Needs& needs) { needs_of_host(needs, needs.name()); }, "a host"},
+    {"fleetlock", needs_of_fleetlock},
+    {"rollout status", needs_of_reader},
+    {"rollout wait", needs_of_reader},
+    {"rollout watch", needs_of_reader},
+    {"rollout ",
+     [](Needs& needs) {
+       needs.item(needs.name(), true);
+       needs.read(registry::registry_prefix());
+     },
+     "an operator, but no host,"},
+    {"register", needs_of_instance},
+    {"override", needs_of_override},
+    {"discover", needs_of_reader},
+    {"services", [](Needs& needs) { needs.read(registry::registry_prefix()); }},
+    {"render", needs_of_bridge},
+    {"dns", needs_of_bridge},
+    {"xds", needs_of_bridge},
+    {"catalog", needs_of_bridge},
+    {"mirror", needs_of_mirror},
+    {"get", needs_of_range},
+    {"del", needs_of_range},
+    {"put",
+     [](Needs& needs) {
+       add_right(needs.rights, {true, true, needs.name()});
+     }},
+    {"status", [](Needs&) {}},
+    {"console", [](Needs&) {}},
+};
+
+const RightsRow* rights_row_of(const Verb& verb) {
+  const auto* const row = std::ranges::find_if(kRightsTable, [&](const RightsRow& one) {
+    return one.verb.ends_with(' ') ? verb.name.starts_with(one.verb) : verb.name == one.verb;
+  });
+  return row == std::end(kRightsTable) ? nullptr : row;
+}
+
+Result<Arguments> parse_loosely(std::vector<std::string> words) {
+  const Environment none = [](const std::string&) { return std::nullopt; };
+  if (!words.empty() && words.front() == "conclave") words.erase(words.begin());
+  words.erase(std::ranges::find(words, "--"), words.end());
+  Result<Arguments> as_given = parse_arguments(words, all_verbs(), none);
+  for (int omitted = 0; !as_given && omitted < 2; ++omitted) {
+    words.emplace_back(kOmittedOperand);
+    Result<Arguments> completed = parse_arguments(words, all_verbs(), none);
+    // Otherwise the word has become the value of a flag that had none.
+    if (completed && std::ranges::count(completed->operands, kOmittedOperand) > omitted)
+      return completed;
+  }
+  return as_given;
+}
+
+Result<std::vector<Right>> rights_of_line(const std::string& line) {
+  std::vector<std::string> words;
+  try {
+    words = boost::program_options::split_unix(line);
+  } catch (const std::exception& error) {
+    return usage_error(error.what());
+  }
+  const Result<Arguments> command = parse_loosely(std::move(words));
+  if (!command) return command.error();
+  const RightsRow* const row = command->verb == nullptr ? nullptr : rights_row_of(*command->verb);
+  if (row == nullptr)
+    return usage_error("no rights are known for it; name a command such as 'lock deploy'");
+  Needs needs{*command};
+  row->collect(needs);
+  if (needs.lacks_name) {
+    return usage_error(row->verb == "fleetlock" ? "it needs --groups"
+                                                : "it needs the name of what it works on");
+  }
+  // The keys of the lock "+elect" would be those of all elections.
+  const auto is_foreign = [](const Right& right) { return right.key.starts_with('+'); };
+  if ((row->verb == "lock" && std::ranges::any_of(needs.rights, is_foreign)) ||
+      (row->verb == "elect" && is_foreign(needs.rights.front()))) {
+    return usage_error("a name that begins with + would give access to other recipes");
+  }
+  return needs.rights;
+}
+
+}  // namespace
+
+Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines) {
+  std::vector<Right> all;
+  for (const std::string& line : lines) {
+    const Result<std::vector<Right>> rights = rights_of_line(line);
+    if (!rights)
+      return usage_error("--for " + shell_word(printable(line)) + ": " + rights.error().message);
+    for (const Right& right : *rights) add_right(all, right);
+  }
+  return all;
 }
 
 Error with_needed_rights(const Arguments& arguments, Error error) {
-  const Verb& verb = *arguments.verb;
-  if (error.reason != ErrorReason::missing_right) return error;
-  if (verb.recipe == nullptr || arguments.operands.empty()) return error;
-  const std::string& item = arguments.operands.front();
-  if (verb.needed_rights != nullptr) {
-    error.message += "; " + verb.needed_rights(*verb.recipe, item);
-  } else {
-    error.message +=
-        "; the user needs: " + grant_command("readwrite", verb.recipe->prefixes_of(item).front());
+  const RightsRow* const row = rights_row_of(*arguments.verb);
+  if (error.reason != ErrorReason::missing_right || row == nullptr) return error;
+  Needs needs{arguments};
+  row->collect(needs);
+  if (needs.lacks_name) return error;
+  std::string lead = std::string("; ") + row->who + " needs: ";
+  for (const Right& right : needs.rights) {
+    error.message.append(std::exchange(lead, " && "))
+        .append("conclave role grant-permission ROLE ")
+        .append(right.text());
   }
+  if (needs.rights.size() > 1)
+    error.message += "; or give this command line to grant-permission ROLE --for";
   return error;
+}
+
+Error with_needed_rights(const std::vector<std::string>& words, Error error) {
+  const Result<Arguments> command = parse_loosely(words);
+  return command && command->verb != nullptr ? with_needed_rights(*command, std::move(error))
+                                             : error;
 }
 
 }  // namespace conclave::cli

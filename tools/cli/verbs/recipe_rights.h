@@ -1,21 +1,30 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
-#include "conclave/base/error.h"
+#include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
+#include "conclave/setup/rights.h"
 
+// Which rights a command needs. Pure.
 namespace conclave::cli {
 
-// To the error "permission denied", adds the command that grants the rights that the user needs for
+inline constexpr Flag kForFlag{
+    .name = "for",
+    .kind = ValueKind::text,
+    .help = "grant the rights that this command needs, such as 'lock deploy'; may be repeated",
+    .is_list = true,
+    .items_have_commas = true};
+
+// For command lines such as "elect db --register db". Operands that the rights do not depend on may
+// be left out. Errors: invalid_argument, quoting the line.
+Result<std::vector<setup::Right>> rights_for(const std::vector<std::string>& lines);
+
+// To the error "permission denied", adds the commands that grant the rights that the user needs for
 // this verb. Returns other errors unchanged.
 Error with_needed_rights(const Arguments& arguments, Error error);
-
-// The command that grants `access` to the keys from `key` up to `end`, or without an end, to the
-// keys that begin with `key`.
-std::string grant_command(const std::string& access, const std::string& key,
-                          const std::string& end = {});
-// Verb::needed_rights of a verb that only reads.
-std::string rights_of_reader(const summary::Recipe& recipe, const std::string& item);
+// The same for the command line that would do what has failed.
+Error with_needed_rights(const std::vector<std::string>& words, Error error);
 
 }  // namespace conclave::cli

@@ -1,10 +1,13 @@
 # shellcheck shell=bash
 # production_test.py sources this in a new mount namespace. It turns the shell into a fresh machine with Debian 12.
-: "${tree:?}" "${programs:?}" "${address:?}"
+: "${tree:?}" "${programs:?}" "${address:?}" "${name:?}"
+hostname "$name"
 root=$(dirname "$HOME")
 cd "$HOME" || exit
-mkdir -p "$root"/{changes,local/{bin,sbin},var/{lib,backups}} build/packages
-touch build/packages/conclave{,d}_1.deb
+mkdir -p "$root"/{changes,local/{bin,sbin,lib/systemd/system},var/{lib,backups}}
+touch conclave{,d}_1.deb
+cp "$tree"/packaging/systemd/*.{service,timer} "$root/local/lib/systemd/system"
+cp "$tree/tests/system/manual/stand_ins/systemctl" "$root/local/sbin"
 cp "$tree"/packaging/systemd/conclave{d.default,d.sysusers,.default} "$root"
 
 mount --bind "$programs" "$root/local/bin"
@@ -14,13 +17,14 @@ mount -t overlay overlay -o "lowerdir=/etc,upperdir=$root/changes/upper,workdir=
 mount --rbind "$root/local" /usr/local
 mount --bind "$root/var/lib" /var/lib
 mount --bind "$root/var/backups" /var/backups
+rm -rf /etc/conclave
 ip link set lo up
 ip address add "$address/32" dev lo
 
 scp() {
   local target=${*: -1}
   target=${target#root@}
-  cp "${@:1:$#-1}" "$root/../${target%:}/home"
+  cp "${@:1:$#-1}" "$root/../${target%:*}/home/${target#*:}"
 }
 
 # Does what the packages do, except that the standalone server leaves only its folder.
@@ -30,19 +34,4 @@ apt-get() {
   [[ $* == *conclaved_* ]] || return 0
   systemd-sysusers "$root/conclaved.sysusers" && cp "$root/conclaved.default" /etc/default/conclaved &&
     install -d -m 700 -o conclave -g conclave /var/lib/conclave /var/lib/conclave/data
-}
-
-systemctl() {
-  case "$1 ${*: -1}" in
-    "start conclaved")
-      env -i PATH="$PATH" setpriv --reuid conclave --regid conclave --clear-groups \
-        sh -ac '. /etc/default/conclaved; exec conclaved' >> "$root/conclaved.log" 2>&1 &
-      server=$!
-      [ "$2" = --no-block ] || curl -sf --retry 50 --retry-delay 1 --retry-all-errors "http://$address:2381/readyz"
-      ;;
-    "stop conclaved") [ -z "${server-}" ] || { kill "$server" && wait "$server" && server=; } ;;
-    "enable "*) systemd-analyze verify "/etc/systemd/system/${*: -1}" ;;
-    "daemon-reload "*) ;;
-    *) return 1 ;;
-  esac
 }

@@ -1,0 +1,69 @@
+#include "conclave/setup/install_plan.h"
+
+#include <algorithm>
+
+#include <gtest/gtest.h>
+
+namespace conclave::setup {
+namespace {
+
+struct InstallPlanTest : testing::Test {
+  InstallPlanTest() { authority.certificate = *self_signed_authority(authority.key); }
+
+  Result<std::vector<Change>> plan(Bundle::Kind kind, const std::string& name,
+                                   bool is_forced = false) const {
+    Bundle bundle{kind, name, *Site::of({"a=10.0.0.1"}), authority.certificate};
+    bundle.own = *issue(authority, bundle.common_name(), bundle.host(), 1);
+    return plan_install(bundle, machine, is_forced);
+  }
+  std::string refusal(Bundle::Kind kind, const std::string& name, bool is_forced = false) const {
+    const auto changes = plan(kind, name, is_forced);
+    return changes ? "" : changes.error().message;
+  }
+
+  KeyPair authority{.key = new_key()};
+  MachineFacts machine{
+      .now = std::time(nullptr), .host_name = "App.example.com", .has_member_address = true};
+};
+
+TEST_F(InstallPlanTest, NamesAWrongClock) {
+  for (const int skew_s : {-7200, 200'000}) {
+    machine.now = std::time(nullptr) + skew_s;
+    EXPECT_NE(refusal(Bundle::Kind::client, "app", true).find("clock"), std::string::npos);
+  }
+}
+
+TEST_F(InstallPlanTest, NeverDisplacesAStoreThatMayHaveData) {
+  for (const auto store : {MachineFacts::Store::used, MachineFacts::Store::unknown}) {
+    machine.store = store;
+    EXPECT_TRUE(refusal(Bundle::Kind::member, "a", true).starts_with("the store in"));
+    EXPECT_TRUE(refusal(Bundle::Kind::client, "app").starts_with("this machine has a store"));
+    EXPECT_EQ(refusal(Bundle::Kind::client, "app", true), "");
+  }
+}
+
+TEST_F(InstallPlanTest, MovesAnUnusedStoreBeforeItWritesTheSettings) {
+  machine.store = MachineFacts::Store::unused;
+  const auto is_move = [](const Change& one) { return std::holds_alternative<MoveFile>(one); };
+  const std::vector<Change> first = *plan(Bundle::Kind::member, "a");
+  EXPECT_EQ(std::ranges::count_if(first, is_move), 1);
+
+  machine.authority = authority.certificate;
+  machine.server_settings =
+      with_settings(std::get<WriteFile>(first.back()).text, {{"CONCLAVE_CORS", "edited"}});
+  const std::vector<Change> renewal = *plan(Bundle::Kind::member, "a");
+  EXPECT_EQ(std::ranges::count_if(renewal, is_move), 0);
+  EXPECT_EQ(std::get<WriteFile>(renewal.back()).text, machine.server_settings);
+}
+
+TEST_F(InstallPlanTest, RefusesAnotherMachinesBundle) {
+  machine.has_member_address = false;
+  EXPECT_TRUE(refusal(Bundle::Kind::member, "a").starts_with("it is for the machine 10.0.0.1"));
+  EXPECT_TRUE(refusal(Bundle::Kind::client, "db").starts_with("it is for the machine db"));
+  EXPECT_EQ(refusal(Bundle::Kind::client, "app"), "");
+  machine.unit_settings = "CONCLAVE_ENDPOINTS=\"10.9.9.9:2379\"\n";
+  EXPECT_TRUE(refusal(Bundle::Kind::client, "app").starts_with("this machine uses the cluster"));
+}
+
+}  // namespace
+}  // namespace conclave::setup

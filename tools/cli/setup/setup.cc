@@ -1,0 +1,137 @@
+#include <cstdlib>
+#include <optional>
+#include <span>
+
+#include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/setup/install.h"
+#include "conclave/setup/issuing.h"
+
+namespace conclave::cli {
+namespace {
+
+Result<void> issue_cluster(const setup::IssuingOptions& options, const Arguments& arguments) {
+  return setup::set_up_cluster(options, arguments.operands);
+}
+
+Result<void> issue_client(setup::IssuingOptions options, const Arguments& arguments) {
+  const auto rights = rights_for(arguments.values("for"));
+  if (!rights) return rights.error();
+  options.enables_authentication = arguments.is_set("enable-auth");
+  return setup::set_up_client(options, arguments.operands.front(),
+                              arguments.has("for") ? std::optional(*rights) : std::nullopt);
+}
+
+Result<void> issue_member(const setup::IssuingOptions& options, const Arguments& arguments) {
+  return setup::replace_member(options, arguments.text("replaces"), arguments.operands.front());
+}
+
+Result<void> issue_administrator(const setup::IssuingOptions& options,
+                                 const Arguments& /*arguments*/) {
+  return setup::set_up_administrator(options);
+}
+
+template <auto kIssue>
+int run_setup(const Arguments& arguments) {
+  Result<ClientOptions> connection = client_options(arguments);
+  if (!connection) return fail(connection.error());
+  if (!arguments.has("endpoints")) connection->endpoints.clear();
+  const setup::IssuingOptions options{.directory = arguments.text("dir"),
+                                      .days = arguments.number("days"),
+                                      .is_dry_run = arguments.is_set("dry-run"),
+                                      .connection = *connection};
+  const Result<void> done = kIssue(options, arguments);
+  return done ? 0 : fail(done.error());
+}
+
+int run_install(const Arguments& arguments) {
+  // gRPC would log a failed handshake, whose cause our own message names.
+  ::setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe): one thread yet
+  const Result<void> done = setup::install({.bundle_path = arguments.operands.front(),
+                                            .root = arguments.text("root"),
+                                            .is_forced = arguments.is_set("force"),
+                                            .is_dry_run = arguments.is_set("dry-run")});
+  return done ? 0 : fail(done.error());
+}
+
+constexpr Flag kSetupDryRunFlag{.name = "dry-run", .help = "only say what would change"};
+constexpr Flag kIssuerFlags[] = {
+    {.name = "dir",
+     .kind = ValueKind::path,
+     .help = "directory of the CA and the bundles (default: ~/conclave-ca)"},
+    {.name = "days",
+     .kind = ValueKind::number,
+     .fallback = "730",
+     .help = "how long new certificates are valid"},
+    kSetupDryRunFlag};
+constexpr auto kSetupClientFlags =
+    concatenated({kForFlag,
+                  {.name = "enable-auth",
+                   .help = "turn authentication on, also if you have made the CA yourself"}},
+                 kIssuerFlags);
+constexpr auto kSetupMemberFlags = concatenated(
+    {{.name = "replaces", .kind = ValueKind::word, .help = "name of the member that goes"}},
+    kIssuerFlags);
+constexpr Flag kInstallFlags[] = {
+    {.name = "force",
+     .help = "install although this machine has another name or address, or has used other "
+             "endpoints; it never replaces a CA or data"},
+    {.name = "root",
+     .kind = ValueKind::path,
+     .fallback = "/",
+     .help = "write the files below this directory instead, and start nothing"},
+    kSetupDryRunFlag};
+
+constexpr Verb kSetupVerbs[] = {
+    {.name = "setup cluster",
+     .operands = "[NAME=ADDRESS…]",
+     .operand_kinds = {ValueKind::word},
+     .summary = "make a CA, and a bundle for each member of a new cluster",
+     .details = "Run this on your workstation, with one, three or five members. ADDRESS is an IP "
+                "address or a host name. A member uses the ports 2379 to 2381, or three from the "
+                "port that you append. Without operands, this renews the certificates of the "
+                "members and the administrator.",
+     .example = "  conclave setup cluster a=10.0.0.1 b=10.0.0.2 c=10.0.0.3\n"
+                "  conclave setup cluster",
+     .flags = kIssuerFlags,
+     .run = run_setup<issue_cluster>},
+    {.name = "setup client",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::word},
+     .summary = "give a machine the rights for the commands that it will run",
+     .details =
+         "NAME is the machine's host name. This turns authentication on, creates a user, and makes "
+         "its bundle. Repeat it to add rights or to renew the certificate. It takes no right away.",
+     .example = "  conclave setup client db-1 --for 'elect db --register db'\n"
+                "  conclave setup client db-1 --for 'rollout run upgrades'",
+     .flags = kSetupClientFlags,
+     .run = run_setup<issue_client>},
+    {.name = "setup install",
+     .operands = "BUNDLE",
+     .operand_kinds = {ValueKind::path},
+     .summary = "install a bundle on this machine, and try the connection",
+     .example = "  conclave setup install a.bundle\n"
+                "  conclave setup install db-1.bundle --dry-run",
+     .flags = kInstallFlags,
+     .run = run_install},
+    {.name = "setup member",
+     .operands = "NAME=ADDRESS",
+     .operand_kinds = {ValueKind::word},
+     .summary = "replace a stopped member, and make its successor's bundle",
+     .example = "  conclave setup member d=10.0.0.4 --replaces c",
+     .flags = kSetupMemberFlags,
+     .run = run_setup<issue_member>},
+    {.name = "setup admin",
+     .summary = "make a bundle with all rights, for the machine that takes backups",
+     .example = "  conclave setup admin",
+     .flags = kIssuerFlags,
+     .run = run_setup<issue_administrator>},
+};
+
+}  // namespace
+
+std::span<const Verb> setup_verbs() {
+  return kSetupVerbs;
+}
+
+}  // namespace conclave::cli

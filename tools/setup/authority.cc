@@ -1,0 +1,157 @@
+#include "conclave/setup/authority.h"
+
+#include <algorithm>
+#include <ctime>
+#include <memory>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+
+#include "conclave/base/check.h"
+#include "conclave/base/text/pem.h"
+#include "conclave/base/text/url.h"
+#include "conclave/tls/chain.h"
+#include "conclave/tls/common_name.h"
+#include "conclave/tls/validity.h"
+
+namespace conclave::setup {
+namespace {
+
+using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
+
+constexpr std::time_t kDay_s = std::time_t{24} * 60 * 60;
+constexpr std::int64_t kAuthorityDays = 3650;
+// A certificate must be valid at once on a machine whose clock is a little behind.
+constexpr std::time_t kBackdating_s = std::time_t{60} * 60;
+
+template <class Write>
+std::string pem_of(Write write) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> memory(BIO_new(BIO_s_mem()), &BIO_free);
+  CONCLAVE_CHECK(memory && write(memory.get()) == 1, "OpenSSL writes no PEM");
+  char* bytes = nullptr;
+  const auto size = static_cast<std::size_t>(BIO_get_mem_data(memory.get(), &bytes));
+  return {bytes, size};
+}
+
+std::string text_of(X509* certificate) {
+  return pem_of([&](BIO* out) { return PEM_write_bio_X509(out, certificate); });
+}
+
+void extend(X509* certificate, X509* issuer, int kind, const std::string& value) {
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str());
+  CONCLAVE_CHECK(extension != nullptr, "OpenSSL does not take an extension: " + value);
+  X509_add_ext(certificate, extension, -1);
+  X509_EXTENSION_free(extension);
+}
+
+Certificate unsigned_certificate(EVP_PKEY* key, const std::string& name, std::time_t not_after) {
+  Certificate made(X509_new(), &X509_free);
+  std::uint64_t serial = 0;
+  CONCLAVE_CHECK(made && RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof(serial)) == 1,
+                 "OpenSSL makes no certificate");
+  X509_set_version(made.get(), X509_VERSION_3);
+  ASN1_INTEGER_set_uint64(X509_get_serialNumber(made.get()), serial | 1U);
+  ASN1_TIME_set(X509_getm_notBefore(made.get()), std::time(nullptr) - kBackdating_s);
+  ASN1_TIME_set(X509_getm_notAfter(made.get()), not_after);
+  X509_set_pubkey(made.get(), key);
+  X509_NAME_add_entry_by_NID(X509_get_subject_name(made.get()), NID_commonName, MBSTRING_UTF8,
+                             reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0);
+  extend(made.get(), made.get(), NID_subject_key_identifier, "hash");
+  return made;
+}
+
+Result<std::string> sign(X509* certificate, X509* issuer, EVP_PKEY* key) {
+  X509_set_issuer_name(certificate, X509_get_subject_name(issuer));
+  // Without a digest, OpenSSL takes the one that suits the key.
+  if (X509_sign(certificate, key, nullptr) <= 0)
+    return Error{Errc::invalid_argument, "its key cannot sign"};
+  return text_of(certificate);
+}
+
+Error unreadable_key() {
+  return {Errc::invalid_argument, "its key is damaged, or has a password"};
+}
+
+}  // namespace
+
+std::string new_key() {
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(EVP_EC_gen("P-256"),
+                                                                &EVP_PKEY_free);
+  CONCLAVE_CHECK(key != nullptr, "OpenSSL makes no key");
+  return pem_of([&](BIO* out) {
+    return PEM_write_bio_PKCS8PrivateKey(out, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
+}
+
+Result<std::string> self_signed_authority(const std::string& key) {
+  const auto own = first_private_key(key);
+  if (!own) return unreadable_key();
+  const Certificate made =
+      unsigned_certificate(own.get(), "conclave-ca", std::time(nullptr) + kAuthorityDays * kDay_s);
+  extend(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE");
+  extend(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
+  return sign(made.get(), made.get(), own.get());
+}
+
+Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const std::string& host,
+                      std::int64_t days) {
+  const auto signing_key = first_private_key(authority.key);
+  if (!signing_key) return unreadable_key();
+  const tls::Chain listed = tls::certificates_in(authority.certificate);
+  const auto found = std::ranges::find_if(listed, [&](const auto& one) {
+    return X509_check_private_key(one.get(), signing_key.get()) == 1 &&
+           X509_check_ca(one.get()) != 0;
+  });
+  ERR_clear_error();
+  if (found == listed.end())
+    return Error{Errc::invalid_argument, "ca.pem has no CA certificate for ca.key"};
+  X509* const issuer = found->get();
+  const std::time_t now = std::time(nullptr);
+  const tls::Validity validity = tls::validity_of(*issuer);
+  if (!validity.contains(now))
+    return Error{Errc::invalid_argument, "its certificate " + validity.describe(now)};
+
+  const std::string key = new_key();
+  const Certificate made = unsigned_certificate(first_private_key(key).get(), name,
+                                                std::min(now + days * kDay_s, validity.not_after));
+  extend(made.get(), issuer, NID_basic_constraints, "critical,CA:FALSE");
+  extend(made.get(), issuer, NID_key_usage, "critical,digitalSignature");
+  extend(made.get(), issuer, NID_authority_key_identifier, "keyid,issuer");
+  extend(made.get(), issuer, NID_ext_key_usage,
+         host.empty() ? "clientAuth" : "serverAuth,clientAuth");
+  if (!host.empty()) {
+    const bool is_address = is_bindable_host(host) && host != "localhost";
+    extend(made.get(), issuer, NID_subject_alt_name, (is_address ? "IP:" : "DNS:") + host);
+  }
+  const Result<std::string> text = sign(made.get(), issuer, signing_key.get());
+  if (!text) return text.error();
+  return KeyPair{*text, key};
+}
+
+bool is_issued_by(const std::string& authority, const KeyPair& pair, const std::string& name,
+                  const std::string& host) {
+  const tls::Chain shown = tls::certificates_in(pair.certificate);
+  const auto key = first_private_key(pair.key);
+  if (shown.empty() || !key) return false;
+  X509* const own = shown.front().get();
+  const bool is_sound = X509_check_private_key(own, key.get()) == 1 &&
+                        tls::common_name(*own) == name &&
+                        (host.empty() || tls::is_for_host(*own, host)) &&
+                        std::ranges::any_of(tls::certificates_in(authority), [&](const auto& one) {
+                          return X509_verify(own, X509_get0_pubkey(one.get())) == 1;
+                        });
+  ERR_clear_error();
+  return is_sound;
+}
+
+bool share_authority(const std::string& one, const std::string& other) {
+  const tls::Chain some = tls::certificates_in(one);
+  const auto is_same = [](const auto& a, const auto& b) { return X509_cmp(a.get(), b.get()) == 0; };
+  return std::ranges::find_first_of(some, tls::certificates_in(other), is_same) != some.end();
+}
+
+}  // namespace conclave::setup

@@ -1,0 +1,171 @@
+#include "conclave/setup/bundle.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <cstdlib>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave::setup {
+namespace {
+
+constexpr std::string_view kBundleFormat = "conclave bundle 1 ";
+constexpr std::array<std::string_view, 3> kKindNames{"member", "client", "administrator"};
+constexpr int kPortsOfMember = 3;
+
+bool has_only(const std::string& text, std::string_view marks) {
+  return std::ranges::all_of(text, [marks](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           marks.find(c) != std::string_view::npos;
+  });
+}
+
+std::string heading_of(std::string_view fields) {
+  return std::string(kBundleFormat) + hex(crc32c(trimmed(fields)));
+}
+
+}  // namespace
+
+Result<void> check_name(const std::string& name) {
+  constexpr std::size_t kCommonNameBytesMax = 64;
+  if (!name.empty() && name.size() <= kCommonNameBytesMax && has_only(name.substr(0, 1), "") &&
+      has_only(name, ".-_"))
+    return {};
+  return invalid("\"" + printable(name) +
+                 "\" is no name for a machine: use up to 64 letters, digits, dots, dashes and "
+                 "underscores, and begin with a letter or a digit");
+}
+
+Result<Member> Member::parse(const std::string& text) {
+  const Error wrong = invalid(
+      "\"" + printable(text) +
+      "\" is no member: write NAME=ADDRESS, such as a=10.0.0.1, a=fd00::1 or a=a.example.com");
+  const std::size_t equals = text.find('=');
+  if (equals == std::string::npos) return wrong;
+  Member member{text.substr(0, equals), text.substr(equals + 1)};
+  if (Result<void> good = check_name(member.name); !good) return good.error();
+  if (!has_only(member.host, ".-_:[]")) return wrong;
+  if (std::ranges::count(member.host, ':') == 1 || member.host.find("]:") != std::string::npos) {
+    const Result<Url> url = parse_url("https://" + member.host);
+    if (!url || url->port == 0 || url->port > UINT16_MAX - kPortsOfMember) return wrong;
+    member.host = url->host;
+    member.port = url->port;
+  }
+  const Result<std::string> host = registry::checked_host(member.host);
+  if (!host || is_wildcard_host(*host)) return wrong;
+  const bool looks_numeric =
+      host->find_first_not_of("0123456789.") == std::string::npos || !has_only(*host, ".-_");
+  if (looks_numeric && !is_bindable_host(*host)) return wrong;
+  member.host = *host;
+  return member;
+}
+
+Result<Site> Site::of(const std::vector<std::string>& members) {
+  Site site;
+  for (const std::string& text : members) {
+    const Result<Member> member = Member::parse(text);
+    if (!member) return member.error();
+    for (const Member& other : site.members) {
+      if (other.name == member->name ||
+          (other.host == member->host && std::abs(other.port - member->port) < kPortsOfMember)) {
+        return invalid(other.text() + " and " + member->text() +
+                       " have the same name, or the same ports");
+      }
+    }
+    site.members.push_back(*member);
+  }
+  if (site.members.empty()) return invalid("no member is named");
+  std::ranges::sort(site.members, {}, &Member::name);
+  return site;
+}
+
+const Member* Site::find(const std::string& name) const {
+  const auto found = std::ranges::find(members, name, &Member::name);
+  return found == members.end() ? nullptr : &*found;
+}
+
+std::vector<std::string> Site::endpoints() const {
+  std::vector<std::string> all;
+  all.reserve(members.size());
+  for (const Member& member : members) all.push_back(member.client_url().text());
+  return all;
+}
+
+std::string Site::encode() const {
+  session::Fields fields;
+  for (const Member& member : members)
+    fields.set("member." + member.name, member.client_url().address());
+  if (has_own_authority) fields.set("own_authority", 1);
+  if (has_changed) fields.set("changed", 1);
+  return fields.encode();
+}
+
+Result<Site> Site::decode(std::string_view text) {
+  const session::Fields fields = session::Fields::of(std::string(trimmed(text)) + "\n");
+  std::vector<std::string> members;
+  for (const auto& [name, address] : fields.below("member."))
+    members.push_back(std::string(name).append("=") + address);
+  Result<Site> site = of(members);
+  if (!site) return site;
+  site->has_own_authority = fields.has("own_authority");
+  site->has_changed = fields.has("changed");
+  return site;
+}
+
+std::string Bundle::encode() const {
+  session::Fields fields = session::Fields::of(site.encode());
+  fields.set("kind", std::string(kKindNames.at(static_cast<std::size_t>(kind))));
+  fields.set("name", name);
+  fields.set("authority", authority);
+  fields.set("certificate", own.certificate);
+  fields.set("key", own.key);
+  std::vector<std::string> readable;
+  std::vector<std::string> writable;
+  for (const Right& right : rights) {
+    if (right.reads) readable.push_back(session::encode_part(right.key));
+    if (right.writes) writable.push_back(session::encode_part(right.key));
+  }
+  fields.set_lines("reads", readable);
+  fields.set_lines("writes", writable);
+  return heading_of(fields.encode()) + "\n" + fields.encode();
+}
+
+Result<Bundle> Bundle::decode(std::string_view bytes) {
+  const std::string text = std::string(trimmed(saved_text(bytes))) + "\n";
+  std::string_view rest = text;
+  const std::string_view heading = take_until(rest, '\n');
+  if (!heading.starts_with(kBundleFormat))
+    return invalid("it is no bundle, or one of a later release");
+  if (heading != heading_of(rest)) return invalid("it is damaged; copy it again");
+  const session::Fields fields = session::Fields::of(rest);
+  const Result<Site> site = Site::decode(rest);
+  if (!site) return site.error();
+  const auto* const kind = std::ranges::find(kKindNames, fields.text("kind"));
+  if (kind == kKindNames.end()) return invalid("it is of an unknown kind");
+  Bundle bundle{static_cast<Kind>(kind - kKindNames.begin()),
+                fields.text("name"),
+                *site,
+                fields.text("authority"),
+                {fields.text("certificate"), fields.text("key")}};
+  if (Result<void> good = check_name(bundle.name); !good) return good.error();
+  if ((bundle.kind == Kind::member && site->find(bundle.name) == nullptr) ||
+      !is_issued_by(bundle.authority, bundle.own, bundle.common_name(), bundle.host())) {
+    return invalid("its certificate does not fit its key, its name or its CA");
+  }
+  for (const std::string& key : fields.lines("reads"))
+    add_right(bundle.rights, {true, false, session::decode_part(key)});
+  for (const std::string& key : fields.lines("writes"))
+    add_right(bundle.rights, {false, true, session::decode_part(key)});
+  return bundle;
+}
+
+}  // namespace conclave::setup

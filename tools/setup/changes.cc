@@ -1,0 +1,130 @@
+#include "conclave/setup/changes.h"
+
+#include <cerrno>
+#include <system_error>
+
+#include <fcntl.h>
+#include <grp.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/base/os/write_all.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/saved_text.h"
+
+namespace conclave::setup {
+namespace {
+
+Error failure_of(const std::string& what, int number) {
+  const bool is_denied = number == EACCES || number == EPERM;
+  return {Errc::io, "cannot " + what + ": " + std::generic_category().message(number) +
+                        (is_denied ? "; run this as root" : "")};
+}
+
+// The file is private until it has its group.
+Result<void> write_fresh(const std::filesystem::path& fresh, const WriteFile& file) {
+  const int made = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kPrivate);
+  if (made < 0) return failure_of("write " + file.path.string(), errno);
+  ::close(made);
+  if (Result<void> written = write_synced(fresh, file.text); !written) return written;
+  if (!file.group.empty()) {
+    const group* const found =
+        ::getgrnam(file.group.c_str());  // NOLINT(concurrency-mt-unsafe): the only caller
+    if (found == nullptr) return Error{Errc::io, "there is no group " + file.group};
+    if (::chown(fresh.c_str(), ::geteuid(), found->gr_gid) != 0)
+      return failure_of("give away " + file.path.string(), errno);
+  }
+  if (::chmod(fresh.c_str(), file.mode) != 0)
+    return failure_of("write " + file.path.string(), errno);
+  return {};
+}
+
+Result<void> make(const WriteFile& file, bool is_dry_run) {
+  const Result<std::string> before = read_file(file.path);
+  if (before && *before == file.text) return {};
+  tell(is_dry_run, "write " + file.path.string());
+  if (is_dry_run) return {};
+  std::error_code error;
+  if (std::filesystem::create_directories(file.path.parent_path(), error)) {
+    ::chmod(file.path.parent_path().c_str(), file.mode == kPrivate ? 0700 : 0755);
+  }
+  if (error) return failure_of("make " + file.path.parent_path().string(), error.value());
+  const Result<FilePlace> place = find_place(file.path);
+  if (!place) return place.error();
+  if (place->in_place) return Error{Errc::io, file.path.string() + " is no regular file"};
+  const std::filesystem::path fresh = successor_path(place->path);
+  Result<void> done = before && file.mode == kPublic
+                          ? write_successor(fresh, place->path, file.text)
+                          : write_fresh(fresh, file);
+  if (done) done = rename_over(fresh, place->path);
+  if (!done) std::filesystem::remove(fresh, error);
+  return done;
+}
+
+Result<void> make(const MoveFile& move, bool is_dry_run) {
+  tell(is_dry_run, "move " + move.from.string() + " to " + move.to.string());
+  return is_dry_run ? Result<void>() : rename_over(move.from, move.to);
+}
+
+Result<void> make(RunProgram program, bool is_dry_run) {
+  const std::string line = joined(program.words, " ");
+  tell(is_dry_run, "run " + line);
+  if (is_dry_run) return {};
+  std::vector<char*> words;
+  words.reserve(program.words.size() + 1);
+  for (std::string& word : program.words) words.push_back(word.data());
+  words.push_back(nullptr);
+  pid_t child = 0;
+  if (const int error = ::posix_spawnp(&child, program.words.at(0).c_str(), nullptr, nullptr,
+                                       words.data(), environ)) {
+    return failure_of("run " + line, error);
+  }
+  int status = 0;
+  if (::waitpid(child, &status, 0) != child || status != 0)
+    return Error{Errc::io, line + " has failed"};
+  return {};
+}
+
+}  // namespace
+
+void tell(bool is_dry_run, const std::string& step) {
+  write_all(STDOUT_FILENO, (is_dry_run ? "would " : "") + printable(step) + "\n");
+}
+
+Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run) {
+  for (const Change& change : changes) {
+    Result<void> done = std::visit([&](const auto& one) { return make(one, is_dry_run); }, change);
+    if (!done) return done;
+  }
+  return {};
+}
+
+Result<std::string> text_of_file(const std::filesystem::path& path) {
+  Result<std::string> bytes = read_file(path);
+  if (bytes) return saved_text(*bytes);
+  return bytes.error().code == Errc::not_found ? std::string() : bytes;
+}
+
+Settings connection_settings(const Site& site, const std::filesystem::path& directory,
+                             const std::string& stem) {
+  return {{"CONCLAVE_ENDPOINTS", joined(site.endpoints(), ",")},
+          {"CONCLAVE_CACERT", directory / "ca.pem"},
+          {"CONCLAVE_CERT", directory / (stem + ".pem")},
+          {"CONCLAVE_KEY", directory / (stem + ".key")}};
+}
+
+void add_administrator(std::vector<Change>& changes, const Site& site, const KeyPair& pair,
+                       const std::filesystem::path& directory) {
+  std::string exports;
+  for (const auto& [name, value] : connection_settings(site, directory, kAdministratorName)) {
+    exports.append("export ").append(name).append("=").append(shell_word(value)).append("\n");
+  }
+  changes.emplace_back(WriteFile{directory / "root.key", pair.key, kPrivate});
+  changes.emplace_back(WriteFile{directory / "root.pem", pair.certificate});
+  changes.emplace_back(WriteFile{directory / "admin.env", exports});
+}
+
+}  // namespace conclave::setup

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/setup/bundle.h"
+#include "conclave/setup/settings_file.h"
+
+// What `conclave setup` does to a machine, as values.
+namespace conclave::setup {
+
+inline constexpr unsigned kPublic = 0644;
+inline constexpr unsigned kForGroup = 0640;
+inline constexpr unsigned kPrivate = 0600;
+
+// Replaces the file in one step, unless it has this text already. A public file that exists keeps
+// its owner and its mode, because somebody may have put a password into it.
+struct WriteFile {
+  std::filesystem::path path;
+  std::string text;
+  unsigned mode = kPublic;
+  std::string group{};  // empty: the writer's
+};
+// Fails if `to` is a directory that is not empty.
+struct MoveFile {
+  std::filesystem::path from;
+  std::filesystem::path to;
+};
+struct RunProgram {
+  std::vector<std::string> words;
+};
+using Change = std::variant<WriteFile, MoveFile, RunProgram>;
+
+// Prints one line about a step, such as "write FILE".
+void tell(bool is_dry_run, const std::string& step);
+// Tells each change, and makes it. Errors: io; the earlier changes stay.
+Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run);
+// Without a byte order mark or CRs; empty if there is no such file. Errors: io.
+Result<std::string> text_of_file(const std::filesystem::path& path);
+
+// The settings of a client whose files are `ca.pem`, STEM.pem and STEM.key in `directory`.
+Settings connection_settings(const Site& site, const std::filesystem::path& directory,
+                             const std::string& stem);
+// The administrator's files, with `admin.env` for a shell to load.
+void add_administrator(std::vector<Change>& changes, const Site& site, const KeyPair& pair,
+                       const std::filesystem::path& directory);
+
+}  // namespace conclave::setup

@@ -1,0 +1,130 @@
+#include "conclave/setup/diagnosis.h"
+
+#include <chrono>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/text/display.h"
+#include "conclave/client/api_call.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/health/probe.h"
+#include "conclave/setup/changes.h"
+
+namespace conclave::setup {
+namespace {
+
+constexpr Duration kProbeTimeout = std::chrono::seconds(2);
+constexpr Duration kStartTime = std::chrono::seconds(20);
+
+Result<void> probe(const std::string& address, Duration patience = {}) {
+  const Result<ProbeTarget> target = ProbeTarget::parse(address);
+  const Result<Probe> made = target ? Probe::make(*target) : target.error();
+  if (!made) return made.error();
+  for (const Instant end = BootClock::now() + patience;;) {
+    Result<void> result = made->run(kProbeTimeout, {});
+    if (result || BootClock::now() >= end) return result;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
+// A sentence for each member that cannot be reached at this URL.
+std::vector<std::string> closed_ports(const Site& site, Url (Member::*url)() const) {
+  std::vector<std::string> closed;
+  for (const Member& member : site.members) {
+    const std::string address = (member.*url)().address();
+    const Result<void> open = probe("tcp://" + address);
+    if (open) continue;
+    const std::string& why = open.error().message;
+    closed.push_back("the member " + member.name + " at " + address);
+    closed.back() +=
+        why.find("refused") != std::string::npos
+            ? " is not started yet, or a firewall rejects that port"
+            : " cannot be reached (" + why + "); check the address, and open that port";
+  }
+  return closed;
+}
+
+bool leaves_majority(const Site& site, const std::vector<std::string>& closed) {
+  return 2 * closed.size() < site.members.size();
+}
+
+constexpr char kOtherCauses[] =
+    "check that the members reach each other's peer port, that all clocks are right, and that all "
+    "bundles are from one directory; journalctl -u conclaved on a member says more";
+
+}  // namespace
+
+ClientOptions options_of(const Site& site, const std::filesystem::path& directory,
+                         const std::string& stem) {
+  return {.endpoints = site.endpoints(),
+          .tls = {.ca_file = directory / "ca.pem",
+                  .cert_file = directory / (stem + ".pem"),
+                  .key_file = directory / (stem + ".key")}};
+}
+
+bool is_open(const Url& url) {
+  return probe("tcp://" + url.address()).has_value();
+}
+
+Error with_cause(Error error, const Site& site) {
+  if (error.code != Errc::unavailable && error.code != Errc::timed_out &&
+      error.code != Errc::unknown_outcome)
+    return error;
+  const std::vector<std::string> closed = closed_ports(site, &Member::client_url);
+  error.message =
+      "the cluster does not answer: " +
+      (leaves_majority(site, closed) ? error.message + "; " + kOtherCauses : joined(closed, "; "));
+  return error;
+}
+
+Result<void> try_member(const Bundle& bundle) {
+  const Member& own = *bundle.site.find(bundle.name);
+  const bool listens = probe("tcp://" + own.peer_url().address(), kStartTime).has_value();
+  if (!listens)
+    return Error{Errc::io, "the server has not started; journalctl -u conclaved says why"};
+  const std::vector<std::string> closed = closed_ports(bundle.site, &Member::peer_url);
+  if (!leaves_majority(bundle.site, closed) && bundle.site.has_changed)
+    return Error{Errc::unavailable, joined(closed, "; ")};
+  for (const std::string& line : closed) tell(false, line);
+  if (!leaves_majority(bundle.site, closed)) {
+    tell(false, "The member " + own.name + " runs, and waits for a majority.");
+    return {};
+  }
+  if (!probe(own.metrics_url().text() + "/health", kStartTime)) {
+    return Error{Errc::unavailable,
+                 std::string("the server runs, but has not joined the cluster: ") + kOtherCauses};
+  }
+  tell(false, "The member " + own.name + " is healthy.");
+  return {};
+}
+
+Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {
+  Result<Client> client = Client::connect(options);
+  if (!client) return client.error();
+  if (const auto answer = client->txn(Txn()); !answer)
+    return with_cause(answer.error(), bundle.site);
+  for (const Right& right : bundle.rights) {
+    // The store checks the rights of both branches, and without a condition it runs only the first.
+    Txn txn;
+    if (right.reads) txn.success.emplace_back(Get{.key = right.key, .count_only = true});
+    if (right.writes) txn.failure.emplace_back(Put{.key = right.key});
+    const Result<TxnResult> answer = client->txn(std::move(txn));
+    if (answer) continue;
+    if (answer.error().code != Errc::permission_denied)
+      return with_cause(answer.error(), bundle.site);
+    return Error{Errc::permission_denied, bundle.name + " lacks the right " + right.text() +
+                                              "; repeat conclave setup client with its --for"};
+  }
+  // Each member stops warning of the former certificate when it has seen the new one.
+  for (const std::string& endpoint : options.endpoints) {
+    static_cast<void>(client::call_at<api::StatusCall>(*client, endpoint, {},
+                                                       {.timeout = std::chrono::seconds(2)}));
+  }
+  for (const std::string& line : closed_ports(bundle.site, &Member::client_url))
+    remark("warning: " + line);
+  tell(false, "The cluster accepts " + bundle.name + " with its rights.");
+  return {};
+}
+
+}  // namespace conclave::setup

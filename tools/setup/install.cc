@@ -1,0 +1,160 @@
+#include "conclave/setup/install.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include <grp.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/split.h"
+#include "conclave/client/api_call.h"
+#include "conclave/runner/permit/own_address.h"
+#include "conclave/session/queue.h"
+#include "conclave/setup/diagnosis.h"
+#include "conclave/setup/install_plan.h"
+
+namespace conclave::setup {
+namespace {
+
+bool is_there(const std::filesystem::path& path) {
+  return ::access(path.c_str(), F_OK) == 0;
+}
+
+bool is_on_path(const char* program) {
+  const char* const path = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe): nobody changes it
+  return std::ranges::any_of(
+      split_at(path != nullptr ? path : "", ':'),
+      [&](std::string_view folder) { return is_there(std::filesystem::path(folder) / program); });
+}
+
+bool has_unit(const std::string& name) {
+  return std::ranges::any_of(
+      std::initializer_list<const char*>{"/etc", "/lib", "/usr/lib", "/usr/local/lib"},
+      [&](const char* top) {
+        return is_there(std::filesystem::path(top) / "systemd/system" / name);
+      });
+}
+
+// The packages have installed their units. The tarball's are only copied to this place.
+Result<void> find_missing_units(MachineFacts& machine, bool needs_server) {
+  const std::filesystem::path shipped = "/usr/share/conclave/systemd";
+  std::error_code absent;
+  for (const auto& file : std::filesystem::directory_iterator(shipped, absent)) {
+    const std::string name = file.path().filename();
+    const bool is_unit = name.ends_with(".service") || name.ends_with(".timer");
+    const std::filesystem::path place =
+        is_unit ? "/etc/systemd/system/" + name : "/etc/default/conclave-reboot";
+    if (is_unit ? has_unit(name) : name != "conclave-reboot.default" || is_there(place)) continue;
+    Result<std::string> text = read_file(file.path());
+    if (!text) return text.error();
+    // Without a directory, systemd looks in /usr/local/bin too.
+    constexpr std::string_view kPackaged = "=/usr/bin/";
+    if (const std::size_t at = text->find(kPackaged); at != std::string::npos)
+      text->replace(at, kPackaged.size(), "=");
+    machine.missing_units[place] = *std::move(text);
+  }
+  const bool has_server =
+      is_on_path("conclaved") &&
+      (!is_there("/run/systemd/system") || has_unit("conclaved.service") || is_there(shipped));
+  if (has_server || !needs_server) return {};
+  return Error{Errc::io,
+               "the server is missing: install the package conclaved, or the tarball's programs "
+               "and its folder systemd in " +
+                   shipped.parent_path().string()};
+}
+
+// Only the server can tell whether its files have anything in them.
+MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind) {
+  using enum MachineFacts::Store;
+  std::error_code error;
+  const bool has_files = !std::filesystem::is_empty(machine.data_directory(), error) &&
+                         error != std::errc::no_such_file_or_directory;
+  const MachineFacts::Store if_silent = !has_files                        ? none
+                                        : is_there(machine.unused_mark()) ? unused
+                                                                          : unknown;
+  std::string url = settings_in(machine.server_settings)["CONCLAVE_LISTEN_CLIENT_URLS"];
+  if (url.empty() && machine.is_live()) url = "http://127.0.0.1:2379";
+  const Result<std::vector<Url>> urls = parse_urls(url);
+  if (!urls || urls->front().is_tls() || (!has_files && kind != Bundle::Kind::client))
+    return if_silent;
+  if (!is_open(urls->front())) return if_silent;
+  Result<Client> client = Client::connect({.endpoints = {urls->front().text()}});
+  if (!client) return unknown;
+  const auto read = client->get({.key = "health"});
+  if (!read) return read.error().code == Errc::permission_denied ? used : unknown;
+  const auto users = client::call<api::UserListCall>(*client, {});
+  const auto members = client::call<api::MemberListCall>(*client, {});
+  if (read->revision > 1 || !users || users->users_size() > 0 || !members ||
+      members->members_size() > 1)
+    return used;
+  // Without systemd, nothing here could stop that server.
+  return machine.has_systemctl || kind != Bundle::Kind::member ? unused : unknown;
+}
+
+Result<MachineFacts> gather_facts(const Bundle& bundle, const std::filesystem::path& root) {
+  MachineFacts machine{
+      .root = root, .now = std::time(nullptr), .host_name = HolderInfo::of_this_process("").host};
+  for (const auto& [path, text] :
+       {std::pair(machine.directory() / "ca.pem", &machine.authority),
+        {machine.directory() / "client.pem", &machine.client_certificate},
+        {machine.client_settings_path(), &machine.client_settings},
+        {root / "etc/default/conclave", &machine.unit_settings},
+        {root / "etc/default/conclaved", &machine.server_settings}}) {
+    Result<std::string> read = text_of_file(path);
+    if (!read) return read.error();
+    *text = *std::move(read);
+  }
+  const bool is_member = bundle.kind == Bundle::Kind::member;
+  if (is_member) {
+    machine.has_member_address = !runner::is_foreign_host(bundle.host());
+    machine.member_has_ipv6 = std::ranges::any_of(
+        runner::with_addresses(bundle.host()),
+        [](const std::string& one) { return one.find(':') != std::string::npos; });
+  }
+  machine.has_server_user =
+      ::getpwnam(kServerUser) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet
+  machine.has_client_group =
+      ::getgrnam(kClientGroup) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet
+  machine.has_systemctl = machine.is_live() && is_on_path("systemctl");
+  if (machine.has_systemctl) {
+    if (Result<void> found = find_missing_units(machine, is_member); !found) return found.error();
+  }
+  machine.store = examine_store(machine, bundle.kind);
+  return machine;
+}
+
+}  // namespace
+
+Result<void> install(const InstallOptions& options) {
+  const std::string& path = options.bundle_path;
+  const bool is_dry_run = options.is_dry_run;
+  const auto refused = [&](const Error& error) {
+    return Error{Errc::refused, path + " is not installed: " + error.message};
+  };
+  const Result<std::string> bytes = read_file(path);
+  const Result<Bundle> bundle = bytes ? Bundle::decode(*bytes) : bytes.error();
+  if (!bundle) return refused(bundle.error());
+  std::error_code unknown;
+  const std::filesystem::path root = std::filesystem::absolute(options.root, unknown);
+  if (unknown) return invalid("--root names no directory");
+  if (root == "/" && ::geteuid() != 0) return refused({Errc::io, "run this command as root"});
+  const Result<MachineFacts> machine = gather_facts(*bundle, root);
+  if (!machine) return refused(machine.error());
+  const Result<std::vector<Change>> changes = plan_install(*bundle, *machine, options.is_forced);
+  if (!changes) return refused(changes.error());
+  if (Result<void> done = carry_out(*changes, is_dry_run); !done || is_dry_run) return done;
+  tell(false, "The bundle has a private key, so delete " + path + " when you are done.");
+  if (bundle->kind != Bundle::Kind::member) {
+    const char* const stem = bundle->kind == Bundle::Kind::client ? "client" : kAdministratorName;
+    return try_client(*bundle, options_of(bundle->site, machine->directory(), stem));
+  }
+  if (machine->has_systemctl) return try_member(*bundle);
+  tell(false,
+       "Now start conclaved with the variables in " + (root / "etc/default/conclaved").string());
+  return {};
+}
+
+}  // namespace conclave::setup

@@ -1,0 +1,214 @@
+#include "conclave/setup/install_plan.h"
+
+#include <algorithm>
+
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/split.h"
+#include "conclave/tls/common_name.h"
+#include "conclave/tls/validity.h"
+
+namespace conclave::setup {
+namespace {
+
+using LocalStore = MachineFacts::Store;
+
+Error objection(const std::string& why) {
+  return {Errc::refused, why};
+}
+
+// The server also takes etcd's variables.
+std::string server_setting(const MachineFacts& machine, const std::string& name) {
+  Settings settings = settings_in(machine.server_settings);
+  const std::string own = settings["CONCLAVE_" + name];
+  return own.empty() ? settings["ETCD_" + name] : own;
+}
+
+bool is_configured_as(const Member& member, const MachineFacts& machine) {
+  return server_setting(machine, "NAME") == member.name &&
+         server_setting(machine, "INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
+}
+
+Result<void> check_member(const Member& own, const MachineFacts& machine, bool is_forced) {
+  if (is_configured_as(own, machine) && !machine.authority.empty()) return {};
+  if (!machine.has_member_address && !is_forced) {
+    return objection(
+        "it is for the machine " + own.host +
+        ", and this one does not have that address; if the address is forwarded here, add --force");
+  }
+  if (machine.store <= LocalStore::unused) return {};
+  return objection("the store in " + machine.data_directory().string() +
+                   (machine.store == LocalStore::used ? " has been used" : " may have data") +
+                   ". If you do not need it, stop conclaved and move that directory away. To keep "
+                   "its keys, save a snapshot first, and restore it in the new cluster");
+}
+
+Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
+  const auto is_local = [&](const Member& one) { return is_configured_as(one, machine); };
+  const Member* const namesake = bundle.site.find(bundle.name);
+  const std::string installed = tls::common_name(machine.client_certificate);
+  const auto short_name = [](const std::string& name) {
+    return lower_cased(name.substr(0, name.find('.')));
+  };
+  const bool fits = short_name(bundle.name) == short_name(machine.host_name) ||
+                    (namesake != nullptr && is_local(*namesake));
+  if (installed.empty() ? !fits : installed != bundle.name) {
+    return objection("it is for the machine " + bundle.name + ", and this is " +
+                     (installed.empty() ? machine.host_name : installed));
+  }
+  for (const std::string* text : {&machine.client_settings, &machine.unit_settings}) {
+    const std::string endpoints = settings_in(*text)["CONCLAVE_ENDPOINTS"];
+    if (endpoints.empty() || endpoints == "127.0.0.1:2379") continue;
+    const std::vector<std::string> ours = bundle.site.endpoints();
+    if (std::ranges::find_first_of(ours, split_at(endpoints, ',')) == ours.end()) {
+      return objection("this machine uses the cluster at " + endpoints +
+                       ", which has none of the bundle's members");
+    }
+  }
+  if (machine.client_settings.empty() && machine.store > LocalStore::unused &&
+      std::ranges::none_of(bundle.site.members, is_local)) {
+    return objection(
+        "this machine has a store of its own, and scripts that rely on the default address would "
+        "change to the other cluster");
+  }
+  return {};
+}
+
+Settings member_settings(const Site& site, const Member& own, const MachineFacts& machine) {
+  std::vector<std::string> peers;
+  peers.reserve(site.members.size());
+  for (const Member& member : site.members)
+    peers.push_back(member.name + "=" + member.peer_url().text());
+  Settings settings{{"CONCLAVE_INITIAL_CLUSTER", joined(peers, ",")}};
+  if (site.has_changed) settings["CONCLAVE_INITIAL_CLUSTER_STATE"] = "existing";
+  // A renewal keeps what the operator has changed.
+  if (is_configured_as(own, machine)) return settings;
+  Member listener = own;
+  if (!is_bindable_host(own.host) || !machine.has_member_address)
+    listener.host = machine.member_has_ipv6 ? "::" : "0.0.0.0";
+  settings.insert({{"CONCLAVE_NAME", own.name},
+                   {"CONCLAVE_DATA_DIR", machine.data_directory()},
+                   {"CONCLAVE_INITIAL_CLUSTER_STATE", ""},
+                   {"CONCLAVE_LISTEN_CLIENT_URLS", listener.client_url().text()},
+                   {"CONCLAVE_ADVERTISE_CLIENT_URLS", own.client_url().text()},
+                   {"CONCLAVE_LISTEN_PEER_URLS", listener.peer_url().text()},
+                   {"CONCLAVE_INITIAL_ADVERTISE_PEER_URLS", own.peer_url().text()},
+                   {"CONCLAVE_LISTEN_METRICS_URLS", listener.metrics_url().text()},
+                   {"CONCLAVE_CLIENT_CERT_AUTH", "true"},
+                   {"CONCLAVE_PEER_CERT_ALLOWED_CN", kMemberName},
+                   {"CONCLAVE_CORS", "none"},
+                   {"CONCLAVE_HOST_WHITELIST", ""}});
+  for (const std::string port : {"CONCLAVE_", "CONCLAVE_PEER_"}) {
+    settings[port + "CERT_FILE"] = machine.directory() / "member.pem";
+    settings[port + "KEY_FILE"] = machine.directory() / "member.key";
+    settings[port + "TRUSTED_CA_FILE"] = machine.directory() / "ca.pem";
+  }
+  return settings;
+}
+
+void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine,
+                  const std::string& stem, const char* group) {
+  const std::filesystem::path key = machine.directory() / (stem + ".key");
+  changes.emplace_back(machine.is_live() ? WriteFile{key, bundle.own.key, kForGroup, group}
+                                         : WriteFile{key, bundle.own.key, kPrivate});
+  changes.emplace_back(WriteFile{machine.directory() / (stem + ".pem"), bundle.own.certificate});
+}
+
+void add_systemctl(std::vector<Change>& changes, const MachineFacts& machine,
+                   std::vector<std::string> words) {
+  words.insert(words.begin(), "systemctl");
+  if (machine.has_systemctl) changes.emplace_back(RunProgram{std::move(words)});
+}
+
+// The settings come last, because they say that the store in the data directory is this member's.
+void add_member(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine) {
+  const Member& own = *bundle.site.find(bundle.name);
+  if (machine.is_live() && !machine.has_server_user) {
+    changes.emplace_back(
+        RunProgram{{"useradd", "--system", "--user-group", "--home-dir=/var/lib/conclave",
+                    "--shell=/bin/false", kServerUser}});
+  }
+  if (!is_configured_as(own, machine) && machine.store == LocalStore::unused) {
+    changes.emplace_back(
+        WriteFile{machine.unused_mark(), "conclave setup has found this store unused.\n"});
+    add_systemctl(changes, machine, {"stop", "conclaved"});
+    changes.emplace_back(
+        MoveFile{machine.data_directory(),
+                 machine.data_directory().string() + ".unused-" + std::to_string(machine.now)});
+  }
+  add_key_pair(changes, bundle, machine, "member", kServerUser);
+  changes.emplace_back(WriteFile{
+      machine.root / "etc/default/conclaved",
+      with_settings(machine.server_settings, member_settings(bundle.site, own, machine))});
+  add_systemctl(changes, machine, {"enable", "--quiet", "conclaved"});
+  // A member is ready only with a majority.
+  add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
+}
+
+void add_client(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine) {
+  if (machine.is_live() && !machine.has_client_group)
+    changes.emplace_back(RunProgram{{"groupadd", "--system", kClientGroup}});
+  add_key_pair(changes, bundle, machine, "client", kClientGroup);
+  Settings settings = connection_settings(bundle.site, machine.directory(), "client");
+  // A login would take the place of the certificate's user.
+  settings.insert(
+      {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
+  changes.emplace_back(WriteFile{machine.root / "etc/default/conclave",
+                                 with_settings(machine.unit_settings, settings)});
+  changes.emplace_back(
+      WriteFile{machine.client_settings_path(), with_settings(machine.client_settings, settings)});
+  if (!machine.has_systemctl) return;
+  // These units run without privileges.
+  for (const std::string unit : {"catalog", "console", "dns", "fleetlock", "xds"}) {
+    changes.emplace_back(
+        WriteFile{"/etc/systemd/system/conclave-" + unit + ".service.d/client-key.conf",
+                  std::string("[Service]\nSupplementaryGroups=") + kClientGroup + "\n"});
+  }
+  add_systemctl(changes, machine, {"daemon-reload"});
+}
+
+}  // namespace
+
+std::filesystem::path MachineFacts::data_directory() const {
+  const std::filesystem::path named = server_setting(*this, "DATA_DIR");
+  if (named.empty()) return root / "var/lib/conclave/data";
+  return named.has_filename() ? named : named.parent_path();
+}
+
+Result<std::vector<Change>> plan_install(const Bundle& bundle, const MachineFacts& machine,
+                                         bool is_forced) {
+  const tls::Validity validity = tls::validity_of_chain(bundle.own.certificate);
+  if (!validity.contains(machine.now)) {
+    return objection(
+        "its certificate " + validity.describe(machine.now) +
+        "; the clock is wrong here or where the bundle was made, or the bundle is too old");
+  }
+  const std::filesystem::path authority = machine.directory() / "ca.pem";
+  if (!machine.authority.empty() && !share_authority(machine.authority, bundle.authority)) {
+    return objection("it is for another cluster than " + authority.string() +
+                     "; if this machine has left that cluster, move that file away");
+  }
+  if (bundle.kind == Bundle::Kind::member) {
+    if (Result<void> good = check_member(*bundle.site.find(bundle.name), machine, is_forced); !good)
+      return good.error();
+  } else if (bundle.kind == Bundle::Kind::client && !is_forced) {
+    if (Result<void> good = check_client(bundle, machine); !good)
+      return objection(good.error().message + "; if you mean that, add --force");
+  }
+  std::vector<Change> changes;
+  if (machine.authority.empty()) {
+    changes.emplace_back(WriteFile{authority, bundle.authority});
+  } else if (!is_issued_by(machine.authority, bundle.own, bundle.common_name(), bundle.host())) {
+    return objection("its CA is not in " + authority.string() +
+                     " yet; append it there on all machines first");
+  }
+  for (const auto& [path, text] : machine.missing_units)
+    changes.emplace_back(WriteFile{path, text});
+  if (bundle.kind == Bundle::Kind::member) add_member(changes, bundle, machine);
+  if (bundle.kind == Bundle::Kind::client) add_client(changes, bundle, machine);
+  if (bundle.kind == Bundle::Kind::administrator)
+    add_administrator(changes, bundle.site, bundle.own, machine.directory());
+  return changes;
+}
+
+}  // namespace conclave::setup

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/setup/rights.h"
+
+// The steps of `conclave setup` that run where the CA's key is. Each can be repeated.
+namespace conclave::setup {
+
+struct IssuingOptions {
+  std::filesystem::path directory{};  // empty: ~/conclave-ca
+  std::int64_t days = 0;
+  bool is_dry_run = false;
+  bool enables_authentication = false;  // also if the CA is the user's
+  // Its endpoints and its login count only if the directory has no cluster of its own.
+  ClientOptions connection{};
+};
+
+// `members` are NAME=ADDRESS. Without any, this renews the certificates.
+Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std::string>& members);
+// Without `wanted`, this renews the certificate of a client that exists.
+Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
+                           const std::optional<std::vector<Right>>& wanted);
+Result<void> set_up_administrator(const IssuingOptions& options);
+Result<void> replace_member(const IssuingOptions& options, const std::string& former_name,
+                            const std::string& new_member);
+
+}  // namespace conclave::setup

@@ -1,0 +1,114 @@
+#include "conclave/setup/rights.h"
+
+#include <algorithm>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/text/display.h"
+#include "conclave/client/api_call.h"
+
+namespace conclave::setup {
+namespace {
+
+std::string single_quoted(const std::string& key) {
+  const std::string word = shell_word(printable(key));
+  return word.starts_with('\'') ? word : "'" + word + "'";
+}
+
+}  // namespace
+
+std::string Right::text() const {
+  std::string words =
+      std::string(reads ? "read" : "") + (writes ? "write " : " ") + single_quoted(key);
+  if (range_end.empty()) return words;
+  return words + " " + (range_end == prefix_end(key) ? "--prefix" : single_quoted(range_end));
+}
+
+Right add_right(std::vector<Right>& rights, const Right& more) {
+  for (Right& right : rights) {
+    if (right.key != more.key || right.range_end != more.range_end) continue;
+    right.reads |= more.reads;
+    right.writes |= more.writes;
+    return right;
+  }
+  return rights.emplace_back(more);
+}
+
+Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
+                                        const std::vector<Right>& rights) {
+  using authpb::Permission;
+  etcdserverpb::AuthRoleGetRequest question;
+  question.set_role(role);
+  const auto stored = client::call<api::RoleGetCall>(client, question);
+  if (!stored) return stored.error();
+  std::vector<Right> all;
+  for (const Permission& one : stored->perm()) {
+    add_right(all, {one.permtype() != Permission::WRITE, one.permtype() != Permission::READ,
+                    one.key(), one.range_end()});
+  }
+  const std::vector<Right> before = all;
+  for (const Right& wanted : rights) {
+    const Right right = add_right(all, wanted);
+    if (std::ranges::count(before, right) > 0) continue;
+    etcdserverpb::AuthRoleGrantPermissionRequest grant;
+    grant.set_name(role);
+    grant.mutable_perm()->set_key(right.key);
+    grant.mutable_perm()->set_range_end(right.range_end);
+    grant.mutable_perm()->set_permtype(!right.writes ? Permission::READ
+                                       : right.reads ? Permission::READWRITE
+                                                     : Permission::WRITE);
+    if (const auto done = client::call<api::RoleGrantPermissionCall>(client, grant); !done)
+      return done.error();
+  }
+  return all;
+}
+
+Result<void> ensure_user_with_role(Client& client, const std::string& user,
+                                   const std::string& role) {
+  const auto granted = roles_of(client, user);
+  if (!granted) return granted.error();
+  if (!*granted) {
+    etcdserverpb::AuthUserAddRequest new_user;
+    new_user.set_name(user);
+    new_user.mutable_options()->set_no_password(true);
+    if (const auto added = client::call<api::UserAddCall>(client, new_user); !added)
+      return added.error();
+  }
+  const auto roles = client::call<api::RoleListCall>(client, {});
+  if (!roles) return roles.error();
+  if (std::ranges::count(roles->roles(), role) == 0) {
+    etcdserverpb::AuthRoleAddRequest new_role;
+    new_role.set_name(role);
+    if (const auto added = client::call<api::RoleAddCall>(client, new_role); !added)
+      return added.error();
+  }
+  etcdserverpb::AuthUserGrantRoleRequest grant;
+  grant.set_user(user);
+  grant.set_role(role);
+  if (const auto done = client::call<api::UserGrantRoleCall>(client, grant); !done)
+    return done.error();
+  return {};
+}
+
+Result<std::optional<std::vector<std::string>>> roles_of(Client& client, const std::string& user) {
+  std::optional<std::vector<std::string>> roles;
+  const auto users = client::call<api::UserListCall>(client, {});
+  if (!users) return users.error();
+  if (std::ranges::count(users->users(), user) == 0) return roles;
+  etcdserverpb::AuthUserGetRequest question;
+  question.set_name(user);
+  const auto found = client::call<api::UserGetCall>(client, question);
+  if (!found) return found.error();
+  roles.emplace(found->roles().begin(), found->roles().end());
+  return roles;
+}
+
+Result<bool> is_authentication_on(Client& client) {
+  if (const auto status = client::call<api::AuthStatusCall>(client, {})) return status->enabled();
+  // etcd 3.4 has no such call, but its refusal of a login without a name tells the same.
+  const auto login = client::call<api::AuthenticateCall>(client, {});
+  if (login || login.error().reason == ErrorReason::login_refused) return true;
+  if (login.error().reason == ErrorReason::authentication_off) return false;
+  return login.error();
+}
+
+}  // namespace conclave::setup
