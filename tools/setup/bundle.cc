@@ -29,8 +29,16 @@ bool has_only(const std::string& text, std::string_view marks) {
   });
 }
 
+// A file that was copied from a terminal has blanks around its lines.
+std::string with_trimmed_lines(std::string_view text) {
+  std::string lines;
+  for (const std::string_view line : split_at(trimmed(text), '\n'))
+    lines.append(trimmed(line)).append("\n");
+  return lines;
+}
+
 std::string heading_of(std::string_view fields) {
-  return std::string(kBundleFormat) + hex(crc32c(trimmed(fields)));
+  return std::string(kBundleFormat) + hex(crc32c(with_trimmed_lines(fields)));
 }
 
 }  // namespace
@@ -110,7 +118,7 @@ std::string Site::encode() const {
 }
 
 Result<Site> Site::decode(std::string_view text) {
-  const session::Fields fields = session::Fields::of(std::string(trimmed(text)) + "\n");
+  const session::Fields fields = session::Fields::of(with_trimmed_lines(text));
   std::vector<std::string> members;
   for (const auto& [name, address] : fields.below("member."))
     members.push_back(std::string(name).append("=") + address);
@@ -140,7 +148,7 @@ std::string Bundle::encode() const {
 }
 
 Result<Bundle> Bundle::decode(std::string_view bytes) {
-  const std::string text = std::string(trimmed(saved_text(bytes))) + "\n";
+  const std::string text = with_trimmed_lines(saved_text(bytes));
   std::string_view rest = text;
   const std::string_view heading = take_until(rest, '\n');
   if (!heading.starts_with(kBundleFormat))

@@ -56,9 +56,11 @@ Result<void> make(const WriteFile& file, bool is_dry_run) {
   if (!place) return place.error();
   if (place->in_place) return Error{Errc::io, file.path.string() + " is no regular file"};
   const std::filesystem::path fresh = successor_path(place->path);
-  Result<void> done = before && file.mode == kPublic
-                          ? write_successor(fresh, place->path, file.text)
-                          : write_fresh(fresh, file);
+  struct stat former {};
+  const bool keeps_access = ::stat(place->path.c_str(), &former) == 0 &&
+                            (file.mode == kPublic || (former.st_mode & S_IRWXO) == 0);
+  Result<void> done =
+      keeps_access ? write_successor(fresh, place->path, file.text) : write_fresh(fresh, file);
   if (done) done = rename_over(fresh, place->path);
   if (!done) std::filesystem::remove(fresh, error);
   return done;

@@ -16,8 +16,8 @@ inline constexpr unsigned kPublic = 0644;
 inline constexpr unsigned kForGroup = 0640;
 inline constexpr unsigned kPrivate = 0600;
 
-// Replaces the file in one step, unless it has this text already. A public file that exists keeps
-// its owner and its mode, because somebody may have put a password into it.
+// Replaces the file in one step, unless it has this text already. A file that exists keeps the
+// owner and the mode that the operator has given it, unless it is a key that everybody may read.
 struct WriteFile {
   std::filesystem::path path;
   std::string text;

@@ -88,8 +88,11 @@ class Setup(Rig):
         self.start_member("d")
         before = self.shown_certificate("app", "client", self.ports["a"])
         self.run_line("conclave setup cluster && conclave setup client app")
+        key = self.folder / "app/etc/conclave/client.key"
+        key.chmod(0o440)
         for name in "a", "b", "d", "app":
             self.install(name)
+        self.assertEqual(key.stat().st_mode & 0o777, 0o440)
         self.until("the new certificate", lambda: self.shown_certificate("app", "client", self.ports["a"]) != before)
         self.until("three members", lambda: self.run_line("conclave endpoint health || true", machine="app").count("is healthy") == 3)
         self.assertIsNone(holder.poll())
@@ -120,7 +123,7 @@ class Setup(Rig):
         self.make_site()
         self.run_line("conclave setup client other --for services; conclave setup cluster --dir second a=127.0.0.1; cd conclave-ca; "
                       "cp ../second/a.bundle foreign.bundle; head -c 900 app.bundle > cut.bundle; sed s/=app/=apq/ app.bundle > edited.bundle; "
-                      r": > empty.bundle; sed 's/$/\r/' app.bundle > mailed.bundle")
+                      r": > empty.bundle; sed 's/$/ \r/' app.bundle > mailed.bundle")
         before = self.files("app")
         for name, cause in dict(foreign="another cluster", cut="damaged", edited="damaged", empty="no bundle", other="for the machine other").items():
             [line] = self.install(name, "app", 1).splitlines()
