@@ -24,10 +24,16 @@ class Clients:
         self.stopping = threading.Event()
 
     def start(self) -> None:
-        work: list[Callable[[], None]] = [self.run_application, self.watch_members, self.watch_status]
-        work += [lambda host=host: self.probe(host) for host in self.database.hosts] + [self.browse] * WEB_CLIENTS
-        for each in work:
+        writers: list[Callable[[], None]] = [self.run_application, *(lambda host=host: self.probe(host) for host in self.database.hosts)]
+        self.writers = [self.site.start_thread(each) for each in writers]
+        for each in self.watch_members, self.watch_status, *[self.browse] * WEB_CLIENTS:
             self.site.start_thread(each)
+
+    def stop(self) -> None:
+        """A write that was still on its way during the last read would seem lost."""
+        self.stopping.set()
+        for writer in self.writers:
+            writer.join(15)
 
     def write(self, connection, server: str, is_application: bool) -> bool:
         number, began = next(self.numbers), self.history.now()

@@ -34,10 +34,8 @@ class Run:
         self.recover()
         self.lose_primary()
         history.ended = history.now()
-        site.clients.stopping.set()
-        # Only now are the writes read, so that none is acknowledged later.
-        writes = list(history.writes)
-        history.stored, history.writes = site.clients.read_everything(), writes
+        site.clients.stop()
+        history.stored = site.clients.read_everything()
 
     def lose_primary(self) -> None:
         """All other faults end, so a site could get through them without any failover."""
