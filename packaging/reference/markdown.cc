@@ -56,6 +56,38 @@ std::string flag_table(std::span<const cli::Flag> flags) {
   return out;
 }
 
+std::string anchor_of(std::string_view heading) {
+  std::string anchor(heading);
+  std::ranges::replace(anchor, ' ', '-');
+  return anchor;
+}
+
+// Flags that it shares with an earlier verb, such as those of health checks, are explained there.
+std::string flags_of(const cli::Verb& verb, std::span<const cli::Verb> earlier) {
+  constexpr std::size_t kSharedMin = 3;
+  std::vector<cli::Flag> own(verb.flags.begin(), verb.flags.end());
+  std::string references;
+  for (const cli::Verb& other : earlier) {
+    const auto is_shared = [&](const cli::Flag& flag) {
+      return std::ranges::any_of(other.flags, [&](const cli::Flag& one) {
+        return one.name == flag.name && one.help == flag.help && one.fallback == flag.fallback;
+      });
+    };
+    std::vector<std::string> names;
+    for (const cli::Flag& flag : own) {
+      if (is_shared(flag)) names.push_back(code(std::string("--").append(flag.name)));
+    }
+    if (names.size() < kSharedMin) continue;
+    std::erase_if(own, is_shared);
+    references.append("\nThese flags work as for [")
+        .append(other.name)
+        .append("](#")
+        .append(anchor_of(other.name));
+    references.append("): ").append(joined(names, ", ")).append(".\n");
+  }
+  return flag_table(own) + references;
+}
+
 // `earlier`: the verbs before it, one of which may have the same details.
 std::string verb_section(const cli::Verb& verb, std::span<const cli::Verb> earlier) {
   std::string out = "\n### " + std::string(verb.name) + "\n\n`" + cli::usage_of(verb) +
@@ -68,13 +100,7 @@ std::string verb_section(const cli::Verb& verb, std::span<const cli::Verb> earli
     out += "See also `" + std::string(alike->name) + "`.\n";
   }
   if (!text.empty()) text += "\n";
-  return out + block(text + cli::wrapped_commands(verb.example)) + flag_table(verb.flags);
-}
-
-std::string anchor_of(std::string_view heading) {
-  std::string anchor(heading);
-  std::ranges::replace(anchor, ' ', '-');
-  return anchor;
+  return out + block(text + cli::wrapped_commands(verb.example)) + flags_of(verb, earlier);
 }
 
 // One line for each job, with a link to the first verb of each first word.

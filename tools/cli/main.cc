@@ -84,6 +84,10 @@ int main(int argc, char** argv) {
   auto arguments = parse_with_settings(words);
   if (!arguments) return fail(arguments.error());
   if (arguments->help || words.empty()) {
+    const std::string_view command =
+        arguments->verb != nullptr ? arguments->verb->name : arguments->group;
+    if (arguments->help_is_short && !command.empty())
+      return print(short_help_text(all_verbs(), command));
     const std::string text = arguments->verb != nullptr  ? help_text(*arguments->verb)
                              : !arguments->group.empty() ? help_text(all_verbs(), arguments->group)
                                                          : help_text(all_verbs());

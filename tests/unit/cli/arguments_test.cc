@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/cli/args/help_outline.h"
 #include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/requests.h"
@@ -231,10 +232,49 @@ TEST(Help, TheFirstScreenNamesOnlyRealCommandsAndPointsToTheRest) {
   EXPECT_GT(commands, 5);
 }
 
+std::ptrdiff_t count_of(const std::string& pattern, const std::string& text) {
+  const std::regex expression(pattern);
+  return std::distance(std::sregex_iterator(text.begin(), text.end(), expression), {});
+}
+
+TEST(Help, TheShortFormFitsOneScreenWithTwoExamples) {
+  for (const HelpOutline& outline : help_outlines()) {
+    const std::string text = short_help_text(all_verbs(), outline.command);
+    EXPECT_LT(std::ranges::count(text, '\n'), 24) << text;
+    EXPECT_EQ(count_of("\n  conclave ", text), 2) << text;
+  }
+}
+
+TEST(Help, EachFlagAndEachVerbIsInOneSection) {
+  for (const Verb& verb : all_verbs()) {
+    const std::string text = help_text(verb);
+    for (const Flag& flag : verb.flags) {
+      EXPECT_EQ(count_of("\n  (-.,|   ) --" + std::string(flag.name) + " ", text), 1)
+          << verb.name << " --" << flag.name;
+    }
+    if (const std::size_t blank = verb.name.find(' '); blank != std::string_view::npos) {
+      EXPECT_EQ(count_of("\n  " + std::string(verb.name) + " ",
+                         help_text(all_verbs(), verb.name.substr(0, blank))),
+                1);
+    }
+  }
+  EXPECT_THAT(help_text(all_verbs(), "rollout"), HasSubstr("On each host:\n  rollout run "));
+}
+
+TEST(Help, ListAndStatusStandForEachOther) {
+  const auto parsed = [](const std::vector<std::string>& words) {
+    return parse_arguments(words, all_verbs(), [](const std::string&) { return std::nullopt; });
+  };
+  for (const char* verb : {"lock", "elect", "once"})
+    EXPECT_TRUE(parsed({verb, "--status", "x"})->is_set("list"));
+  EXPECT_TRUE(parsed({"semaphore", "--list"})->is_set("status"));
+  EXPECT_FALSE(parsed({"override", "web", "a", "--list"}));
+}
+
 TEST(Help, EveryLineFitsEightyColumns) {
   std::string texts = help_text(all_verbs()) + help_text(all_verbs(), "all");
   for (const Verb& verb : all_verbs()) {
-    texts += help_text(verb);
+    texts += help_text(verb) + short_help_text(all_verbs(), verb.name);
     texts += help_text(all_verbs(), verb.name.substr(0, verb.name.find(' ')));
   }
   std::istringstream lines(texts);

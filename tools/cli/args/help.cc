@@ -1,7 +1,12 @@
 #include "conclave/cli/args/help.h"
 
 #include <algorithm>
+#include <iterator>
+#include <vector>
 
+#include "conclave/base/check.h"
+#include "conclave/cli/args/help_outline.h"
+#include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/exit_status.h"
@@ -69,6 +74,68 @@ std::string verb_lines(std::span<const Verb> verbs, std::string_view group) {
   return lines;
 }
 
+// A row is a flag, or a verb of a group.
+template <class Row>
+std::string_view last_word_of(const Row& row) {
+  return row.name.substr(row.name.rfind(' ') + 1);
+}
+
+template <class Row>
+std::vector<Row> rows_named(std::span<const Row> rows, std::string_view names) {
+  std::vector<Row> named;
+  for (const std::string_view name : items_of(names, ' ')) {
+    const auto found = std::ranges::find(rows, name, last_word_of<Row>);
+    CONCLAVE_CHECK(found != rows.end(), name);
+    named.push_back(*found);
+  }
+  return named;
+}
+
+template <class Row>
+std::vector<Row> rows_of(std::span<const Row> rows, const HelpOutline& outline,
+                         const HelpOutline::Section& section) {
+  if (!section.names.empty()) return rows_named(rows, section.names);
+  std::vector<Row> rest(rows.begin(), rows.end());
+  for (const HelpOutline::Section& other : outline.sections) {
+    std::erase_if(rest, [&](const Row& row) {
+      return std::ranges::count(items_of(other.names, ' '), last_word_of(row)) > 0;
+    });
+  }
+  return rest;
+}
+
+std::string first_examples(const Verb& verb, int count) {
+  std::size_t end = 0;
+  while (count-- > 0 && end != std::string_view::npos)
+    end = verb.example.find("\n  conclave ", end + 1);
+  return wrapped_commands(verb.example.substr(0, end));
+}
+
+std::string heading_of(const Verb& verb) {
+  return wrapped_words("conclave " + std::string(verb.name) + ": ", verb.summary, 2) + "\n" +
+         wrapped_words("Usage: ", usage_of(verb), 9);
+}
+
+std::string main_group_help(std::span<const Verb> all, const HelpOutline& outline, bool is_short) {
+  const std::string group(outline.command);
+  std::vector<Verb> verbs;
+  std::ranges::copy_if(all, std::back_inserter(verbs),
+                       [&](const Verb& verb) { return verb.name.starts_with(group + " "); });
+  const std::string program = "conclave " + group;
+  std::string text = wrapped_words(program + ": ", outline.summary, 2);
+  text += "\nUsage: " + program + " COMMAND [ARGUMENTS] [FLAGS]\n\nExamples:\n";
+  text += first_examples(verbs.at(0), 1) + first_examples(verbs.at(1), 1);
+  if (is_short) {
+    text += "\nMain commands:\n" + verb_lines(rows_named<Verb>(verbs, outline.common), group);
+    return text + "\n" + program + " --help lists all commands, and says where each runs.\n";
+  }
+  for (const HelpOutline::Section& section : outline.sections) {
+    text.append("\n").append(section.title).append(":\n") +=
+        verb_lines(rows_of<Verb>(verbs, outline, section), group);
+  }
+  return text + "\n" + program + " COMMAND --help explains one command.\n";
+}
+
 std::string global_flag_lines() {
   return "\nFlags of every command (or variables, such as CONCLAVE_ENDPOINTS):\n" +
          flag_lines(global_flags()) +
@@ -115,15 +182,17 @@ std::string help_text(std::span<const Verb> verbs) {
          "\n"
          "Example: conclave lock deploy -- ./deploy.sh\n"
          "\n"
-         "conclave connects to 127.0.0.1:2379, unless you give --endpoints or set\n"
-         "CONCLAVE_ENDPOINTS. The server is conclaved, or any etcd v3 cluster.\n"
+         "conclave connects to --endpoints, CONCLAVE_ENDPOINTS, the cluster that setup has\n"
+         "installed, or else 127.0.0.1:2379. The server is conclaved or etcd.\n"
          "\n"
-         "conclave help COMMAND  explains one command\n"
+         "conclave COMMAND -h    introduces one command, and --help explains all of it\n"
          "conclave help all      lists all " +
          std::to_string(verbs.size()) + " commands, common flags and exit statuses\n";
 }
 
 std::string help_text(std::span<const Verb> verbs, std::string_view group) {
+  if (const HelpOutline* outline = outline_of(group); outline && !outline->summary.empty())
+    return main_group_help(verbs, *outline, false);
   const bool all = group == kAllCommands;
   const std::string program = all ? "conclave" : "conclave " + std::string(group);
   std::string text = "Usage: " + program + " COMMAND [ARGUMENTS] [FLAGS]\n";
@@ -137,13 +206,30 @@ std::string help_text(std::span<const Verb> verbs, std::string_view group) {
 }
 
 std::string help_text(const Verb& verb) {
-  std::string text = wrapped_words("conclave " + std::string(verb.name) + ": ", verb.summary, 2);
-  text += "\n" + wrapped_words("Usage: ", usage_of(verb), 9);
+  std::string text = heading_of(verb) + "\nExamples:\n" + wrapped_commands(verb.example);
   if (!verb.details.empty()) text += "\n" + wrapped_prose(verb.details);
-  if (!verb.flags.empty()) text += "\nFlags:\n" + flag_lines(verb.flags);
-  text += global_flag_lines();
-  text += "\nExit status:\n" + exit_status_help(verb.holds_turn);
-  return text + "\nExample:\n" + wrapped_commands(verb.example);
+  if (const HelpOutline* outline = outline_of(verb.name); outline && !outline->sections.empty()) {
+    for (const HelpOutline::Section& section : outline->sections) {
+      text.append("\n").append(section.title).append(":\n") +=
+          flag_lines(rows_of(verb.flags, *outline, section));
+    }
+  } else if (!verb.flags.empty()) {
+    text += "\nFlags:\n" + flag_lines(verb.flags);
+  }
+  return text + global_flag_lines() + "\nExit status:\n" + exit_status_help(verb.holds_turn);
+}
+
+std::string short_help_text(std::span<const Verb> verbs, std::string_view command) {
+  const HelpOutline* const outline = outline_of(command);
+  const auto verb = std::ranges::find(verbs, command, &Verb::name);
+  if (verb == verbs.end())
+    return outline ? main_group_help(verbs, *outline, true) : help_text(verbs, command);
+  if (outline == nullptr) return help_text(*verb);
+  std::vector<Flag> flags = rows_named(verb->flags, outline->common);
+  // What follows a semicolon is a detail.
+  for (Flag& flag : flags) flag.help = flag.help.substr(0, flag.help.find(';'));
+  return heading_of(*verb) + "\nExamples:\n" + first_examples(*verb, 2) +
+         "\nMain flags (--help explains all):\n" + flag_lines(flags);
 }
 
 }  // namespace conclave::cli

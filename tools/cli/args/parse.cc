@@ -127,6 +127,7 @@ class Parser {
   Result<Arguments> parse() {
     split_command();
     find_help();
+    arguments_.help_is_short = std::ranges::count(words_, "-h") > 0;
     if (auto found = find_verb(); !found) return found.error();
     collect_flags();
     if (auto read = read_words(); !read) return read.error();
@@ -253,6 +254,14 @@ class Parser {
     for (const Flag& flag : flags_) {
       arguments_.values_[std::string(flag.name)] = {.text = std::string(flag.fallback)};
     }
+    // --list and --status stand for each other.
+    const auto shows = std::ranges::find_if(flags_, [](const Flag& flag) {
+      return flag.kind == ValueKind::boolean && (flag.name == "list" || flag.name == "status");
+    });
+    if (shows == flags_.end()) return;
+    alias_target_ = shows->name;
+    alias_ = alias_target_ == "list" ? "status" : "list";
+    flags_.push_back({.name = alias_});
   }
 
   const Flag& flag_of(std::string_view name) const {
@@ -311,7 +320,7 @@ class Parser {
       return {};
     }
     if (option.string_key == kOperand) return wrong("unknown flag \"" + option.string_key + "\"");
-    const Flag& flag = flag_of(option.string_key);
+    const Flag& flag = flag_of(option.string_key == alias_ ? alias_target_ : option.string_key);
     return set(flag, option.value.empty() ? "true" : option.value.front(),
                "--" + std::string(flag.name));
   }
@@ -487,6 +496,8 @@ class Parser {
   std::vector<std::string> after_dashes_;
   bool has_dashes_ = false;
   bool begins_with_help_ = false;
+  std::string_view alias_;
+  std::string_view alias_target_;
   std::vector<Flag> flags_;
   std::map<std::string, std::string> named_items_;  // the last NAME=VALUE, by flag and NAME
   Arguments arguments_;

@@ -48,6 +48,7 @@ class Arguments {
 
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
+  bool help_is_short = false;           // asked for with -h
   bool has_installed_settings = false;  // the connection is that of settings_file.h
   std::string group{};                  // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
@@ -99,5 +100,7 @@ std::optional<std::uint64_t> parse_member(std::string_view text);
 std::string help_text(std::span<const Verb> verbs);
 std::string help_text(std::span<const Verb> verbs, std::string_view group);
 std::string help_text(const Verb& verb);
+// The text of -h for a verb or a group. That of a main command fits on one screen.
+std::string short_help_text(std::span<const Verb> verbs, std::string_view command);
 
 }  // namespace conclave::cli

@@ -169,7 +169,13 @@ constexpr Flag kElectFlags[] = {
      .acts_on_existing = true,
      .excludes = "VALUE check"},
 };
-constexpr auto kElectAndCheckFlags = concatenated(kElectFlags, kCheckFlags);
+constexpr auto kElectAndCheckFlags = [] {
+  auto flags = concatenated(kElectFlags, kCheckFlags);
+  std::ranges::find(flags, "check-timeout", &Flag::name)->help =
+      "a check that takes longer has failed; --ttl and --hooks can raise the default, as described "
+      "above";
+  return flags;
+}();
 
 constexpr std::string_view kElectDetails =
     "Campaigns in the election NAME, and publishes VALUE while it leads. The leader runs "
@@ -208,6 +214,8 @@ constexpr Verb kElectionRows[] = {
      .summary = "campaign for leadership, or show who leads",
      .details = kElectDetails,
      .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
+                "  conclave elect db 10.0.0.7:5432 --stay --copies 2 --register db \\\n"
+                "    --failsafe 10.0.0.7:7400 --hooks /usr/share/conclave/hooks/postgresql\n"
                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
                 "  conclave elect db --leader\n"

@@ -209,11 +209,7 @@ constexpr std::string_view kRolloutStartDetails =
     "\n"
     "In --window, DAYS are the days on which the window opens, such as Mon-Thu, Sat,Sun, "
     "second Tue, last Fri or daily. ZONE is a time zone such as Europe/Berlin, or local for "
-    "each host's own time zone. The default is UTC.\n"
-    "\n"
-    "Conclave 0.2.0 cannot read a plan that has --keep-up, --recheck or --hosts. Do not add "
-    "these settings while a host with that release is upgrading, because the host could not "
-    "report its result.";
+    "each host's own time zone. The default is UTC.";
 
 constexpr std::string_view kRolloutSetDetails =
     "Changes only the settings that you give. conclave rollout start --help explains them. To "
@@ -226,10 +222,7 @@ constexpr std::string_view kRolloutSetDetails =
 
 constexpr std::string_view kRolloutResumeDetails =
     "A rollout also pauses itself when the store is restored from a backup, because the "
-    "backup may be older than a failure. Check that the version is good before you resume.\n"
-    "\n"
-    "Conclave 0.2.0 does not notice a restore. If some hosts still have that release, run "
-    "conclave rollout pause after a restore.";
+    "backup may be older than a failure. Check that the version is good before you resume.";
 
 constexpr std::string_view kRolloutSkipDetails =
     "If the host holds a permit, it loses the permit, and its upgrade is terminated. If the "
@@ -255,6 +248,7 @@ constexpr Verb order_row(std::string_view name, std::string_view operands, std::
 
 constexpr Verb kRolloutStartVerb = order_row<OrderKind::start>(
     "rollout start", "NAME", "plan an upgrade of a fleet, or its reboots",
+    "  conclave rollout start upgrades --version 2026-12 --fleet 40 --deadline 1h\n"
     "  conclave rollout start upgrades --version 2026-12 --fleet 40 \\\n"
     "    --limit 10% --waves 1,25%,100% --soak 30m --deadline 1h \\\n"
     "    --window 'Mon-Thu 02:00-05:00 Europe/Berlin'",

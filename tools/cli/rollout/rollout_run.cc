@@ -175,7 +175,8 @@ constexpr Verb kRolloutRunVerbs[] = {
      .holds_turn = true,
      .summary = "upgrade this host when the plan admits it",
      .details = kRolloutRunDetails,
-     .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh",
+     .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh\n"
+                "  conclave rollout run upgrades --drain --reboot-if-needed -- ./upgrade.sh",
      .flags = kRolloutRunFlags,
      .recipe = &kRolloutRecipe,
      .run = run_rollout_run},
