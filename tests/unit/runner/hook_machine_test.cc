@@ -90,6 +90,12 @@ TEST_F(HookMachineTest, ProgressMovesTheTimeLimit) {
   EXPECT_EQ(machine_.exceeded_limit(), 60s);
 }
 
+TEST_F(HookMachineTest, ASessionThatEndsAtTheDeadlineDoesNotLiftIt) {
+  promote();
+  EXPECT_EQ(wake(7s), "out_of_time, start demote");
+  EXPECT_EQ(stop(9s, StopReason::lost), "kill demote");
+}
+
 TEST_F(HookMachineTest, ProgressDoesNotMoveTheDeadline) {
   promote();
   EXPECT_EQ(stop(1s, StopReason::hand_over), "start demote");

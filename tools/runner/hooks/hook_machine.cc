@@ -41,6 +41,8 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
       valid_until_ = std::max(order.valid_until, Instant{});
       break;
     case Kind::stop:
+      // The candidate loses its session at the demotion's deadline, and may be ahead of our timer.
+      if (term_ == Term::stopping && now >= valid_until_) advance(now);
       begin_stop(order.reason == StopReason::lost          ? Urgency::lost
                  : order.reason == StopReason::out_of_time ? Urgency::urgent
                  : order.reason == StopReason::quit        ? Urgency::patient
