@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/registry/entries.h"
+#include "conclave/session/fields.h"
 
 #include "tests/support/registry_lines.h"
 
@@ -227,6 +228,15 @@ void RegistryChecker::check_not_revived(Shown& shown, const DirectoryView& view,
 
 bool RegistryChecker::is_to_be_kept(const Shown& shown, const KnownInstance& known) const {
   const std::string& address = known.instance.address;
+  // Between two views, the instance may have moved to an address that another service has taken.
+  const History& history = histories_.at(shown.cluster);
+  const std::string key = registry::instance_key(known.instance.service, known.instance.id);
+  for (auto later = history.upper_bound(shown.view->revision()); later != history.end(); ++later) {
+    const auto found = later->second.find(key);
+    if (found == later->second.end()) continue;
+    const auto moved = addresses_.find(session::Fields::of(found->second.value).text("address"));
+    if (moved != addresses_.end() && moved->second.services.size() > 1) return false;
+  }
   return !known.missing && addresses_.at(address).services.size() == 1 &&
          !shown.maybe_revived.contains(address);
 }

@@ -96,7 +96,10 @@ class Election(Site):
         self.until_whole()
         leader = self.master()
         self.crash(leader)
-        self.until("a failover", lambda: self.master() not in (0, leader))
+        try:
+            self.until("a failover", lambda: self.master() not in (0, leader))
+        except AssertionError:
+            self.fail(self.status() + "\n" + self.output("get", "--prefix", "+elect/"))
         self.assertEqual(self.ask(self.master(), "dbsize"), "101")
 
     def test_with_copies_a_write_that_two_servers_have_outlasts_their_crash(self) -> None:

@@ -62,7 +62,7 @@ is_primary() { says f runuser -u postgres -- psql -Atc 'SELECT pg_is_in_recovery
 eventually says 5432 conclave discover db -w addr
 systemctl restart conclave-elect@db
 eventually is_primary
-systemctl is-active "postgresql@$(ls /etc/postgresql)-main"
+eventually systemctl is-active "postgresql@$(ls /etc/postgresql)-main"
 
 # The rollout's command upgrades these very packages.
 conclave rollout start upgrades --version 2 --fleet 1
