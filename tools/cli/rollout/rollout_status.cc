@@ -82,7 +82,7 @@ int list_rollouts(Client& client, bool json) {
   Result<std::vector<std::string>> names = Rollout::names(client);
   if (!names && names.error().reason == ErrorReason::missing_right) {
     const std::string need =
-        "the user needs: conclave role grant-permission ROLE --for 'rollout status'";
+        "the user needs: conclave role grant-permission ROLE read '+rollout/' --prefix";
     Error refusal = names.error();
     refusal.message += "; " + need;
     names = console::read_visible_names(client, kRolloutRecipe);
