@@ -34,6 +34,11 @@ class MemberTest : public ApiTest {
     EXPECT_TRUE(response.header().cluster_id() != 0 && response.header().member_id() != 0 &&
                 response.header().revision() == 0)
         << method;
+    // etcd 3.4 may drop a change of members that follows another at once. A write lets its Raft
+    // finish with the first.
+    pb::PutRequest barrier;
+    barrier.set_key("barrier");
+    EXPECT_EQ(refusal("KV/Put", barrier), "OK ");
     return response;
   }
   // Adds a learner that is never started; returns its id.
