@@ -270,6 +270,15 @@ TEST_F(AgentTest, SaysWhyACheckHasNeverPassedAndKeepsItsCountOverARestart) {
   EXPECT_EQ(web().status, InstanceStatus::down);
 }
 
+TEST_F(AgentTest, AFieldWithOneAllowedWordMayBeEmptyInAnyType) {
+  for (const std::string field : {R"("Kind":)", R"("Namespace":)", R"("Partition":)"}) {
+    for (const char* empty : {"\"\"", "null", "false", "0", "{}", "[]"}) {
+      EXPECT_EQ(enroll(field + empty), "200") << field << empty;
+    }
+    EXPECT_TRUE(enroll(field + "\"other\"").starts_with("400")) << field;
+  }
+}
+
 TEST_F(AgentTest, AnApplicationReturnsWithANewIdAndTheSameCheck) {
   const std::string rest =
       R"("Locality":{"Zone":"a"},"Namespace":"default","Weights":{"Passing":1000},

@@ -74,15 +74,17 @@ class FieldReader {
     if (name.empty() && !field.empty()) field.pop_back();
     if (!fault_) fault_ = Error{Errc::invalid_argument, field + ": " + why};
   }
+  // The field may also be empty, in any of JSON's types.
+  void allow_only(std::string_view name, const char* word, const std::string& why) {
+    if (const Value& value = take(name); !is_blank(value) && value != word) refuse(name, why);
+  }
   // To be called after all supported fields have been taken.
   void refuse_rest() {
     for (const char* ignored :
          {"Locality", "Token", "SocketPath", "Shell", "CreateIndex", "ModifyIndex"})
       take(ignored);
-    for (const char* scope : {"Namespace", "Partition"}) {
-      if (const std::string name = text(scope); !name.empty() && name != "default")
-        refuse(scope, "the only one is default");
-    }
+    for (const char* scope : {"Namespace", "Partition"})
+      allow_only(scope, "default", "the only one is default");
     for (const auto& [key, field] : unread_) {
       if (is_blank(*field.second)) continue;
       const bool is_command = key == "args" || key == "scriptargs" || key == "script";
@@ -288,8 +290,7 @@ ServiceDefinition read_service(FieldReader& fields) {
                             .enables_tag_override = fields.flag("EnableTagOverride"),
                             .tagged_addresses = read_tagged_addresses(fields)};
   if (service.name.empty()) fields.refuse("Name", "a service needs one");
-  if (const std::string kind = fields.text("Kind"); !kind.empty() && kind != "typical")
-    fields.refuse("Kind", "there are no proxies or gateways of a mesh");
+  fields.allow_only("Kind", "typical", "there are no proxies or gateways of a mesh");
   if (service.id.empty()) service.id = service.name;
   for (const Value& tag : fields.collection("Tags", Value::value_t::array)) {
     service.tags.push_back(fields.as_text("Tags", tag));
