@@ -34,6 +34,11 @@ struct RunProgram {
 };
 using Change = std::variant<WriteFile, MoveFile, RunProgram>;
 
+// For a step that must not be made.
+inline Error refusal(const std::string& why) {
+  return {Errc::refused, why};
+}
+
 // Prints one line about a step, such as "write FILE".
 void tell(bool is_dry_run, const std::string& step);
 // Tells each change, and makes it. Errors: io; the earlier changes stay.

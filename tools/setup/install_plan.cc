@@ -13,10 +13,6 @@ namespace {
 
 using LocalStore = MachineFacts::Store;
 
-Error objection(const std::string& why) {
-  return {Errc::refused, why};
-}
-
 // The server also takes etcd's variables.
 std::string server_setting(const MachineFacts& machine, const std::string& name) {
   Settings settings = settings_in(machine.server_settings);
@@ -32,15 +28,15 @@ bool is_configured_as(const Member& member, const MachineFacts& machine) {
 Result<void> check_member(const Member& own, const MachineFacts& machine, bool is_forced) {
   if (is_configured_as(own, machine) && !machine.authority.empty()) return {};
   if (!machine.has_member_address && !is_forced) {
-    return objection(
+    return refusal(
         "it is for the machine " + own.host +
         ", and this one does not have that address; if the address is forwarded here, add --force");
   }
   if (machine.store <= LocalStore::unused) return {};
-  return objection("the store in " + machine.data_directory().string() +
-                   (machine.store == LocalStore::used ? " has been used" : " may have data") +
-                   ". If you do not need it, stop conclaved and move that directory away. To keep "
-                   "its keys, save a snapshot first, and restore it in the new cluster");
+  return refusal("the store in " + machine.data_directory().string() +
+                 (machine.store == LocalStore::used ? " has been used" : " may have data") +
+                 ". If you do not need it, stop conclaved and move that directory away. To keep "
+                 "its keys, save a snapshot first, and restore it in the new cluster");
 }
 
 Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
@@ -53,21 +49,21 @@ Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
   const bool fits = short_name(bundle.name) == short_name(machine.host_name) ||
                     (namesake != nullptr && is_local(*namesake));
   if (installed.empty() ? !fits : installed != bundle.name) {
-    return objection("it is for the machine " + bundle.name + ", and this is " +
-                     (installed.empty() ? machine.host_name : installed));
+    return refusal("it is for the machine " + bundle.name + ", and this is " +
+                   (installed.empty() ? machine.host_name : installed));
   }
   for (const std::string* text : {&machine.client_settings, &machine.unit_settings}) {
     const std::string endpoints = settings_in(*text)["CONCLAVE_ENDPOINTS"];
     if (endpoints.empty() || endpoints == "127.0.0.1:2379") continue;
     const std::vector<std::string> ours = bundle.site.endpoints();
     if (std::ranges::find_first_of(ours, split_at(endpoints, ',')) == ours.end()) {
-      return objection("this machine uses the cluster at " + endpoints +
-                       ", which has none of the bundle's members");
+      return refusal("this machine uses the cluster at " + endpoints +
+                     ", which has none of the bundle's members");
     }
   }
   if (machine.client_settings.empty() && machine.store > LocalStore::unused &&
       std::ranges::none_of(bundle.site.members, is_local)) {
-    return objection(
+    return refusal(
         "this machine has a store of its own, and scripts that rely on the default address would "
         "change to the other cluster");
   }
@@ -179,28 +175,28 @@ Result<std::vector<Change>> plan_install(const Bundle& bundle, const MachineFact
                                          bool is_forced) {
   const tls::Validity validity = tls::validity_of_chain(bundle.own.certificate);
   if (!validity.contains(machine.now)) {
-    return objection(
+    return refusal(
         "its certificate " + validity.describe(machine.now) +
         "; the clock is wrong here or where the bundle was made, or the bundle is too old");
   }
   const std::filesystem::path authority = machine.directory() / "ca.pem";
   if (!machine.authority.empty() && !share_authority(machine.authority, bundle.authority)) {
-    return objection("it is for another cluster than " + authority.string() +
-                     "; if this machine has left that cluster, move that file away");
+    return refusal("it is for another cluster than " + authority.string() +
+                   "; if this machine has left that cluster, move that file away");
   }
   if (bundle.kind == Bundle::Kind::member) {
     if (Result<void> good = check_member(*bundle.site.find(bundle.name), machine, is_forced); !good)
       return good.error();
   } else if (bundle.kind == Bundle::Kind::client && !is_forced) {
     if (Result<void> good = check_client(bundle, machine); !good)
-      return objection(good.error().message + "; if you mean that, add --force");
+      return refusal(good.error().message + "; if you mean that, add --force");
   }
   std::vector<Change> changes;
   if (machine.authority.empty()) {
     changes.emplace_back(WriteFile{authority, bundle.authority});
   } else if (!is_issued_by(machine.authority, bundle.own, bundle.common_name(), bundle.host())) {
-    return objection("its CA is not in " + authority.string() +
-                     " yet; append it there on all machines first");
+    return refusal("its CA is not in " + authority.string() +
+                   " yet; append it there on all machines first");
   }
   for (const auto& [path, text] : machine.missing_units)
     changes.emplace_back(WriteFile{path, text});

@@ -19,10 +19,6 @@ namespace {
 
 constexpr char kSiteFile[] = "cluster";
 
-Error refusal(const std::string& why) {
-  return {Errc::refused, why};
-}
-
 // The directory with the CA, and the flags that all steps have.
 struct Issuer {
   std::filesystem::path directory{};

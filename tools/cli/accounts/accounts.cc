@@ -233,7 +233,7 @@ int run_auth_enable(const Arguments& arguments) {
     grant.set_user("root");
     grant.set_role("root");
     const auto granted = call<api::UserGrantRoleCall>(*client, grant);
-    if (!granted) return fail(of_store(granted.error()));
+    if (!granted) return fail(granted.error());
     enabled = call<api::AuthEnableCall>(*client);
   }
   return enabled ? print(std::string("Authentication Enabled\n")) : fail(enabled.error());
