@@ -78,7 +78,7 @@ class Site:
             counts_copies="--copies" in self.database.flags,
             closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"),
             new_id_grace_s=(ttl_s / 2 if settings["upgrade"] == "reboot" else 1)
-            if settings["ids"] == "new-at-each-start" else 0)
+            if settings["ids"] == "new-at-each-start" and self.manual.says("An instance with a new id gets requests") else 0)
 
     def add_host(self, name: str, number: int) -> Host:
         self.hosts.append(Host(name, f"10.0.0.{number}", self.log))
