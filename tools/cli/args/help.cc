@@ -182,8 +182,8 @@ std::string help_text(std::span<const Verb> verbs) {
          "\n"
          "Example: conclave lock deploy -- ./deploy.sh\n"
          "\n"
-         "conclave connects to --endpoints, CONCLAVE_ENDPOINTS, the cluster that setup has\n"
-         "installed, or else 127.0.0.1:2379. The server is conclaved or etcd.\n"
+         "Name your conclaved or etcd with --endpoints or CONCLAVE_ENDPOINTS. The default\n"
+         "is the cluster that conclave setup has configured, or else 127.0.0.1:2379.\n"
          "\n"
          "conclave COMMAND -h    introduces one command, and --help explains all of it\n"
          "conclave help all      lists all " +
