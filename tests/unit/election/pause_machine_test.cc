@@ -1,3 +1,4 @@
+#include <chrono>
 #include <optional>
 #include <string>
 #include <variant>
@@ -50,6 +51,40 @@ TEST(PauseMachine, NamesTheLeaderThatItKeeps) {
 
 TEST(PauseMachine, DoesNotNameALeaderWhoseDemotionIsTriedAgain) {
   EXPECT_FALSE(pause_with(Reason::demotion_fails).value().leader);
+}
+
+// How a pause ends whose writes fail with these errors, one after the other.
+Errc pause_whose_writes_fail(const std::vector<Errc>& failures) {
+  const Keys keys("db");
+  const KeyValue memory{
+      .key = keys.memory, .value = Memory().put(keys.memory).value, .mod_revision = 5};
+  machine::Clocks clocks{};
+  PauseMachine pausing({.name = "db", .deadline = clocks.now + std::chrono::minutes(1)});
+  pausing.start(clocks);
+  for (std::size_t writes = 0;;) {
+    const auto actions = pausing.take_actions();
+    for (const PauseMachine::Action& action : actions) {
+      if (const auto* ended = std::get_if<PauseMachine::Ended>(&action))
+        return ended->result.error().code;
+      if (const auto* read = std::get_if<machine::SendGet>(&action)) {
+        GetResult found{.revision = 7, .kvs = {}};
+        if (read->get.key != keys.queue) found.kvs = {memory};
+        pausing.on_get(clocks, read->request, found);
+      } else if (std::holds_alternative<machine::SendTxn>(action)) {
+        pausing.on_txn(clocks, 0, Error{failures.at(writes++), "failed"});
+      }
+    }
+    if (!actions.empty()) continue;
+    clocks.now = pausing.timer();
+    pausing.on_timer(clocks);
+  }
+}
+
+TEST(PauseMachine, ReportsARefusalOnlyIfNoEarlierWriteCanArrive) {
+  constexpr Errc kFull = Errc::resource_exhausted;
+  EXPECT_EQ(pause_whose_writes_fail({kFull}), kFull);
+  EXPECT_EQ(pause_whose_writes_fail({Errc::unavailable, kFull}), kFull);
+  EXPECT_EQ(pause_whose_writes_fail({Errc::unknown_outcome, kFull}), Errc::unknown_outcome);
 }
 
 }  // namespace

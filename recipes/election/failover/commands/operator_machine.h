@@ -38,17 +38,27 @@ class OperatorMachine {
   }
   void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
     outage_ = !answer && answer.error().code == Errc::unavailable ? answer.error().message : "";
-    if (const auto read = reader_.on_get(clocks.now, request, answer); !read) end(read.error());
+    if (const auto read = reader_.on_get(clocks.now, request, answer); !read) {
+      end_with_refusal(read.error());
+    }
     advance(clocks);
   }
   void on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
-    if (const auto heard = reader_.on_watch(clocks.now, watch, notice); !heard) end(heard.error());
+    if (const auto heard = reader_.on_watch(clocks.now, watch, notice); !heard) {
+      end_with_refusal(heard.error());
+    }
     advance(clocks);
   }
   void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
     is_sending_ = false;
-    if (!answer && !machine::is_transient(answer.error().code)) return end(answer.error());
-    if (!answer) send_at_ = clocks.now + kPauseBeforeAskingAgain;
+    if (!answer) {
+      const Error& error = answer.error();
+      if (!machine::is_transient(error.code)) return end_with_refusal(error);
+      if (error.code != Errc::unavailable) may_have_written_ = true;
+      send_at_ = clocks.now + kPauseBeforeAskingAgain;
+    } else if (answer->succeeded) {
+      may_have_written_ = true;
+    }
     on_written(answer);
     reader_.refresh(clocks.now);
     advance(clocks);
@@ -111,6 +121,14 @@ class OperatorMachine {
   static constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
   static constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
 
+  // Callers take the store's refusal to mean that nothing has changed.
+  void end_with_refusal(const Error& refusal) {
+    if (!may_have_written_) return end(refusal);
+    end(Error{Errc::unknown_outcome,
+              "the request may take effect, although the store now refuses: " + refusal.message,
+              refusal.reason});
+  }
+
   void advance(Clocks clocks) {
     if (has_ended_) return;
     wake_at_ = Instant::max();
@@ -132,6 +150,7 @@ class OperatorMachine {
   Instant wake_at_ = Instant::max();
   std::string outage_;  // why the last read has not reached the cluster
   bool is_sending_ = false;
+  bool may_have_written_ = false;
   bool has_ended_ = false;
 };
 
