@@ -12,6 +12,9 @@ namespace {
 // The key of a dead instance stays for its TTL. Two keys with one address that stand side by side
 // for much longer than the usual TTL both belong to living instances.
 constexpr Duration kSharingTime = std::chrono::minutes(1);
+// After a wipe, a new key has a low revision, like one from a backup. If it stands for this long,
+// somebody renews its lease.
+constexpr Duration kDoubtTime = std::chrono::minutes(10);
 
 }  // namespace
 
@@ -130,7 +133,7 @@ std::vector<std::pair<std::string, std::string>> DirectoryState::missing_at(
 }
 
 bool DirectoryState::may_be_alive(Instant now, const Entry& vanished) const {
-  if (vanished.may_be_revived && !CONCLAVE_PLANTED(revive_departed)) return false;
+  if (now < vanished.doubted_until && !CONCLAVE_PLANTED(revive_departed)) return false;
   const Instance& instance = vanished.announced.value();
   if (CONCLAVE_PLANTED(keep_reused_address)) return true;
   const Address& address = addresses_.at(instance.address);
@@ -192,10 +195,12 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   if (entry.announced) {
     if (!is_instance || is_outdated) return;
     const bool returns = missing_at_.contains({entry.announced->address, name.service, name.id});
-    const bool was_up = stays && !before.may_be_revived && gets_requests(*before.announced, {});
-    entry.may_be_revived = origin.is_of_past && !returns && !was_up;
+    const bool was_up =
+        stays && now >= before.doubted_until && gets_requests(*before.announced, {});
+    const bool may_be_revived = origin.is_of_past && !returns && !was_up;
+    entry.doubted_until = may_be_revived ? now + kDoubtTime : Instant::min();
     forget_missing(service, name.id);
-    take_address(now, entry, !stays && !returns && !entry.may_be_revived);
+    take_address(now, entry, !stays && !returns && !may_be_revived);
   } else if (!entry.decided) {
     service.entries.erase(name.id);
     if (service.empty()) services_.erase(name.service);

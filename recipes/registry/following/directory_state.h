@@ -46,7 +46,7 @@ struct KeepRule {
 //
 // A backup may bring back an instance that has left since. If the directory has seen it leave, it
 // ignores the key for KeepRule::keep_for, in which the key's lease ends. If it cannot tell, it
-// shows the instance, but never as missing.
+// shows the instance, but does not keep it as missing if it vanishes within ten minutes.
 class DirectoryState {
  public:
   // The views have only the instances that `selector` matches.
@@ -89,8 +89,9 @@ class DirectoryState {
     std::optional<Instance> announced{};
     std::optional<InstanceOverride> decided{};
     std::int64_t revision = 0;
-    std::int64_t written = 0;     // the revision of the instance's own key
-    bool may_be_revived = false;  // perhaps only a backup says that it gets requests
+    std::int64_t written = 0;  // the revision of the instance's own key
+    // Until then, perhaps only a backup says that it gets requests.
+    Instant doubted_until = Instant::min();
 
     bool gets_requests() const { return announced && registry::gets_requests(*announced, decided); }
   };

@@ -219,7 +219,10 @@ void RegistryChecker::check_not_revived(Shown& shown, const DirectoryView& view,
           shown.view ? shown.view->service(name)->find(instance.id) : nullptr;
       const bool was_up = before && before->gets_requests() && !before->decided &&
                           before->instance.address == instance.address;
-      if (!was_up && address.lowest_revision <= former_revision_) {
+      // A directory also knows what happened between two of its views.
+      const bool stayed_up =
+          was_up && (cluster == shown.cluster || !said_goodbye(instance, shown.view->revision()));
+      if (!stayed_up && address.lowest_revision <= former_revision_) {
         shown.maybe_revived.insert(instance.address);
       }
     }

@@ -254,6 +254,17 @@ TEST(DirectoryState, WhoIsKnownOnlyFromABackupEndsWithItsLease) {
   EXPECT_EQ(story.available(), "(a)");
 }
 
+TEST(DirectoryState, WhoHasLongOutlivedAWipeIsKeptLikeAnyOther) {
+  Story wiped;
+  for (const char* id : {"a", "b"}) wiped.says(id);
+  Story story;
+  for (int i = 0; i < 3; ++i) story.says("a");
+  story.restores(wiped.state().sorted_keys());
+  story.pass(10min);
+  for (const char* id : {"a", "b"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(a) (b)");
+}
+
 TEST(DirectoryState, AnOperatorsWordComesFirst) {
   Story story;
   for (const char* id : {"a", "b"}) story.says(id);
