@@ -278,6 +278,7 @@ void ElectionChecker::on_new_head(const Snapshot& before) {
   }
   const KeyValue* mark = server_.store().find(keys_.given);
   const bool is_marked = mark != nullptr && mark->mod_revision == snapshot_.revision;
+  given_.erase(key);  // a late request may have made a key again that once had the turn
   if (is_marked || (request_ && request_->to == key)) given_.insert(key);
   const int in_a_row = std::exchange(preemptions_in_a_row_, 0);
   if (before.queue.empty()) return;

@@ -11,6 +11,9 @@
 namespace conclave::sim {
 namespace {
 
+// A long run goes on after a violation, so that one rare fault does not hide the next.
+constexpr int kFailuresMax = 10;
+
 std::uint64_t number_from_environment(const char* name) {
   const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): before any thread
   return value == nullptr ? 0 : std::stoull(value);
@@ -63,10 +66,14 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
                          const std::vector<std::string>& must_happen) {
   const auto [first, last] = seeds(usually);
   std::map<std::string, int> sums;
+  int failures = 0;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     const SimReport report = run(seed);
-    ASSERT_TRUE(report.violations.empty())
-        << "seed " << seed << ": " << report.violations[0] << "\nreplay: " << replay_command(seed);
+    if (!report.violations.empty()) {
+      ADD_FAILURE() << "seed " << seed << ": " << report.violations[0]
+                    << "\nreplay: " << replay_command(seed);
+      if (++failures == kFailuresMax) return;
+    }
     for (const auto& [what, count] : report.counts) sums[what] += count;
   }
   for (const auto& [what, sum] : sums) std::cout << what << ": " << sum << "\n";

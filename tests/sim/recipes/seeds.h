@@ -17,7 +17,7 @@ using SeedRun = std::function<SimReport(std::uint64_t seed)>;
 // runs 1 to n.
 std::pair<std::uint64_t, std::uint64_t> seeds(std::uint64_t usually);
 
-// Runs seeds(usually), and fails the test at the first violation, with the command that repeats it.
+// Runs seeds(usually), and fails the test at a violation, with the command that repeats it.
 // A run in which nothing happens proves nothing, so each of `must_happen` must have been counted,
 // unless the environment asks for only a few seeds.
 void expect_no_violation(std::uint64_t usually, const SeedRun& run,
