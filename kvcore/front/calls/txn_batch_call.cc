@@ -10,6 +10,7 @@
 #include "conclave/api/txn_batch.h"
 #include "conclave/base/bytes.h"
 #include "conclave/front/calls/streams.h"
+#include "conclave/front/calls/txn_carrier.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/http/session.h"
 
@@ -18,16 +19,11 @@ namespace conclave::front {
 // Otherwise a transaction would wait for memory that its batch has reserved.
 static_assert(api::kTxnBatchBytesMax < kLongRequestBytes);
 
-// Serves api/txn_batch.h. It is the carrier of a unary call for each transaction, so rights, limits
-// and metrics are those of KV/Txn.
-class TxnBatchCall final : public GrpcCall, private Exchange::Carrier {
+// Serves api/txn_batch.h.
+class TxnBatchCall final : public TxnCarrier {
  public:
   TxnBatchCall(const std::shared_ptr<Calls>& calls, const Fields& head, OpenTxn open_txn)
-      : GrpcCall(calls, head, Kind::answered_once),
-        head_(head),
-        connection_(calls->client),
-        certificate_name_(calls->certificate_name),
-        open_txn_(std::move(open_txn)) {}
+      : TxnCarrier(calls, head, Kind::answered_once, std::move(open_txn)) {}
 
   // Transactions that have begun are given up one by one.
   void give_up(api::Refusal reason) override {
@@ -55,15 +51,7 @@ class TxnBatchCall final : public GrpcCall, private Exchange::Carrier {
          MemoryKind::retained);
     if (client().share.retains_too_much()) return end(too_much_retained());
     unanswered_ = requests.size();
-    for (const std::string_view request : requests) {
-      calls().client = connection_;
-      calls().certificate_name = certificate_name_;
-      GrpcCall& txn = *txns_.emplace_back(open_txn_(head_));
-      txn.carrier_ = this;
-      txn.on_begin();
-      txn.on_body(frame_head(request.size()).append(request));
-      txn.on_end();
-    }
+    for (const std::string_view request : requests) carry(txns_.emplace_back(), request);
   }
 
   void refuse() {
@@ -80,8 +68,6 @@ class TxnBatchCall final : public GrpcCall, private Exchange::Carrier {
   }
 
   // Called by the transactions' calls.
-  void on_consumed(Exchange&, std::size_t) override {}
-
   void on_answer(Exchange& txn, std::span<const HeaderField> fields, bool has_body) override {
     if (!has_body) add_answer(txn, status_in(fields));
   }
@@ -113,10 +99,6 @@ class TxnBatchCall final : public GrpcCall, private Exchange::Carrier {
     if (unanswered_ == 0) end({});
   }
 
-  const Fields head_;
-  const std::shared_ptr<Client> connection_;
-  const std::string certificate_name_;
-  const OpenTxn open_txn_;
   std::string request_;
   std::vector<std::shared_ptr<GrpcCall>> txns_;
   std::size_t unanswered_ = 0;

@@ -7,6 +7,7 @@
 
 #include "conclave/api/txn_stream.h"
 #include "conclave/front/calls/streams.h"
+#include "conclave/front/calls/txn_carrier.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/http/session.h"
 
@@ -15,16 +16,11 @@ namespace conclave::front {
 // Otherwise the transaction would wait for memory that its stream has reserved.
 static_assert(api::kStreamedTxnBytesMax < kLongRequestBytes);
 
-// Serves api/txn_stream.h. It is the carrier of one unary call at a time, so rights, limits and
-// metrics are those of KV/Txn.
-class TxnStreamCall final : public GrpcCall, private Exchange::Carrier {
+// Serves api/txn_stream.h. It carries one transaction at a time.
+class TxnStreamCall final : public TxnCarrier {
  public:
   TxnStreamCall(const std::shared_ptr<Calls>& calls, const Fields& head, OpenTxn open_txn)
-      : GrpcCall(calls, head, Kind::endless),
-        head_(head),
-        connection_(calls->client),
-        certificate_name_(calls->certificate_name),
-        open_txn_(std::move(open_txn)) {}
+      : TxnCarrier(calls, head, Kind::endless, std::move(open_txn)) {}
 
   // A transaction that has begun is answered first.
   void give_up(api::Refusal reason) override {
@@ -48,13 +44,7 @@ class TxnStreamCall final : public GrpcCall, private Exchange::Carrier {
                                                          " bytes needs a call of its own"});
     }
     hold_back();
-    calls().client = connection_;
-    calls().certificate_name = certificate_name_;
-    txn_ = open_txn_(head_);
-    txn_->carrier_ = this;
-    txn_->on_begin();
-    txn_->on_body(frame_head(message.size()).append(message));
-    txn_->on_end();
+    carry(txn_, message);
   }
 
   void on_last_message() override { end({}); }
@@ -71,8 +61,6 @@ class TxnStreamCall final : public GrpcCall, private Exchange::Carrier {
   bool stops_its_request() const override { return false; }
 
   // Called by the transaction's call.
-  void on_consumed(Exchange&, std::size_t) override {}
-
   void on_answer(Exchange&, std::span<const HeaderField> fields, bool has_body) override {
     if (!has_body) end(status_in(fields));
   }
@@ -90,10 +78,6 @@ class TxnStreamCall final : public GrpcCall, private Exchange::Carrier {
     if (const std::shared_ptr<GrpcCall> txn = std::exchange(txn_, nullptr)) txn->detach();
   }
 
-  const Fields head_;
-  const std::shared_ptr<Client> connection_;
-  const std::string certificate_name_;
-  const OpenTxn open_txn_;
   std::shared_ptr<GrpcCall> txn_;   // until its response has left
   std::optional<GrpcStatus> last_;  // ends the stream once txn_ is answered
 };

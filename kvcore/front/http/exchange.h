@@ -93,6 +93,7 @@ class Exchange {
   friend class Http2Session;
   friend class JsonCall;
   friend class TxnBatchCall;
+  friend class TxnCarrier;
   friend class TxnStreamCall;
 
   struct Trailer {
