@@ -215,7 +215,7 @@ Result<void> set_up_cluster(const IssuingOptions& options,
     if (!is_new && named->members != site.members) {
       return refusal(issuer->directory.string() +
                      " belongs to a cluster with other members. Use conclave setup member to "
-                     "replace one, or another --dir for a new cluster");
+                     "add or replace one, or another --dir for a new cluster");
     }
     site.members = named->members;
   }
@@ -281,25 +281,33 @@ Result<void> set_up_administrator(const IssuingOptions& options) {
                                              {{true, true, "health"}}));
 }
 
-Result<void> replace_member(const IssuingOptions& options, const std::string& former_name,
-                            const std::string& new_member) {
+Result<void> set_up_member(const IssuingOptions& options, const std::string& former_name,
+                           const std::string& new_member) {
   const Result<Member> successor = Member::parse(new_member);
   if (!successor) return successor.error();
-  if (former_name.empty()) return invalid("name the member that goes with --replaces");
   Result<Issuer> issuer = Issuer::open(options);
   if (!issuer) return issuer.error();
   const Site before = issuer->site;
   const Member* const former = before.find(former_name);
   const bool is_repeated =
       former == nullptr && before.has_changed && std::ranges::count(before.members, *successor) > 0;
-  if (former == nullptr && !is_repeated)
+  const bool is_addition = former_name.empty() && !is_repeated;
+  if (before.members.empty())
+    return refusal("conclave setup has made no cluster in " + issuer->directory.string());
+  if (is_addition && before.find(successor->name) != nullptr)
+    return refusal(successor->name + " is a member already; to replace it, add --replaces " +
+                   successor->name);
+  if (former == nullptr && !is_repeated && !is_addition)
     return refusal(issuer->directory.string() + " knows no member " + printable(former_name));
+  // A second member would take the majority away until it runs.
   if (before.members.size() == 1)
-    return refusal("the only member cannot be replaced; restore a backup instead");
+    return refusal(
+        "a cluster of one member cannot be changed; restore its backup in a new cluster instead");
   std::vector<std::string> members;
   members.reserve(before.members.size());
   for (const Member& member : before.members)
     members.push_back((&member == former ? *successor : member).text());
+  if (is_addition) members.push_back(successor->text());
   const Result<Site> after = Site::of(members);
   if (!after) return after.error();
   Result<Client> client = issuer->connect_as_administrator(options.connection);

@@ -26,7 +26,8 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
                            const std::optional<std::vector<Right>>& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);
-Result<void> replace_member(const IssuingOptions& options, const std::string& former_name,
-                            const std::string& new_member);
+// With an empty `former_name`, this adds a member.
+Result<void> set_up_member(const IssuingOptions& options, const std::string& former_name,
+                           const std::string& new_member);
 
 }  // namespace conclave::setup

@@ -97,6 +97,47 @@ class Setup(Rig):
         self.until("three members", lambda: self.run_line("conclave endpoint health || true", machine="app").count("is healthy") == 3)
         self.assertIsNone(holder.poll())
 
+    def await_healthy(self, count: int) -> None:
+        line = "conclave endpoint health --cluster || true"
+        self.until(f"{count} members", lambda: self.run_line(line, machine="app").count("is healthy") == count)
+
+    def test_three_members_become_five(self) -> None:
+        self.make_site("abc")
+        self.assertIn("--replaces c", self.run_line(f"conclave setup member c=127.0.0.1:{self.ports['c']}", 1))
+        for count, name in (4, "d"), (5, "e"):
+            line = f"conclave setup member {name}=127.0.0.1:{self.three_ports()} --command-timeout 60s"
+            self.assertIn("add the member", self.run_line(line))
+            self.assertNotIn("the member", self.run_line(line))
+            self.start_member(name)
+            self.await_healthy(count)
+
+    def test_the_last_member_gets_two_others_again(self) -> None:
+        self.make_site("abc")
+        self.await_healthy(3)
+        for member in self.members.values():
+            member.kill()
+            member.wait()
+        self.run_line("rm -r b c; echo CONCLAVE_FORCE_NEW_CLUSTER=true >> a/etc/default/conclaved")
+        self.start_member("a")
+        for count, name in (2, "b"), (3, "c"):
+            self.run_line(f"conclave setup member {name}=127.0.0.1:{self.ports[name]} --replaces {name} --command-timeout 60s")
+            self.start_member(name)
+            self.await_healthy(count)
+
+    def test_the_manuals_steps_replace_the_authority(self) -> None:
+        self.make_site()
+        self.run_line("cp -r app former; conclave setup cluster --dir new-ca x=127.0.0.1")
+        for_each_file = "for file in conclave-ca/ca.pem a/etc/conclave/ca.pem app/etc/conclave/ca.pem former/etc/conclave/ca.pem; do"
+        self.run_line(f"{for_each_file} cat new-ca/ca.pem >> $file; done")
+        self.run_line("cp new-ca/ca.key conclave-ca && conclave setup cluster && conclave setup client app")
+        for name in "a", "app":
+            self.install(name)
+            self.run_line("conclave lock deploy -- true", machine="app")
+        self.assertTrue(self.shown_certificate("former", "client", self.ports["a"]))
+        self.run_line(f"{for_each_file} cat new-ca/ca.pem > $file; done")
+        self.run_line("conclave lock deploy -- true && conclave setup client app", machine="app")
+        self.assertRaises(OSError, self.shown_certificate, "former", "client", self.ports["a"])
+
     def shown_certificate(self, machine: str, stem: str, port: int) -> bytes:
         folder = self.folder / machine / "etc/conclave"
         context = ssl.create_default_context(cafile=folder / "ca.pem")

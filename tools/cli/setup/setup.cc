@@ -23,7 +23,7 @@ Result<void> issue_client(setup::IssuingOptions options, const Arguments& argume
 }
 
 Result<void> issue_member(const setup::IssuingOptions& options, const Arguments& arguments) {
-  return setup::replace_member(options, arguments.text("replaces"), arguments.operands.front());
+  return setup::set_up_member(options, arguments.text("replaces"), arguments.operands.front());
 }
 
 Result<void> issue_administrator(const setup::IssuingOptions& options,
@@ -117,7 +117,7 @@ constexpr Verb kSetupVerbs[] = {
     {.name = "setup member",
      .operands = "NAME=ADDRESS",
      .operand_kinds = {ValueKind::word},
-     .summary = "replace a stopped member, and make its successor's bundle",
+     .summary = "add a member or replace a stopped one, and make its bundle",
      .example = "  conclave setup member d=10.0.0.4 --replaces c",
      .flags = kSetupMemberFlags,
      .run = run_setup<issue_member>},
