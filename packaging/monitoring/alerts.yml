@@ -55,6 +55,12 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} does not reach the store, so no alert of a recipe is current."}
+      # This also covers what has no rule of its own, such as a replica that could not take over.
+      - alert: ConclaveProblem
+        expr: conclave_problems > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Something needs attention; see conclave status."}
       - alert: ConclaveElectionWithoutLeader
         expr: conclave_election_has_leader == 0
         for: 1m

@@ -28,6 +28,8 @@ tests:
       - {series: 'conclave_election_has_leader{instance="healthy"}', values: 1x118 0 1}
       - {series: 'conclave_service_available_instances{instance="sick"}', values: 0x120}
       - {series: 'conclave_service_available_instances{instance="healthy"}', values: 1x120}
+      - {series: 'conclave_problems{instance="sick"}', values: 2x120}
+      - {series: 'conclave_problems{instance="healthy"}', values: 0x115 1x5}
       - {series: 'conclave_rollout_stopped{instance="sick"}', values: 1x120}
       - {series: 'conclave_rollout_overdue_holders{instance="sick"}', values: 0x120}
       - {series: 'conclave_semaphore_overdue_holders{instance="sick"}', values: 1x120}
@@ -40,4 +42,4 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 17}]
+        exp_samples: [{labels: '{instance="sick"}', value: 18}]

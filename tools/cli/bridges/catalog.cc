@@ -144,7 +144,7 @@ constexpr Verb kCatalogRows[] = {
     {.name = "catalog",
      .summary = "show the services as Consul's catalog, and to Prometheus",
      .details = kCatalogDetails,
-     .example = "  conclave catalog --listen 127.0.0.1:8500 --copy /var/lib/conclave-catalog\n"
+     .example = "  conclave catalog --listen 127.0.0.1:8500 --copy /var/lib/conclave-catalog.copy\n"
                 "  curl 'http://127.0.0.1:8500/v1/health/service/web?passing'",
      .flags = kCatalogFlags,
      .run = run_catalog},
