@@ -15,7 +15,8 @@ class NotInManual(Exception):
 class Manual:
     def __init__(self, folder: pathlib.Path) -> None:
         self.pages = {path.name: path.read_text().replace("15/main", f"{VERSION}/main")
-                      for path in [*sorted(folder.glob("*.md")), *folder.parent.glob("recipes/rollout/CASES.md")]}
+                      for path in [*sorted(folder.glob("*.md")), *folder.parent.glob("recipes/rollout/CASES.md"),
+                                   *folder.parent.glob("hooks/README.md")]}
 
     def says(self, words: str) -> bool:
         return any(words in " ".join(text.split()) for text in self.pages.values())
