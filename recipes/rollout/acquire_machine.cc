@@ -96,6 +96,8 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
+  // A host that waits without a lease may have sent nothing during the outage.
+  if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
     grace_until_ = clocks.now + semaphore::kReinstatementGrace;
@@ -364,6 +366,7 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
   std::string& watched = watched_.at(static_cast<std::size_t>(id));
   if (static_cast<std::size_t>(id) >= kFirstServiceSlot) services_.on_instance_changed();
   if (notice.kind != Kind::events) {
+    if (notice.error.reason == ErrorReason::store_replaced) had_outage_ = true;
     watched.clear();
     if (pending_ == Request::none) read_at_ = clocks.now + std::chrono::seconds(1);
     return;

@@ -248,6 +248,7 @@ struct Snapshot {
   std::string plan_value{}, tally_value{}, failures_value{};
   std::int64_t latest_serial = 0;  // of the host's admissions
   std::int64_t deleted_round = 0;
+  std::int64_t deleted_revision = 0;
   std::int64_t ended_revision = 0, restored_revision = 0;
   std::int64_t soak_timer_ms = 0;  // the length with which it was started; 0: there is none
   bool soak_timer_running = false;
@@ -282,6 +283,8 @@ struct Snapshot {
 // Tells from successive snapshots whether the store has gone back.
 class RestoreDetector {
  public:
+  // Compares with the latest snapshot that lost_approval() has got.
+  bool has_gone_back(const Snapshot& snapshot) const;
   // If it has, and does not show the pause yet, returns the approval of the plan before that.
   std::optional<std::int64_t> lost_approval(const Snapshot& snapshot);
 

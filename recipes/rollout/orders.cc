@@ -286,6 +286,8 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
                    plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
+  // Hosts would take a plan for deleted if a later one had come and gone before it arrived.
+  if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
   // A new budget was held against the failures of the snapshot.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));

@@ -36,6 +36,7 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
     snapshot.restored_revision = kv.mod_revision;
   } else if (kv.key == keys.deleted) {
     snapshot.deleted_round = Fields::of(kv.value).bounded_number("round");
+    snapshot.deleted_revision = kv.mod_revision;
   } else if (kv.key.starts_with(keys.rechecks)) {
     const auto [id, is_new] = snapshot.rechecks.insert(Keys::id_in(keys.rechecks, kv.key));
     if (!is_new) return;
@@ -150,15 +151,19 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
 }
 
 // A restore may raise the store's revision, but not the revisions of its keys.
+bool RestoreDetector::has_gone_back(const Snapshot& snapshot) const {
+  return snapshot.plan &&
+         (snapshot.revision < revision_ ||
+          std::max(snapshot.order_revision(), snapshot.tally_revision) < latest_change_);
+}
+
 std::optional<std::int64_t> RestoreDetector::lost_approval(const Snapshot& snapshot) {
   if (!snapshot.plan) return std::nullopt;
-  const std::int64_t latest_change = std::max(snapshot.order_revision(), snapshot.tally_revision);
-  if ((snapshot.revision < revision_ || latest_change < latest_change_) &&
-      !CONCLAVE_PLANTED(going_back_ignored)) {
+  if (has_gone_back(snapshot) && !CONCLAVE_PLANTED(going_back_ignored)) {
     lost_approval_ = std::max(approval_, lost_approval_.value_or(0));
   }
   revision_ = snapshot.revision;
-  latest_change_ = latest_change;
+  latest_change_ = std::max(snapshot.order_revision(), snapshot.tally_revision);
   approval_ = snapshot.plan->approval();
   if (!snapshot.restored.empty() || approval_ > lost_approval_) lost_approval_.reset();
   return lost_approval_;

@@ -31,16 +31,6 @@ Snapshot snapshot_of(const election::Keys& keys, const ModelStore& store) {
   return Snapshot::of(keys, store.revision(), queue, own);
 }
 
-void print_events(const World& world, const std::vector<Event>& events) {
-  for (const Event& event : events) {
-    std::string value = event.kv.value;
-    std::ranges::replace(value, '\n', ' ');
-    std::cout << (world.now().time_since_epoch() - 1h) / 1ms << " ms, r" << event.kv.mod_revision
-              << (event.type == Event::Type::put ? " put " : " delete ") << event.kv.key << ' '
-              << value << '\n';
-  }
-}
-
 const ServiceState* ElectionChecker::in_term(const std::string& key) const {
   for (const ServiceState& service : services_) {
     if (!service.gone && service.term && service.term->key == key) return &service;

@@ -166,6 +166,33 @@ TEST_F(RareRolloutOrders, AWaiterPausesAStoreWhoseRevisionWasRaisedByTheRestore)
   EXPECT_EQ(snapshot().restored, "");
 }
 
+TEST_F(RareRolloutOrders, AWaiterThatMissedTheOutageLetsPermitsComeBackFirst) {
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+  const sim::ModelStore backup = store_;
+  // A host that is held waits without a lease.
+  for (const char* id : {"a", "b"}) ASSERT_TRUE(commit(made({.kind = Kind::hold, .host = id})));
+  AcquireMachine waiter("r", {.id = "b", .machine = "machine"}, true, 1);
+  waiter.start({Instant(), kNowMs});
+  serve(waiter, {Instant(), kNowMs});
+
+  store_ = backup;
+  ASSERT_TRUE(commit(made({.kind = Kind::resume})));
+  const Instant noticed(std::chrono::hours(1));
+  serve(waiter, {noticed, kNowMs});
+  EXPECT_TRUE(snapshot().holders.empty());
+  serve(waiter, {noticed + std::chrono::seconds(5), kNowMs});
+  EXPECT_EQ(snapshot().holders.size(), 1U);
+}
+
+TEST_F(RareRolloutOrders, ALateStartDoesNotPassALaterPlanThatWasDeleted) {
+  const Txn late = made({.kind = Kind::start, .plan = {.version = "1"}});
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "2"}})));
+  ASSERT_TRUE(commit(made({.kind = Kind::erase})));
+  EXPECT_FALSE(commit(late));
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+  EXPECT_GT(snapshot().round(), snapshot().deleted_round);
+}
+
 TEST_F(RareRolloutOrders, AHostThatFindsTheWindowClosedHoldsNobodyUp) {
   constexpr std::int64_t kHourMs = 3'600'000;
   ASSERT_TRUE(commit(made(

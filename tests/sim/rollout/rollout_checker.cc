@@ -5,11 +5,19 @@
 
 #include "conclave/registry/entries.h"
 
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_trace.h"
+
 namespace conclave::sim {
 namespace {
 
 // A transaction may arrive this long after the read from which it was made.
 constexpr Duration kLatestArrival = std::chrono::seconds(20);
+
+bool is_replay() {
+  static const auto range = seeds(2);
+  return range.first == range.second;
+}
 
 }  // namespace
 
@@ -29,6 +37,8 @@ RolloutHost::State RolloutChecker::state_of(const std::string& id) const {
 }
 
 void RolloutChecker::restored(State backup, bool same_id, std::set<std::string> witnesses) {
+  if (is_replay())
+    std::cout << "the store is replaced, with " << (same_id ? "the same" : "a new") << " id\n";
   is_other_cluster_ = !same_id && backup.plan;
   witnesses_ = std::move(witnesses);
   restored_at_ = simulation_.world.now();
@@ -38,6 +48,7 @@ void RolloutChecker::restored(State backup, bool same_id, std::set<std::string> 
 }
 
 void RolloutChecker::changed(const std::vector<Event>& events) {
+  if (is_replay()) print_events(simulation_.world, events);
   is_new_machine_ = false;
   RolloutEvent news;
   for (const Event& event : events) {
@@ -64,6 +75,11 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
       known_.marked_as_restored = event.type == Event::Type::put;
       simulation_.count("paused by a host");
       if (restores_ == 0) fail("a host has paused a store that never went back");
+    }
+    // A recheck that passes too late is announced as a failure.
+    if (news.kind == "failure" && event.type != Event::Type::put &&
+        key == rollout::Keys::of(keys_.rechecks, news.host)) {
+      known_.round.unchecked.erase(news.host);
     }
     if (key == keys_.failures) known_.stored_failures = event.kv.value;
     if (!key.starts_with(keys_.holds)) continue;
@@ -172,7 +188,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
 
 void RolloutChecker::take_record(const Event& event, const RolloutEvent& news, Instant ended) {
   const std::string id = rollout::Keys::id_in(keys_.records, event.kv.key);
-  const bool was_done = state_of(id) == RolloutHost::State::done;
+  bool was_done = state_of(id) == RolloutHost::State::done;
   State::Round& round = known_.round;
   if (event.type != Event::Type::put || !known_.plan) {
     round.records.erase(id);
@@ -183,6 +199,11 @@ void RolloutChecker::take_record(const Event& event, const RolloutEvent& news, I
     }
     if (record.state != RolloutHost::State::due && record.ended_ms != round.records[id].ended_ms) {
       round.last_end = std::max(round.last_end, ended);
+    }
+    // The backup may lack the operator's retry that led to a later attempt.
+    if (was_done && round.restored && record.attempts > round.records[id].attempts) {
+      was_done = false;
+      std::erase_if(round.done_machines, [&id](const auto& done) { return done.first == id; });
     }
     round.records[id] = record;
     round.unchecked.erase(id);

@@ -160,7 +160,10 @@ void RolloutProcess::check_permit(const RolloutPermit& permit, Instant asked_at)
   const bool is_done = last.phase == RolloutRun::Phase::ended && last.result == RolloutResult{} &&
                        permit.repeats(RolloutPermit::restore(last.permit).value());
   // A store that was told of the success, and not restored since, must know.
-  if (is_done && !computer_.shares_id && restores_when_told_ == checker_.restores()) {
+  // But it takes no result for a former version, so a backup's permit for that one is resumed.
+  const bool is_former = permit.resumed && checker_.restores() > 0 && checker_.known().plan &&
+                         given.round < checker_.known().plan.value().round;
+  if (is_done && !is_former && !computer_.shares_id && restores_when_told_ == checker_.restores()) {
     simulation_.fail(permit.id + " is admitted for " + permit.version + " twice");
   }
   // A host that asks only after the outage cannot know of it.
