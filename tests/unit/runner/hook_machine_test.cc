@@ -96,6 +96,13 @@ TEST_F(HookMachineTest, ASessionThatEndsAtTheDeadlineDoesNotLiftIt) {
   EXPECT_EQ(stop(9s, StopReason::lost), "kill demote");
 }
 
+TEST_F(HookMachineTest, ASessionThatEndsJustBeforeTheDeadlineDoesNotLiftIt) {
+  promote();
+  EXPECT_EQ(wake(7s), "out_of_time, start demote");
+  EXPECT_EQ(stop(8950ms, StopReason::lost), "");
+  EXPECT_EQ(wake(9s), "kill demote");
+}
+
 TEST_F(HookMachineTest, ProgressDoesNotMoveTheDeadline) {
   promote();
   EXPECT_EQ(stop(1s, StopReason::hand_over), "start demote");

@@ -41,8 +41,11 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
       valid_until_ = std::max(order.valid_until, Instant{});
       break;
     case Kind::stop:
-      // The candidate loses its session at the demotion's deadline, and may be ahead of our timer.
-      if (term_ == Term::stopping && now >= valid_until_) advance(now);
+      // A loss close to the demotion's deadline may be only the session's own expiry, so the
+      // deadline stays.
+      if (order.reason == StopReason::lost && hook_ && now + margins_.kill < valid_until_) {
+        hook_->has_deadline = false;
+      }
       begin_stop(order.reason == StopReason::lost          ? Urgency::lost
                  : order.reason == StopReason::out_of_time ? Urgency::urgent
                  : order.reason == StopReason::quit        ? Urgency::patient
@@ -264,10 +267,11 @@ void HookMachine::wind_down(Instant now) {
   }
   if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {
     Running demotion = start(HookJob::demote, now);
-    demotion.has_deadline = now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
+    demotion.has_deadline =
+        urgency_ != Urgency::lost && now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
     hook_ = demotion;
   }
-  if (hook_ && hook_->has_deadline && urgency_ != Urgency::lost && has_come(now, valid_until_)) {
+  if (hook_ && hook_->has_deadline && has_come(now, valid_until_)) {
     force(hook_.value(), Kind::kill);
   }
   if (demotion_due_ || command_) return;
