@@ -233,6 +233,9 @@ def is_visible(history: History, rules: Rules, span: Finding, time: float) -> bo
     events = [event for event in history.events if event.touches(time - 2 * rules.ttl_s, time)]
     if any(Effect.UNSEEN in event.effects for event in events):
         return False
+    if any(event.is_fault and Effect.RESTARTS in event.effects and {*rules.members, *rules.servers} <= set(event.hosts) for event in events):
+        # After a cold start, the leases of the dead processes last for another TTL.
+        return False
     if span.text.endswith("gets no requests"):
         # The registry does not know how many instances there should be, but it knows of one that was left drained.
         return not events
