@@ -124,7 +124,7 @@ class OnConclaved(Folders):
         self.campaign(B, *flags, "--preempt")
         self.sees(f"{B} follow begins")
         self.touch(f"{B}.asked.hangs")
-        self.until("a question is open", lambda: self.events(f"{B} asked")[-1].endswith("begins"))
+        self.until("a question is open", lambda: "".join(self.events(f"{B} asked")).endswith("begins"))
         self.write(f"{B}.answer", "ok 3\n")
         self.remove(f"{B}.follow.hangs")
         self.lists("priority 3")
