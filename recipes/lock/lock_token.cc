@@ -220,7 +220,9 @@ void TokenMachine::on_revoke(Clocks clocks, const Result<void>& answer) {
 
 void TokenMachine::failed(Instant now, const Error& error) {
   if (error.code == Errc::not_found) return finish(not_held());  // of a lease
-  if (!machine::is_transient(error.code)) return finish(error);
+  if (!machine::is_transient(error.code)) {
+    return finish(uncertain_ ? machine::refused_after_write(error) : error);
+  }
   const bool changes = step_ == Step::write || step_ == Step::revoke;
   if (changes && error.code != Errc::unavailable) uncertain_ = true;
   retry_at_ = now + backoff_.next();

@@ -41,6 +41,14 @@ struct Ended {
   Result<Value> result;
 };
 
+// The error for a refusal that follows a write which may have arrived. Callers would take the
+// refusal itself to mean that nothing has changed.
+inline Error refused_after_write(const Error& refusal) {
+  return {Errc::unknown_outcome,
+          "the request may take effect, although the store now refuses: " + refusal.message,
+          refusal.reason};
+}
+
 // Runs an operation on a store. No call blocks. Threads and lifetime: as in driver.h.
 template <class Operation>
 class OperationDriver final : public Driver<OperationDriver<Operation>> {

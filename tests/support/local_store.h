@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -32,6 +33,10 @@ class LocalStore final : public Store {
   void set_full(bool full) {
     loop_.post([this, full] { model_.set_full(full); });
   }
+  // The next transactions are not carried out, and end with these errors in turn.
+  void fail_transactions(std::deque<Errc> codes) {
+    loop_.post([this, codes = std::move(codes)] { failures_ = codes; });
+  }
   // How many keys the answers to get() have had.
   std::size_t keys_read() const { return keys_read_; }
 
@@ -50,7 +55,12 @@ class LocalStore final : public Store {
     });
   }
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
-    answer<TxnResult>(deadline, std::move(done), [this, txn] { return model_.txn(txn); });
+    answer<TxnResult>(deadline, std::move(done), [this, txn]() -> Result<TxnResult> {
+      if (failures_.empty()) return model_.txn(txn);
+      const Errc code = failures_.front();
+      failures_.pop_front();
+      return Error{code, "the test has asked for this failure"};
+    });
   }
   void put(Put put, Instant deadline, Done<PutResult> done) override {
     Txn one;
@@ -156,6 +166,7 @@ class LocalStore final : public Store {
   std::atomic<bool> away_ = false;
   std::atomic<std::size_t> keys_read_ = 0;
   std::atomic<std::uint64_t> cluster_id_ = 0xa;
+  std::deque<Errc> failures_;
   sim::ModelStore model_;
   std::vector<std::weak_ptr<State>> watches_;
   client::LoopExecutor loop_;

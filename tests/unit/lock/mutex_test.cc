@@ -11,6 +11,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/lock/detached_lock.h"
+
 #include "tests/support/completion.h"
 #include "tests/support/local_store.h"
 
@@ -226,6 +228,16 @@ TEST(Mutex, AReleaseWithoutAnAnswerIsUnknownAndNotHeld) {
   EXPECT_FALSE(lock.valid());
   store.set_away(false);
   EXPECT_TRUE(mutex.try_acquire_for(30s)) << "the session goes on removing the key";
+}
+
+TEST(DetachedLock, ARefusalAfterAnUnansweredWriteIsAnUnknownOutcome) {
+  test::LocalStore store;
+  Session session = open(store);
+  const std::string token = DetachedLock::acquire(session, "n", {.ttl = 1h}).value().token;
+  store.fail_transactions({Errc::unknown_outcome, Errc::permission_denied});
+  EXPECT_EQ(DetachedLock::downgrade(store, "n", token, 1min).error().code, Errc::unknown_outcome);
+  store.fail_transactions({Errc::unavailable, Errc::permission_denied});
+  EXPECT_EQ(DetachedLock::downgrade(store, "n", token, 1min).error().code, Errc::permission_denied);
 }
 
 TEST(Mutex, NeedsAName) {

@@ -316,8 +316,7 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
 }
 
 void HandOverMachine::on_written(const Result<TxnResult>& answer) {
-  if (answer && answer->succeeded) may_be_stored_ = is_stored_ = true;
-  if (!answer && answer.error().code != Errc::unavailable) may_be_stored_ = true;
+  if (answer && answer->succeeded) is_stored_ = true;
 }
 
 void HandOverMachine::give_up(Clocks, bool) {

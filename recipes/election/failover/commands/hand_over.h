@@ -48,7 +48,6 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   void fail(Errc code, const std::string& why);
 
   HandOverConfig config_;
-  bool may_be_stored_ = false;
   bool is_stored_ = false;
   std::int64_t earlier_request_ = 0;  // the revision of the request's key before ours
   std::optional<Leader> former_;

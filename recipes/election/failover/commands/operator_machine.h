@@ -54,10 +54,10 @@ class OperatorMachine {
     if (!answer) {
       const Error& error = answer.error();
       if (!machine::is_transient(error.code)) return end_with_refusal(error);
-      if (error.code != Errc::unavailable) may_have_written_ = true;
+      if (error.code != Errc::unavailable) may_be_stored_ = true;
       send_at_ = clocks.now + kPauseBeforeAskingAgain;
     } else if (answer->succeeded) {
-      may_have_written_ = true;
+      may_be_stored_ = true;
     }
     on_written(answer);
     reader_.refresh(clocks.now);
@@ -116,17 +116,14 @@ class OperatorMachine {
 
   const Keys keys_;
   std::vector<Action> actions_;
+  bool may_be_stored_ = false;  // a write has arrived, or still can
 
  private:
   static constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
   static constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
 
-  // Callers take the store's refusal to mean that nothing has changed.
   void end_with_refusal(const Error& refusal) {
-    if (!may_have_written_) return end(refusal);
-    end(Error{Errc::unknown_outcome,
-              "the request may take effect, although the store now refuses: " + refusal.message,
-              refusal.reason});
+    end(may_be_stored_ ? machine::refused_after_write(refusal) : refusal);
   }
 
   void advance(Clocks clocks) {
@@ -150,7 +147,6 @@ class OperatorMachine {
   Instant wake_at_ = Instant::max();
   std::string outage_;  // why the last read has not reached the cluster
   bool is_sending_ = false;
-  bool may_have_written_ = false;
   bool has_ended_ = false;
 };
 
