@@ -294,9 +294,12 @@ Result<void> set_up_member(const IssuingOptions& options, const std::string& for
   const bool is_addition = former_name.empty() && !is_repeated;
   if (before.members.empty())
     return refusal("conclave setup has made no cluster in " + issuer->directory.string());
-  if (is_addition && before.find(successor->name) != nullptr)
-    return refusal(successor->name + " is a member already; to replace it, add --replaces " +
-                   successor->name);
+  if (former_name.empty() && before.find(successor->name) != nullptr) {
+    const std::string hint =
+        successor->name + " is a member already; to replace it, add --replaces " + successor->name;
+    if (!is_repeated) return refusal(hint);
+    remark(hint);
+  }
   if (former == nullptr && !is_repeated && !is_addition)
     return refusal(issuer->directory.string() + " knows no member " + printable(former_name));
   // A second member would take the majority away until it runs.

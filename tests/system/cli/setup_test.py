@@ -107,7 +107,9 @@ class Setup(Rig):
         for count, name in (4, "d"), (5, "e"):
             line = f"conclave setup member {name}=127.0.0.1:{self.three_ports()} --command-timeout 60s"
             self.assertIn("add the member", self.run_line(line))
-            self.assertNotIn("the member", self.run_line(line))
+            repeated = self.run_line(line)
+            self.assertNotIn("the member", repeated)
+            self.assertIn(f"--replaces {name}", repeated)
             self.start_member(name)
             self.await_healthy(count)
 
