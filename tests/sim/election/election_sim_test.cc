@@ -277,8 +277,7 @@ TEST(ElectionSimulation, HoldsUnderFaults) {
   for (const char* reason : {"0", "1", "2", "3", "4", "5"}) {
     must_happen.push_back(std::string("stops for reason ") + reason);
   }
-  const auto [first, last] = seeds(100);
-  const ElectionRun how{.traces = first == last};
+  const ElectionRun how{.traces = is_replay()};
   const auto run = [&](std::uint64_t seed) {
     return ElectionSimulation(seed, how.traces).run(how);
   };

@@ -22,8 +22,7 @@ SimReport run_with_copies(std::uint64_t seed, bool traces, bool settles) {
 }
 
 TEST(CopiesSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(60);
-  const bool traces = first == last;
+  const bool traces = is_replay();
   expect_no_violation(60, [&](std::uint64_t seed) { return run_with_copies(seed, traces, true); },
                       {"terms", "hand-overs", "writes acknowledged", "power cuts", "data lost"});
 }

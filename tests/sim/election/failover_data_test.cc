@@ -180,8 +180,7 @@ TEST(FailoverSimulation, AReplicaThatTookWritesInAPauseLeadsAfterIt) {
 
 // HoldsUnderFaults has this incident too, but on few of its seeds.
 TEST(FailoverSimulation, HoldsWhenTheStoreIsLostAndCandidatesCrash) {
-  const auto [first, last] = seeds(40);
-  const SeedRun run = [traces = first == last](std::uint64_t seed) {
+  const SeedRun run = [traces = is_replay()](std::uint64_t seed) {
     FailoverSimulation simulation(seed, traces);
     simulation.limit_lag(seed % 2 == 0 ? 0 : 15);
     simulation.limit_to({Incident::stall, Incident::illness, Incident::step_down,
@@ -190,7 +189,7 @@ TEST(FailoverSimulation, HoldsWhenTheStoreIsLostAndCandidatesCrash) {
     return simulation.run(true);
   };
   expect_no_violation(40, run, {"stores lost with crashes"});
-  if (first == last) return;
+  if (is_replay()) return;
   expect_bugs_found(40, run, {{PLANTED_BUG(election, trusts_empty_store), "leads although"}});
 }
 

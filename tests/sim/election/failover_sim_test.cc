@@ -16,8 +16,7 @@ namespace conclave::sim {
 namespace {
 
 TEST(FailoverSimulation, HoldsUnderFaults) {
-  const auto [first, last] = seeds(70);
-  const bool traces = first == last;
+  const bool traces = is_replay();
   expect_no_violation(
       70, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
       {"terms", "terms resumed", "terms forced", "hand-overs", "hand-overs cancelled for lag",

@@ -1,12 +1,12 @@
 #include "tests/sim/election/failsafe_site.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "conclave/session/requeue_delay.h"
 
 #include "tests/sim/election/election_checker.h"
+#include "tests/sim/recipes/seeds.h"
 
 namespace conclave::sim {
 
@@ -17,10 +17,9 @@ using runner::HookAction;
 using runner::HookJob;
 
 FailsafeSite::FailsafeSite(std::uint64_t seed, int size, Duration ttl) : Simulation(seed) {
-  const bool traces = std::getenv("CONCLAVE_SIM_SEED") != nullptr;  // NOLINT(concurrency-mt-unsafe)
-  server.on_change = [this, traces](const std::vector<Event>& events) {
+  server.on_change = [this](const std::vector<Event>& events) {
     has_changed_ = true;
-    if (traces) print_events(world, events);
+    if (is_replay()) print_events(world, events);
   };
   for (int i = 0; i < size; ++i) {
     const std::string name = "host-" + std::to_string(i);

@@ -62,6 +62,11 @@ std::pair<std::uint64_t, std::uint64_t> seeds(std::uint64_t usually) {
   return {1, last != 0 ? last : usually};
 }
 
+bool is_replay() {
+  static const bool is_set = number_from_environment("CONCLAVE_SIM_SEED") != 0;
+  return is_set;
+}
+
 void expect_no_violation(std::uint64_t usually, const SeedRun& run,
                          const std::vector<std::string>& must_happen) {
   const auto [first, last] = seeds(usually);

@@ -16,6 +16,8 @@ using SeedRun = std::function<SimReport(std::uint64_t seed)>;
 // The first and the last seed to run: CONCLAVE_SIM_SEED=n runs that one alone, CONCLAVE_SIM_SEEDS=n
 // runs 1 to n.
 std::pair<std::uint64_t, std::uint64_t> seeds(std::uint64_t usually);
+// Whether CONCLAVE_SIM_SEED is set, so that the run should print what happens.
+bool is_replay();
 
 // Runs seeds(usually), and fails the test at a violation, with the command that repeats it.
 // A run in which nothing happens proves nothing, so each of `must_happen` must have been counted,

@@ -14,11 +14,6 @@ namespace {
 // A transaction may arrive this long after the read from which it was made.
 constexpr Duration kLatestArrival = std::chrono::seconds(20);
 
-bool is_replay() {
-  static const auto range = seeds(2);
-  return range.first == range.second;
-}
-
 }  // namespace
 
 RolloutChecker::RolloutChecker(Simulation& simulation, RolloutCalendar calendar)
