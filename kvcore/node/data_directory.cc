@@ -255,7 +255,7 @@ Result<void> DataDirectory::install(raft::LogPosition position) const {
   std::string bytes;
   append_le(bytes, position.index);
   append_le(bytes, position.term);
-  const std::string marker = with_checksum(std::move(bytes));
+  const std::string marker = with_checksum(bytes);
   if (Result<void> written = write_durably(installing(), marker); !written) return written;
   return exchange_stores();
 }

@@ -14,7 +14,8 @@ void PermitKeeper::send(Instant now, Request request, Txn txn) {
 
 void PermitKeeper::read(Instant now) {
   stale_ = false;
-  report(Polling{});
+  // With report(), GCC 14 warns of an uninitialized alternative, which is never read.
+  actions_.emplace_back(std::in_place_type<Fact>, Polling{});
   send(now, Request::read, read_request());
 }
 

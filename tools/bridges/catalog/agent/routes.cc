@@ -175,8 +175,9 @@ std::optional<http::Response> refuse_stranger(const http::Request& request,
   constexpr std::string_view kBearer = "Bearer ";
   std::string_view bearer = request.header("authorization").value_or("");
   bearer = bearer.starts_with(kBearer) ? bearer.substr(kBearer.size()) : "";
-  for (const std::string_view sent : {request.header("x-consul-token").value_or(""),
-                                      request.parameter("token").value_or(""), bearer}) {
+  const std::string_view in_header = request.header("x-consul-token").value_or("");
+  const std::string_view in_query = request.parameter("token").value_or("");
+  for (const std::string_view sent : {in_header, in_query, bearer}) {
     if (sent.size() == token.size() && CRYPTO_memcmp(sent.data(), token.data(), sent.size()) == 0) {
       return std::nullopt;
     }
