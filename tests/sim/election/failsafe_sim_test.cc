@@ -227,7 +227,8 @@ void expect_failsafe_case(const std::function<void(CalmFailsafeSite&)>& play,
     return site.report;
   };
   expect_no_violation(4, run, {});
-  expect_bugs_found(4, run, bugs);
+  // The compiler chooses the order of some random draws, and with it the seeds that find a bug.
+  expect_bugs_found(100, run, bugs);
 }
 
 TEST(FailsafeCase, NothingHappensIfTheLeaseOutlastsTheOutage) {

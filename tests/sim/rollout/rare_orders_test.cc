@@ -110,6 +110,25 @@ TEST_F(RareRolloutOrders, ALowerBudgetCountsAFailureThatComesMeanwhile) {
   EXPECT_NE(snapshot().failures.stop, "");
 }
 
+TEST_F(RareRolloutOrders, AnAdmissionDoesNotPassAFailureThatComesMeanwhile) {
+  expect_broken_only_by(planted_bugs.failures_not_compared, [this] {
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .limit = {2}}})));
+    const Snapshot at_first = snapshot("a");
+    Change first(keys_, at_first, kNowMs);
+    first.admit({.id = "a"}, "first");
+    EXPECT_TRUE(commit(first.txn()));
+    const Snapshot before = snapshot("b");
+    Change late(keys_, before, kNowMs);
+    late.admit({.id = "b"}, "second");
+    // A broken host keeps its permit, so only the failures change.
+    const Snapshot at_work = snapshot("a");
+    Change failure(keys_, at_work, kNowMs);
+    failure.finish(at_work.holders.at(0), {RolloutResult::Kind::broken});
+    EXPECT_TRUE(commit(failure.txn()));
+    return !commit(late.txn());
+  });
+}
+
 TEST_F(RareRolloutOrders, AnAdmissionFromBeforeARestoreDoesNotPassAPauseAtTheSameRevision) {
   ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
   const sim::ModelStore backup = store_;

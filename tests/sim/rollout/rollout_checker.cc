@@ -76,6 +76,11 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
         key == rollout::Keys::of(keys_.rechecks, news.host)) {
       known_.round.unchecked.erase(news.host);
     }
+    if (key.starts_with(keys_.rechecks)) {
+      const std::string id = rollout::Keys::id_in(keys_.rechecks, key);
+      known_.round.overdue.erase(id);
+      if (!event.kv.value.empty()) known_.round.overdue.insert(id);
+    }
     if (key == keys_.failures) known_.stored_failures = event.kv.value;
     if (!key.starts_with(keys_.holds)) continue;
     const std::string id = rollout::Keys::id_in(keys_.holds, key);
@@ -132,9 +137,10 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
                   [&news](const auto& done) { return done.first == news.host; });
   }
   const auto holder = known_.holders.find(news.host);
-  if (news.kind == "failure" &&
-      (holder == known_.holders.end() ||
-       (holder->second.round == plan.round && !holder->second.is_counted()))) {
+  const bool counts = holder == known_.holders.end()
+                          ? !round.overdue.contains(news.host)
+                          : holder->second.round == plan.round && !holder->second.is_counted();
+  if (news.kind == "failure" && counts) {
     ++round.failures;
     const bool first =
         !plan.terms.wave_sizes().empty() && !round.past_first_wave && !round.restored;

@@ -41,6 +41,7 @@ class RolloutChecker {
       Instant last_end{};
       std::set<std::pair<std::string, std::string>> done_machines{};  // id and machine
       std::set<std::string> unchecked{};  // done, and not checked again since
+      std::set<std::string> overdue{};    // those of them whose delay has counted as their failure
       bool restored = false;              // permits that were put back may overfill a wave
     } round{};
   };

@@ -75,7 +75,6 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
   const std::vector<PlantedBug> bugs{
       {PLANTED_BUG(rollout, tally_not_compared)},
       {PLANTED_BUG(rollout, plan_not_compared)},
-      {PLANTED_BUG(rollout, failures_not_compared)},
       {PLANTED_BUG(rollout, zone_ignored)},
       {PLANTED_BUG(rollout, old_permits_ignored)},
       {PLANTED_BUG(rollout, wave_opens_early)},
@@ -104,7 +103,7 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, waiter_goes_first)},
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
-  constexpr std::size_t kInRareOrdersTest = 4;
+  constexpr std::size_t kInRareOrdersTest = 5;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + kInRareOrdersTest,
             sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);

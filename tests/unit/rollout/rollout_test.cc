@@ -435,6 +435,17 @@ TEST_F(RolloutTest, AFailedRecheckOfACanaryStopsTheRollout) {
   EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
 }
 
+TEST_F(RolloutTest, ACanaryWhoseRecheckFailsAfterAForgivenDelayHoldsTheOthersBack) {
+  start({.version = "1", .canaries = {"a"}, .deadline = 1h, .recheck = true});
+  upgrade("a");
+  end_timer(keys.soak_timer);
+  end_timer(keys.recheck_timer);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
+  order(Order::forgive);
+  report("a", ask("a").recheck, "unhealthy");
+  EXPECT_EQ(ask("b").refusal.reason, Reason::canaries_first);
+}
+
 TEST_F(RolloutTest, AListGivesTheFleetAndTheZonesAndRefusesOthers) {
   const RolloutPlan plan{.version = "1",
                          .limit = {100, true},
