@@ -1,6 +1,6 @@
 #include "conclave/mvcc/validate.h"
 
-#include <chrono>
+#include <ctime>
 
 #include "conclave/api/txn_kind.h"
 
@@ -118,9 +118,9 @@ TEST(Validate, TxnOfManyKeysIsCheckedQuickly) {
     operations.push_back(delete_of("r" + std::to_string(2 * i), "r" + std::to_string(2 * i) + "a"));
     operations.push_back(put_of("d" + std::to_string(2 * i + 1)));
   }
-  const auto begin = std::chrono::steady_clock::now();
+  const std::clock_t begin = std::clock();
   EXPECT_TRUE(validate(txn_request({}, operations), operations.size()));
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(3));
+  EXPECT_LT(std::clock() - begin, 3 * CLOCKS_PER_SEC);
 }
 
 TEST(Validate, TxnRefusesDuplicateKeys) {
