@@ -1,5 +1,8 @@
 // Only one of two members can dial the other, and receives everything on the links that it dialled.
 
+#include <atomic>
+#include <memory>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -56,13 +59,13 @@ TEST_F(OneWayTest, AMemberThatIsNotInTheListIsAnsweredToo) {
 }
 
 TEST_F(OneWayTest, AMemberThatIsNoLongerAcceptedIsCutOffWithTheNextList) {
-  std::atomic<bool> is_removed{false};
-  a_.events.refusing = [&](const Identity&, MemberId) {
-    return is_removed ? std::optional(LinkRefusal{"removed", true}) : std::nullopt;
+  const auto is_removed = std::make_shared<std::atomic<bool>>(false);
+  a_.events.refusing = [is_removed](const Identity&, MemberId) {
+    return *is_removed ? std::optional(LinkRefusal{"removed", true}) : std::nullopt;
   };
   start(/*is_known=*/false);
   expect_both_ways();
-  is_removed = true;
+  *is_removed = true;
   a_.links->set_peers({{3, {kNobody}}});
   EXPECT_TRUE(b_.events.wait_for([&] { return !b_.events.refusals.empty(); }));
 }
