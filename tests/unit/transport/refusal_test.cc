@@ -50,13 +50,13 @@ TEST_F(RefusalTest, AnotherMemberThanWasMeant) {
 TEST_F(RefusalTest, ReportsEachReasonOnceUntilAccepted) {
   const LinkRefusal first{"unknown member"};
   const LinkRefusal second{"still unknown \xc3\xa9", /*is_final=*/true};
-  std::atomic<int> asked{0};
+  const auto asked = std::make_shared<std::atomic<int>>(0);
   // B refuses many times, changes its reason on the way, and then accepts. The links go on trying
   // even after a final refusal.
-  b_.events.refusing = [&](const Identity& from, MemberId to) {
+  b_.events.refusing = [first, second, asked](const Identity& from, MemberId to) {
     EXPECT_EQ(from, (Identity{kCluster, 1, 10}));
     EXPECT_EQ(to, 2U);
-    const int times = ++asked;
+    const int times = ++*asked;
     if (times > 12) return std::optional<LinkRefusal>();
     return std::optional(times > 6 ? second : first);
   };
