@@ -98,6 +98,7 @@ constexpr Parameter kParameters[] = {
     {"w31-runs", 3, 1, "of each row of W31, W32 and W35, of which the median counts"},
     {"w31-run-ms", 700, 200, "how long each is measured"},
     {"w31-contenders-max", 128, 2, "leaves out the rows with more contenders"},
+    {"w31-tries", 200, 10, "simultaneous tries for a semaphore"},
     {"w31-java-seconds", 30, 1, "of load that warms up ZooKeeper and Curator"},
     {"w31-aged-by", 50'000, 50, "turns with one name on etcd, before its row is measured again"},
     {"w31-commands", 51, 3, "runs of conclave lock, and as many of etcdctl lock"},

@@ -158,7 +158,10 @@ class Round {
     const std::clock_t cpu_before = std::clock();
     const Clock::time_point began = Clock::now();
     phase_ = Phase::measuring;
-    std::this_thread::sleep_for(settings_.length);
+    // On a busy machine, a short round may be over before its first turn.
+    do {
+      std::this_thread::sleep_for(settings_.length);
+    } while (!has_counted_ && Clock::now() - began < std::chrono::minutes(1));
     phase_ = Phase::over;
     const double seconds = Seconds(Clock::now() - began).count();
     const double cpu_us = 1e6 * static_cast<double>(std::clock() - cpu_before) / CLOCKS_PER_SEC;
@@ -209,6 +212,7 @@ class Round {
     const int count = guarded_count_;
     const bool is_handover = last_holder_.exchange(self) != self;
     const bool counts = phase_ == Phase::measuring && (contenders_ == 1 || shared_ || is_handover);
+    if (counts) has_counted_ = true;
     ++turns_;
     guarded_count_ = count + 1;
     --holders_;
@@ -227,6 +231,7 @@ class Round {
   int turns_max_ = 0;  // 0: the time ends the round
 
   std::atomic<Phase> phase_ = Phase::warming_up;
+  std::atomic<bool> has_counted_ = false;
   std::atomic<int> holders_ = 0;
   std::atomic<int> last_holder_ = -1;
   std::atomic<int> turns_ = 0;

@@ -25,7 +25,6 @@ constexpr char kAgedRound[] = "aged";
 constexpr char kNamesRound[] = "names:64";
 constexpr char kBusyRound[] = "busy:64";
 constexpr char kPermitsRound[] = "permits:64:32";
-constexpr int kTries = 200;
 
 // By round, the run with the median rate. A system that is left out has none.
 using LockFigures = std::map<std::string, RoundFigures>;
@@ -204,10 +203,12 @@ class LockComparison {
     };
     const double before = transactions();
     if (before < 0) return failure("the server's metrics count no transactions");
-    const auto runs = LoadRun(system, {"tries:" + std::to_string(kTries)}, 1).finish();
+    const std::int64_t tries = rig_.parameter("w31-tries");
+    const auto runs = LoadRun(system, {"tries:" + std::to_string(tries)}, 1).finish();
     if (!runs) return runs.error();
     tries_ = {{kRate, "1/s", runs->at(0).rate},
-              {"transactions", "for each", (transactions() - before) / kTries, Better::lower}};
+              {"transactions", "for each", (transactions() - before) / static_cast<double>(tries),
+               Better::lower}};
     return {};
   }
 
@@ -260,7 +261,8 @@ class LockComparison {
          {"share of the rate", "", busy_rate / ours_.at(kNamesRound).rate}});
     add("permits", "64 threads of one client share 32 permits",
         semaphore_row(kPermitsRound).metrics);
-    add("tries", "200 simultaneous tries, all admitted", tries_);
+    add("tries", std::to_string(rig_.parameter("w31-tries")) + " simultaneous tries, all admitted",
+        tries_);
   }
 
   // A row without metrics if `figures` lack the round.
