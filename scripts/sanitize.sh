@@ -30,4 +30,5 @@ cmake -S . -B "build-$kind" -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo \
 # The chaos test looks for its partners in the build folder.
 ln -sfn ../build/peers "build-$kind/peers"
 ninja -C "build-$kind" -j "$jobs" $target
+export LSAN_OPTIONS="suppressions='$PWD/tests/lsan_suppressions.txt':print_suppressions=0"
 TEST_JOBS=$jobs scripts/run_tests.py "build-$kind" "${select[@]}"
