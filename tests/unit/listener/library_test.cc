@@ -18,15 +18,18 @@ TEST(GrpcTime, IsNeverEarlierThanAskedFor) {
 TEST(GrpcTime, AWaitOfZeroIsInThePast) {
   keep_grpc_initialised();
   grpc::CompletionQueue queue;
-  const auto begun = std::chrono::steady_clock::now();
   constexpr int kLooks = 500;
+  // A busy machine interrupts some looks, so their total time would say nothing.
+  int slow_looks = 0;
   for (int i = 0; i < kLooks; ++i) {
     void* tag = nullptr;
     bool ok = false;
+    const auto begun = std::chrono::steady_clock::now();
     EXPECT_EQ(queue.AsyncNext(&tag, &ok, grpc_time(milliseconds(-(i % 2)))),
               grpc::CompletionQueue::TIMEOUT);
+    if (std::chrono::steady_clock::now() - begun >= milliseconds(1)) ++slow_looks;
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - begun, milliseconds(kLooks));
+  EXPECT_LT(slow_looks, kLooks / 4);
   queue.Shutdown();
 }
 

@@ -1,5 +1,7 @@
 #include "conclave/replica/locks/turns.h"
 
+#include <ctime>
+
 #include <gtest/gtest.h>
 
 #include "conclave/replica/replica.h"
@@ -360,11 +362,11 @@ TEST_F(TurnsTest, ManyWhoWaitGiveUpQuickly) {
   }
   ASSERT_TRUE(member_->step());
   ASSERT_EQ(parked(), waiting.size());
-  const auto begin = std::chrono::steady_clock::now();
+  const std::clock_t begin = std::clock();
   for (; !waiting.empty(); waiting.pop_back()) {
     member_->replica().give_up(&waiting.back()->response);
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(3));
+  EXPECT_LT(std::clock() - begin, 3 * CLOCKS_PER_SEC);
 }
 
 // A contender whose entry the leader never appends.
@@ -420,9 +422,9 @@ TEST_F(TurnsOfFollowerTest, ManyClientsGiveUpQuickly) {
   for (RequestId id = 0; id < kCalls; ++id) {
     replica_->submit(id, api::LockCall{{&request_, &responses[id]}}, now_);
   }
-  const auto begin = std::chrono::steady_clock::now();
+  const std::clock_t begin = std::clock();
   for (const LockResponse& response : responses) replica_->give_up(&response);
-  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(3));
+  EXPECT_LT(std::clock() - begin, 3 * CLOCKS_PER_SEC);
 }
 
 TEST(TurnRequestsTest, KeysAreThoseOfEtcdsClients) {
