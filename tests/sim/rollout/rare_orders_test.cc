@@ -53,7 +53,18 @@ class RareRolloutOrders : public testing::Test {
     AcquireMachine asker("r", request, false, ++seed_);
     asker.start({Instant(), kNowMs});
     serve(asker, {Instant(), kNowMs});
-    const Snapshot at_work = snapshot(request.id);
+    return finish(request.id, result);
+  }
+  // Admits the host without looking for obstacles.
+  Txn admission(const RolloutRequest& request) {
+    const Snapshot before = snapshot(request.id);
+    Change change(keys_, before, kNowMs);
+    change.admit(request, "token-" + request.id);
+    return change.txn();
+  }
+  // Returns false if the host has no permit.
+  bool finish(const std::string& id, const RolloutResult& result) {
+    const Snapshot at_work = snapshot(id);
     if (at_work.own() == nullptr) return false;
     Change end(keys_, at_work, kNowMs);
     end.finish(*at_work.own(), result);
@@ -96,14 +107,8 @@ TEST_F(RareRolloutOrders, ALowerBudgetCountsAFailureThatComesMeanwhile) {
   ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .failure_budget = 2}})));
   const RolloutOrder lower{.kind = Kind::set, .plan = {.version = "1", .failure_budget = 1}};
   const Txn late = made(lower);
-  const Snapshot before = snapshot("a");
-  Change admission(keys_, before, kNowMs);
-  admission.admit({.id = "a"}, "token");
-  ASSERT_TRUE(commit(admission.txn()));
-  const Snapshot at_work = snapshot("a");
-  Change failure(keys_, at_work, kNowMs);
-  failure.finish(at_work.holders.at(0), {RolloutResult::Kind::failure});
-  ASSERT_TRUE(commit(failure.txn()));
+  ASSERT_TRUE(commit(admission({.id = "a"})));
+  ASSERT_TRUE(finish("a", {RolloutResult::Kind::failure}));
 
   EXPECT_FALSE(commit(late));
   ASSERT_TRUE(commit(made(lower)));
@@ -113,19 +118,11 @@ TEST_F(RareRolloutOrders, ALowerBudgetCountsAFailureThatComesMeanwhile) {
 TEST_F(RareRolloutOrders, AnAdmissionDoesNotPassAFailureThatComesMeanwhile) {
   expect_broken_only_by(planted_bugs.failures_not_compared, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .limit = {2}}})));
-    const Snapshot at_first = snapshot("a");
-    Change first(keys_, at_first, kNowMs);
-    first.admit({.id = "a"}, "first");
-    EXPECT_TRUE(commit(first.txn()));
-    const Snapshot before = snapshot("b");
-    Change late(keys_, before, kNowMs);
-    late.admit({.id = "b"}, "second");
+    EXPECT_TRUE(commit(admission({.id = "a"})));
+    const Txn late = admission({.id = "b"});
     // A broken host keeps its permit, so only the failures change.
-    const Snapshot at_work = snapshot("a");
-    Change failure(keys_, at_work, kNowMs);
-    failure.finish(at_work.holders.at(0), {RolloutResult::Kind::broken});
-    EXPECT_TRUE(commit(failure.txn()));
-    return !commit(late.txn());
+    EXPECT_TRUE(finish("a", {RolloutResult::Kind::broken}));
+    return !commit(late);
   });
 }
 
@@ -134,22 +131,18 @@ TEST_F(RareRolloutOrders, AnAdmissionFromBeforeARestoreDoesNotPassAPauseAtTheSam
   const sim::ModelStore backup = store_;
   ASSERT_TRUE(commit(made({.kind = Kind::resume})));
   const Snapshot before = snapshot("a");
-  Change late(keys_, before, kNowMs);
-  late.admit({.id = "a"}, "token");
+  const Txn late = admission({.id = "a"});
   store_ = backup;
   ASSERT_TRUE(commit(made({.kind = Kind::pause})));
   ASSERT_EQ(snapshot().plan_revision, before.plan_revision);
-  EXPECT_FALSE(commit(late.txn()));
+  EXPECT_FALSE(commit(late));
 }
 
 TEST_F(RareRolloutOrders, AWaiterLetsHostsAtWorkPutTheirPermitsBackAfterARestore) {
   using std::chrono::seconds;
   ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
   const sim::ModelStore backup = store_;
-  const Snapshot before = snapshot("a");
-  Change admission(keys_, before, kNowMs);
-  admission.admit({.id = "a", .machine = "a"}, "token");
-  ASSERT_TRUE(commit(admission.txn()));
+  ASSERT_TRUE(commit(admission({.id = "a", .machine = "a"})));
   const Instant start{};
   AcquireMachine waiter("r", {.id = "b", .machine = "b"}, true, 1);
   waiter.start({start, kNowMs});
