@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "conclave/base/check.h"
+
 namespace conclave::bench {
 namespace {
 
@@ -150,8 +152,7 @@ CallSource::Call CompareAndSwapSource::next(int client) {
   request_.mutable_compare(0)->set_mod_revision(last_revision_[number]);
   request_.mutable_success(0)->mutable_request_put()->set_key(key);
   request_.mutable_failure(0)->mutable_request_range()->set_key(key);
-  message_.clear();
-  request_.AppendToString(&message_);
+  CONCLAVE_CHECK(request_.SerializeToString(&message_), "a transaction is too long");
   framed_.clear();
   append_frame(framed_, message_);
   return {kTxnPath, framed_};

@@ -141,10 +141,9 @@ void Renewer::finish(RequestId id, const Result<Renewal>& result) {
 void Renewer::fail_all(const Error& error) {
   while (!requests_.empty()) {
     const RequestId id = requests_.begin()->first;
-    executor_->post(
-        [this, alive = std::weak_ptr(alive_), done = requests_.begin()->second.done, error] {
-          if (!alive.expired()) done(error);
-        });
+    executor_->post([alive = std::weak_ptr(alive_), done = requests_.begin()->second.done, error] {
+      if (!alive.expired()) done(error);
+    });
     requests_.begin()->second.done = nullptr;
     finish(id, error);
   }

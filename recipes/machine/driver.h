@@ -95,7 +95,7 @@ class Driver : public std::enable_shared_from_this<Host> {
          actions = host().machine().take_actions()) {
       for (auto& action : actions) {
         if (stopped_) return;
-        std::visit([this](auto& one) { carry_out(one); }, action);
+        std::visit([this](auto& one) { this->carry_out(one); }, action);
       }
     }
     if (stopped_) return;
@@ -162,15 +162,16 @@ class Driver : public std::enable_shared_from_this<Host> {
                   }));
   }
   void carry_out(StartWatch& start) {
-    watches_[start.id] = store_.watch(
-        std::move(start.watch), to_machine([id = start.id](Host& host, const WatchNotice& notice) {
-          auto& machine = host.machine();
-          if constexpr (requires { machine.on_watch(host.present(), id, notice); }) {
-            machine.on_watch(host.present(), id, notice);
-          } else {
-            machine.on_watch(host.present(), notice);
-          }
-        }));
+    const auto id = start.id;
+    watches_[id] =
+        store_.watch(std::move(start.watch), to_machine([=](Host& host, const WatchNotice& notice) {
+                       auto& machine = host.machine();
+                       if constexpr (requires { machine.on_watch(host.present(), id, notice); }) {
+                         machine.on_watch(host.present(), id, notice);
+                       } else {
+                         machine.on_watch(host.present(), notice);
+                       }
+                     }));
   }
   void carry_out(StopWatch& stop) { watches_.erase(stop.id); }
   template <class Fact>

@@ -1,6 +1,7 @@
 #include "conclave/front/grpc/grpc_frame.h"
 
 #include <cstdint>
+#include <tuple>
 
 #include "conclave/base/check.h"
 
@@ -37,7 +38,7 @@ std::string framed(const google::protobuf::MessageLite& message) {
 
 std::string framed(const google::protobuf::MessageLite& message, std::size_t size) {
   std::string frame = begun_frame(size, size);
-  message.SerializeWithCachedSizesToArray(
+  std::ignore = message.SerializeWithCachedSizesToArray(
       reinterpret_cast<std::uint8_t*>(frame.data() + kFrameHeadBytes));
   return frame;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <tuple>
 #include <typeinfo>
 #include <utility>
 
@@ -102,8 +103,8 @@ void pack_records(Message& range, const Records& records) {
     const auto bytes = static_cast<std::size_t>(record.GetCachedSize());
     append_field_head(records.number, bytes, piece);
     piece.resize(piece.size() + bytes);
-    record.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(piece.data()) +
-                                           (piece.size() - bytes));
+    std::ignore = record.SerializeWithCachedSizesToArray(
+        reinterpret_cast<std::uint8_t*>(piece.data()) + (piece.size() - bytes));
   }
   add_packed_records(range, std::move(piece));
   clear_records(range, records);

@@ -167,7 +167,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   bool end_object() override {
     if (ascend()) return true;
     std::string message;
-    levels_.back().values.SerializeToString(&message);
+    if (!levels_.back().values.SerializeToString(&message)) return fail("the request is too large");
     levels_.pop_back();
     if (!levels_.empty()) return add_bytes(std::move(message));
     message_ = std::move(message);

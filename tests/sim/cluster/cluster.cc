@@ -9,7 +9,7 @@ Cluster::Cluster(World& world, Trace& trace, const Plan& plan)
       trace_(trace),
       plan_(plan),
       first_members_(first_members(plan.nodes)),
-      network_(world, trace),
+      network_(world),
       ledger_(trace, first_members_),
       site_{world,
             trace,

@@ -38,8 +38,7 @@ std::uint64_t digest_of(const replica::StateMachine& state) {
   everything.set_key(std::string(1, '\0'));
   everything.set_range_end(std::string(1, '\0'));
   const auto response = state.store().range(everything);
-  std::string text;
-  if (response) response->AppendToString(&text);
+  std::string text = response ? response->SerializeAsString() : "";
   std::vector<lease::Record> leases = state.lessor().records();
   lease::sort_records(leases);
   for (const lease::Record& each : leases) {

@@ -10,7 +10,6 @@
 
 #include "conclave/raft/types.h"
 
-#include "tests/sim/cluster/trace.h"
 #include "tests/support/simulated/sim_world.h"
 
 namespace conclave::sim {
@@ -32,7 +31,7 @@ class SimNetwork {
  public:
   enum class Lane { control, bulk };  // as transport::Lane
 
-  SimNetwork(World& world, Trace& trace) : world_(world), trace_(trace) {}
+  explicit SimNetwork(World& world) : world_(world) {}
 
   // Receives the messages; `data_incarnation` is the sender's.
   std::function<void(raft::NodeId from, raft::NodeId to, std::uint64_t data_incarnation,
@@ -87,7 +86,6 @@ class SimNetwork {
   }
 
   World& world_;
-  Trace& trace_;
   Weather weather_;
   std::set<Link> cut_;
   std::map<std::pair<Link, Lane>, std::vector<Packet>> stalled_;

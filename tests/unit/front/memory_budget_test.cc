@@ -199,7 +199,7 @@ TEST(RequestCostTest, FieldsAreCountedWhateverTheirKind) {
   EXPECT_EQ(fault(times("\x7b\x7c", 501), txn), Fault::too_many_fields) << "groups";
   EXPECT_EQ(fault("\x0a\x05\x08", txn), Fault::malformed);
   etcdserverpb::WatchRequest watch;
-  watch.mutable_create_request()->mutable_filters()->Resize(1000, 0);
+  for (int i = 0; i < 1000; ++i) watch.mutable_create_request()->mutable_filters()->Add(0);
   EXPECT_EQ(fault(watch.SerializeAsString(), watch.GetDescriptor()), Fault::too_many_fields);
   etcdserverpb::TxnRequest deep;
   etcdserverpb::TxnRequest* inner = &deep;

@@ -92,11 +92,11 @@ void BatchClient::check_deleted(const etcdserverpb::TxnResponse& response) const
   const std::int64_t before = response.header().revision() - (has_changed ? 1 : 0);
   std::string expected;
   for (const auto* kv : cluster_.ledger().range(key_of(1), kBatchPrefixEnd, before)) {
-    kv->AppendToString(&expected);
+    expected += kv->SerializeAsString();
   }
   for (const auto* kvs : {&response.responses(1).response_range().kvs(), &erased.prev_kvs()}) {
     std::string found;
-    for (const mvccpb::KeyValue& kv : *kvs) kv.AppendToString(&found);
+    for (const mvccpb::KeyValue& kv : *kvs) found += kv.SerializeAsString();
     if (found == expected) continue;
     cluster_.trace().violation("a transaction after revision ", before,
                                " does not see the keys between its deletes");
