@@ -89,7 +89,9 @@ class Checker {
     ++images;
     const FreshDirectory fresh = FreshDirectory::in_memory();
     test::write_image(model, directory_, fresh.path());
-    Result<std::unique_ptr<Store>> store = Store::open(fresh.path(), Options{});
+    // qemu-user keeps a record of each page that was ever mapped, so thousands of maps of the
+    // usual size would exhaust its memory.
+    Result<std::unique_ptr<Store>> store = Store::open(fresh.path(), {.map_size_bytes = 8 << 20});
     ASSERT_TRUE(store.has_value()) << store.error().message;
     const auto applied = (*store)->get(Table::meta, "applied");
     ASSERT_TRUE(applied.has_value()) << applied.error().message;
