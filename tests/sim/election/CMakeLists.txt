@@ -16,7 +16,7 @@ conclave_test(election_sim_test
   TIMEOUT 450)
 target_compile_definitions(election_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 if(CONCLAVE_SANITIZE)
-  # The number also applies to the cases of the failsafe mode, where a seed then takes about a second.
+  # Every FailsafeCase runs this many seeds too, and under a sanitizer each seed takes about a second.
   set_tests_properties(election_sim_test PROPERTIES
     ENVIRONMENT "CONCLAVE_SIM_SEEDS=10;GTEST_FILTER=-*.Finds*PlantedBug*")
 endif()

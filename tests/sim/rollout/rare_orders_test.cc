@@ -55,7 +55,7 @@ class RareRolloutOrders : public testing::Test {
     serve(asker, {Instant(), kNowMs});
     return finish(request.id, result);
   }
-  // Admits the host without looking for obstacles.
+  // Returns a transaction that admits the host. It does not look for obstacles.
   Txn admission(const RolloutRequest& request) {
     const Snapshot before = snapshot(request.id);
     Change change(keys_, before, kNowMs);

@@ -19,7 +19,7 @@ TEST(GrpcTime, AWaitOfZeroIsInThePast) {
   keep_grpc_initialised();
   grpc::CompletionQueue queue;
   constexpr int kLooks = 500;
-  // A busy machine interrupts some looks, so their total time would say nothing.
+  // Each poll is timed alone, because a busy machine delays some of them.
   int slow_looks = 0;
   for (int i = 0; i < kLooks; ++i) {
     void* tag = nullptr;
