@@ -10,6 +10,7 @@ if(NOT Protobuf_FOUND)
   find_dependency(Protobuf)
 endif()
 find_dependency(OpenSSL)
+conclave_find_re2()
 find_dependency(gRPC CONFIG)
 include(${CMAKE_CURRENT_LIST_DIR}/ConclaveClient.cmake)
 

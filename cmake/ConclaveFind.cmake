@@ -13,6 +13,42 @@ macro(conclave_find_protobuf)
   endif()
 endmacro()
 
+# Call this before looking for gRPC, which needs the target re2::re2. Debian's RE2 has no CMake files, so gRPC would ask
+# pkg-config about it some twenty times. On Debian 13 each answer takes seconds, because RE2 needs many parts of Abseil.
+# This asks once. If it gets no answer, gRPC looks for RE2 in its own way.
+function(conclave_find_re2)
+  if(TARGET re2::re2)
+    return()
+  endif()
+  find_package(re2 CONFIG QUIET)
+  find_package(PkgConfig QUIET)
+  find_library(CONCLAVE_RE2_LIBRARY re2)
+  if(TARGET re2::re2 OR NOT PKG_CONFIG_FOUND OR NOT CONCLAVE_RE2_LIBRARY)
+    return()
+  endif()
+  if(NOT CONCLAVE_RE2_FLAGS)
+    get_filename_component(folder ${CONCLAVE_RE2_LIBRARY} DIRECTORY)
+    execute_process(COMMAND ${CMAKE_COMMAND} -E env "PKG_CONFIG_PATH=$ENV{PKG_CONFIG_PATH}:${folder}/pkgconfig"
+                            ${PKG_CONFIG_EXECUTABLE} --cflags-only-I --libs re2
+                    OUTPUT_VARIABLE flags OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+    set(CONCLAVE_RE2_FLAGS "${flags}" CACHE INTERNAL "")
+  endif()
+  separate_arguments(libraries UNIX_COMMAND "${CONCLAVE_RE2_FLAGS}")
+  if(NOT libraries)
+    return()
+  endif()
+  set(headers ${libraries})
+  list(FILTER headers INCLUDE REGEX "^-I")
+  list(TRANSFORM headers REPLACE "^-I" "")
+  list(FILTER libraries EXCLUDE REGEX "^-I")
+  set(scope)
+  if(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL)
+    set(scope GLOBAL)
+  endif()
+  add_library(re2::re2 INTERFACE IMPORTED ${scope})
+  set_target_properties(re2::re2 PROPERTIES INTERFACE_INCLUDE_DIRECTORIES "${headers}" INTERFACE_LINK_LIBRARIES "${libraries}")
+endfunction()
+
 # conclave_find_c_library(NAME module header library): defines the target PkgConfig::NAME, also if the library has no
 # file for pkg-config. If the library is missing, the module's name is appended to the list conclave_missing.
 function(conclave_find_c_library name module header library)
