@@ -74,24 +74,24 @@ class KnownHistories : public ::testing::Test {
   }
 };
 
-TEST_F(KnownHistories, Registers) {
+void expect_verdicts_on_registers(const fs::path& folder) {
   Tally tally("registers");
-  std::ifstream expected(known_histories() / "expected.txt");
+  std::ifstream expected(folder / "expected.txt");
   std::string name;
   std::string verdict_name;
   while (expected >> name >> verdict_name) {
     ASSERT_TRUE(verdict_name == "linearizable" || verdict_name == "not-linearizable") << name;
-    const auto history = read_register_history(known_histories() / "jepsen" / name);
+    const auto history = read_register_history(folder / "jepsen" / name);
     ASSERT_TRUE(history) << history.error().message;
     const Verdict verdict = tally.decide(name, *history);
     EXPECT_EQ(verdict.answer, answer(verdict_name == "linearizable")) << name << verdict.text();
   }
 }
 
-TEST_F(KnownHistories, Texts) {
+void expect_verdicts_on_texts(const fs::path& folder) {
   Tally tally("texts");
   std::error_code absent;
-  for (const auto& entry : fs::directory_iterator(known_histories() / "kv", absent)) {
+  for (const auto& entry : fs::directory_iterator(folder / "kv", absent)) {
     const std::string name = entry.path().stem();
     ASSERT_TRUE(name.ends_with("-ok") || name.ends_with("-bad")) << name;
     const auto history = read_text_history(entry.path());
@@ -99,6 +99,22 @@ TEST_F(KnownHistories, Texts) {
     const Verdict verdict = tally.decide(name, *history);
     EXPECT_EQ(verdict.answer, answer(name.ends_with("-ok"))) << name << verdict.text();
   }
+}
+
+TEST_F(KnownHistories, Registers) {
+  expect_verdicts_on_registers(known_histories());
+}
+
+TEST_F(KnownHistories, Texts) {
+  expect_verdicts_on_texts(known_histories());
+}
+
+TEST(OwnHistories, Registers) {
+  expect_verdicts_on_registers(OWN_HISTORIES);
+}
+
+TEST(OwnHistories, Texts) {
+  expect_verdicts_on_texts(OWN_HISTORIES);
 }
 
 }  // namespace

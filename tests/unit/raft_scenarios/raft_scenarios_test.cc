@@ -83,20 +83,36 @@ class RaftScenariosOfOthers : public ::testing::Test {
   }
 };
 
-TEST_F(RaftScenariosOfOthers, Quorums) {
+void replay_quorums(const fs::path& folder) {
   Tally tally("quorum");
-  for (const fs::path& file : files_in(others() / "quorum")) {
+  for (const fs::path& file : files_in(folder / "quorum")) {
     replay(file, tally, run_quorum_step, kExactly);
   }
 }
 
-TEST_F(RaftScenariosOfOthers, ConfigurationChanges) {
+void replay_configuration_changes(const fs::path& folder) {
   Tally tally("configuration changes");
-  for (const fs::path& file : files_in(others() / "confchange")) {
+  for (const fs::path& file : files_in(folder / "confchange")) {
     ConfigCase config;
     replay(
         file, tally, [&](const Step& step) { return config.run(step); }, kExactly);
   }
+}
+
+TEST(RaftScenarios, Quorums) {
+  replay_quorums(OWN_CASES);
+}
+
+TEST(RaftScenarios, ConfigurationChanges) {
+  replay_configuration_changes(OWN_CASES);
+}
+
+TEST_F(RaftScenariosOfOthers, Quorums) {
+  replay_quorums(others());
+}
+
+TEST_F(RaftScenariosOfOthers, ConfigurationChanges) {
+  replay_configuration_changes(others());
 }
 
 TEST_F(RaftScenariosOfOthers, Groups) {
