@@ -12,32 +12,33 @@ concurrency:
 jobs:
   debian-12:
     strategy:
+      fail-fast: false
       matrix:
         check: [.ci/run, make asan]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     container:
       image: debian:12
-      # Some tests trace processes, mount a small disk or cut networks. Without the right to, they are skipped.
+      # Some tests trace processes, mount a small disk or cut networks. Without the right to, they fail.
       options: --privileged
     steps:
       # Git comes first: without it, checkout leaves no repository, which the style check needs.
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0  # the linters ask the history which files are new
       # The files belong to the runner's user, and git refuses them to the container's without this.
       - run: git config --global --add safe.directory "$PWD"
       # Builds the current etcd, which the tests compare with beside Debian's.
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: stable
           cache: false
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: build/peers
           key: peers-${{ hashFiles('scripts/setup.sh') }}
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: .cache/ccache
           key: ccache-${{ strategy.job-index }}-${{ github.run_id }}

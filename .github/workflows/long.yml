@@ -13,7 +13,7 @@ jobs:
     outputs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - id: list
         run: echo "parts=$(scripts/check_long.sh | jq -cRn '[inputs]')" >> "$GITHUB_OUTPUT"
   long:
@@ -29,7 +29,7 @@ jobs:
       options: --privileged --init
     steps:
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0  # earlier releases are built from the history
       - uses: ./.github/actions/prepare
@@ -46,6 +46,6 @@ jobs:
       options: --privileged --init
     steps:
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: make check-platforms PRESET=ci PART=${{ matrix.part }}

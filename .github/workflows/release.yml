@@ -18,14 +18,14 @@ jobs:
     container: debian:${{ matrix.debian }}
     steps:
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - name: The tag is the version
         run: grep -qF "project(conclave VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: REVISION=1+deb${{ matrix.debian }} make package
       # The tarball is built on the older glibc.
       - if: matrix.debian == 12
         run: make dist && cp build-dist/conclave-*.tar.gz build/packages
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: debian-${{ matrix.debian }}
           path: build/packages
@@ -33,7 +33,7 @@ jobs:
     needs: [checks, packages]
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           path: release
           merge-multiple: true

@@ -8,13 +8,13 @@ runs:
         git config --global --add safe.directory "$PWD"
         apt-get install -y -q --no-install-recommends bzip2 curl default-jdk-headless maven
         printf '%s\n' "CCACHE_DIR=$PWD/.cache/ccache" CCACHE_MAXSIZE=2G >> "$GITHUB_ENV"
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v6
       with:
         go-version: stable
         cache: false
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
     # The workflow ci fills this cache.
-    - uses: actions/cache/restore@v4
+    - uses: actions/cache/restore@v5
       with:
         path: .cache/ccache
         key: ccache-0-
