@@ -13,7 +13,7 @@ COPY scripts/setup.sh scripts/
 RUN scripts/setup.sh build
 
 FROM packages AS development
-# The tests' etcd is unpacked into the mounted tree by `make test`.
+# The tests' etcd is unpacked into the mounted tree by `make test-all`.
 RUN scripts/setup.sh test && rm -r build && git config --system --add safe.directory /conclave
 CMD ["bash"]
 

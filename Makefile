@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a machine with apt; see scripts/setup.sh.
-.PHONY: help build demo dist wheel package docs test sim chaos mutants bench check-long check-platforms asan tsan lint tidy format clean
+.PHONY: help build demo dist wheel package docs test test-all test-rest sim chaos mutants bench check-long check-platforms asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -9,7 +9,8 @@ PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current shared arm
 
 help:
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
-	@echo "make test        build, then the tests that are quick"
+	@echo "make test        build, then test the core, the recipes and each job once (two minutes at most, once built)"
+	@echo "make test-all    the same, and the tests with etcd, databases, gateways and a browser; test-rest runs only these"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
 	@echo "make dist        one tarball of both programs for machines without Debian's packages"
 	@echo "make wheel       the Python package with both programs in it, in build-dist"
@@ -61,11 +62,17 @@ demo: $(BUILD)/build.ninja
 	@$(BUILD)/bin/os_upgrade --nginx build/peers/usr/sbin/nginx
 	@$(BUILD)/bin/api_gateway --nginx build/peers/usr/sbin/nginx
 
-test: $(BUILD)/build.ninja
+test:
+	@scripts/setup.sh quick
+	@mkdir -p $(BUILD) && cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
+	@ninja -C $(BUILD) -j $(JOBS) quick_tests
+	@scripts/run_tests.py $(BUILD) -L quick --progress
+
+test-all test-rest:
 	@scripts/setup.sh test
-	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
+	@mkdir -p $(BUILD) && cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS)
-	@scripts/run_tests.py $(BUILD) -LE long
+	@scripts/run_tests.py $(BUILD) -LE '$(if $(filter test-rest,$@),long|quick,long)'
 
 sim: $(BUILD)/build.ninja
 	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log

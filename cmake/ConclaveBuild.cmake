@@ -105,11 +105,13 @@ function(conclave_test_library name)
   conclave_optimize_lightly(${name})
 endfunction()
 
-# conclave_test(NAME SOURCES a_test.cc … LINKS target … [LABELS label …] [TIMEOUT seconds])
+# conclave_test(NAME SOURCES a_test.cc … LINKS target … [LABELS label …] [APART Suite.Case …] [TIMEOUT seconds])
+# Label quick: `make test` runs it. It must not skip, need root or a partner, or depend on the machine's speed. Cases that
+# do are listed after APART, and become the test NAME_apart, which `make test-all` runs.
 # Label core: rooms without gRPC, which `make asan` and `make tsan` run under the sanitizers.
 # One ctest entry a program: GoogleTest's own cases run in one process, which keeps ctest quick.
 function(conclave_test name)
-  cmake_parse_arguments(TEST "" "TIMEOUT" "SOURCES;LINKS;LABELS" ${ARGN})
+  cmake_parse_arguments(TEST "" "TIMEOUT" "SOURCES;LINKS;LABELS;APART" ${ARGN})
   conclave_batch(sources ${name} ${TEST_SOURCES})
   add_executable(${name} ${sources})
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
@@ -120,20 +122,29 @@ function(conclave_test name)
     conclave_optimize_not(${name})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  add_test(NAME ${name} COMMAND ${name})
   if(NOT TEST_TIMEOUT)
     set(TEST_TIMEOUT 120)
   endif()
   # The limit only ends a test that hangs. A busy machine, a sanitizer or an emulator must not reach it.
   math(EXPR TEST_TIMEOUT "${TEST_TIMEOUT} * 5")
-  if(core IN_LIST TEST_LABELS)
-    set_property(GLOBAL APPEND PROPERTY CONCLAVE_CORE_TESTS ${name})
+  foreach(label IN LISTS TEST_LABELS)
+    set_property(GLOBAL APPEND PROPERTY CONCLAVE_TESTS_${label} ${name})
+  endforeach()
+  if(TEST_APART)
+    list(JOIN TEST_APART : apart)
+    add_test(NAME ${name} COMMAND ${name} --gtest_filter=-${apart})
+    add_test(NAME ${name}_apart COMMAND ${name} --gtest_filter=${apart})
+    set(labels ${TEST_LABELS})
+    list(REMOVE_ITEM labels quick)
+    set_tests_properties(${name}_apart PROPERTIES TIMEOUT ${TEST_TIMEOUT} LABELS "${labels}")
+  else()
+    add_test(NAME ${name} COMMAND ${name})
   endif()
   set_tests_properties(${name} PROPERTIES TIMEOUT ${TEST_TIMEOUT} LABELS "${TEST_LABELS}")
 endfunction()
 
 # conclave_python_test(NAME LABEL module[.Class] …): tests in this folder, on tests/support/rig.py.
-# One whose program is missing says that it is skipped.
+# One whose program is missing says that it is skipped, and scripts/run_tests.py then fails the run.
 function(conclave_python_test name label)
   add_test(NAME ${name} COMMAND python3 -B -m unittest -v ${ARGN} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set(environment CONCLAVE_BIN=$<TARGET_FILE_DIR:conclave> CONCLAVE_PEERS=${CONCLAVE_PEERS_DIR}

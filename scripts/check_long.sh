@@ -6,6 +6,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+# A partner that is missing fails its tests.
+export TEST_PLATFORM=long
+
 all_parts() {
   grep -o '^[^# ]\+' tests/long_parts.txt
   printf '%s\n' asan tsan

@@ -14,5 +14,9 @@ foreach(list IN LISTS test_lists)
 endforeach()
 
 # scripts/sanitize.sh builds this target: the tests labelled core, which need no gRPC.
-get_property(core_tests GLOBAL PROPERTY CONCLAVE_CORE_TESTS)
+get_property(core_tests GLOBAL PROPERTY CONCLAVE_TESTS_core)
 add_custom_target(core_tests DEPENDS ${core_tests})
+
+# `make test` builds this target: all that the tests labelled quick need.
+get_property(quick_tests GLOBAL PROPERTY CONCLAVE_TESTS_quick)
+add_custom_target(quick_tests DEPENDS ${quick_tests} sim conclave conclaved)

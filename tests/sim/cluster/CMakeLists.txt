@@ -21,15 +21,17 @@ endif()
 
 conclave_test(known_bugs_test SOURCES known_bugs_test.cc stall_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
-add_test(NAME sim_cluster COMMAND sim --seeds 40)
+add_test(NAME sim_cluster_quick COMMAND sim --seeds 12)
+add_test(NAME sim_cluster COMMAND sim --first 13 --seeds 28)
 # Under AddressSanitizer a seed takes over 4 s.
-set_tests_properties(sim_cluster PROPERTIES TIMEOUT 1800 LABELS sim PROCESSORS 2)
+set_tests_properties(sim_cluster sim_cluster_quick PROPERTIES TIMEOUT 1800 LABELS sim PROCESSORS 2)
+set_property(TEST sim_cluster_quick APPEND PROPERTY LABELS quick)
 add_test(NAME sim_same_twice
   COMMAND ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -DWORK=${CMAKE_CURRENT_BINARY_DIR}
           -P ${CMAKE_CURRENT_SOURCE_DIR}/same_twice.cmake)
 set_tests_properties(sim_same_twice PROPERTIES TIMEOUT 900 LABELS sim PROCESSORS 2)
 # A process that crashes leaves objects that hold each other, as it would leave them to the kernel.
-set_property(TEST sim_cluster sim_same_twice PROPERTY ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
+set_property(TEST sim_cluster sim_cluster_quick sim_same_twice PROPERTY ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
 add_test(NAME sim_long_1 COMMAND sim --first 10001 --seeds 2000)
 add_test(NAME sim_long_2 COMMAND sim --first 12001 --seeds 2000)
 set_tests_properties(sim_long_1 sim_long_2 PROPERTIES TIMEOUT 3600 LABELS long PROCESSORS 2)

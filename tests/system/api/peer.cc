@@ -58,7 +58,9 @@ std::string program_of(ServerKind kind) {
   }
   // The cases have the exact answers of 3.4, and a system's own etcd may be of another release.
   static const std::string etcd_3_4 = [] {
-    const std::string program = etcd_binary(CONCLAVE_PEERS_DIR);
+    const std::string beside = CONCLAVE_PEERS_DIR "/etcd-3.4";
+    const std::string program =
+        std::filesystem::exists(beside) ? beside : etcd_binary(CONCLAVE_PEERS_DIR);
     if (program.empty()) return program;
     const TempDir folder;
     Process version({program, "--version"}, folder.path() / "version");

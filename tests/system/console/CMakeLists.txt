@@ -8,7 +8,4 @@ conclave_python_test(console_etcd long command_test.CommandOnEtcd pages_test.Pag
   pages_test.FaultsOnEtcd truth_test.RolesOnEtcd truth_test.RolloutsOnEtcd truth_test.ClustersOnEtcd
   truth_test.RolesOnCurrentEtcd truth_test.ClustersOnCurrentEtcd)
 
-find_program(NODE_PROGRAM node)
-if(NODE_PROGRAM)
-  add_test(NAME console_scripts COMMAND ${NODE_PROGRAM} ${CMAKE_CURRENT_SOURCE_DIR}/scripts_test.mjs)
-endif()
+add_test(NAME console_scripts COMMAND node ${CMAKE_CURRENT_SOURCE_DIR}/scripts_test.mjs)

@@ -11,7 +11,7 @@ here=$(dirname "$(realpath "$0")")
 cd "$here/../../.."
 work=$(realpath -m "${PLATFORMS_DIR:-build-platforms}")
 mkdir -p "$work"
-export JOBS=${JOBS:-$(nproc)}
+export JOBS=${JOBS:-$(nproc)} TEST_PLATFORM=$part
 
 as_root() {
   if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo env JOBS="$JOBS" "$@"; fi
@@ -33,14 +33,21 @@ make_system() {
 # follow_readme CODENAME USER
 follow_readme() {
   make_system "$1"
-  inside "$2" 'time make demo && time make test && make package'
+  inside "$2" 'time make test && time make demo'
+  # The new system has no Go to build etcd 3.7 with, and Debian 13 has no etcd 3.4. So it gets this machine's.
+  scripts/setup.sh peers
+  as_root install -D -t "$work/$part/conclave/build/peers/usr/bin" build/peers/usr/bin/etcd*-[0-9]*
+  as_root install build/peers/usr/bin/etcd "$work/$part/conclave/build/peers/usr/bin/etcd-3.4"
+  inside "$2" "time TEST_PLATFORM=$part make test-rest && make package"
   inside "$2" 'sudo apt-get install -y -q ./build/packages/*.deb && conclaved --version && conclave version'
 }
 
 # beside_ours CLASS FOLDER: runs tests in which the programs in FOLDER meet those of BUILD.
 beside_ours() {
-  CONCLAVE_BIN=$build/bin CONCLAVE_PEERS=$PWD/build/peers/usr/bin CONCLAVE_OTHER_BIN=$2 PYTHONPATH=tests/support:$here \
-    python3 -B -m unittest -v "two_builds_test.$1"
+  mkdir -p "$work/beside"
+  echo "add_test(two_builds python3 -B -m unittest -v two_builds_test.$1)" > "$work/beside/CTestTestfile.cmake"
+  CONCLAVE_BIN=$build/bin CONCLAVE_PEERS=$PWD/build/peers/usr/bin CONCLAVE_OTHER_BIN=$2 PYTHONPATH=$PWD/tests/support:$here \
+    scripts/run_tests.py "$work/beside"
 }
 
 # configure PRESET
@@ -53,6 +60,7 @@ configure() {
 check_current() {
   local prefix=$work/current-libraries debian=$work/from-debian package
   scripts/setup.sh test
+  scripts/setup.sh peers
   [ -x "$prefix/bin/clang++" ] || micromamba create -y -q -p "$prefix" -c conda-forge clangxx cmake pkg-config \
     'sysroot_linux-64>=2.34' libgrpc libprotobuf libboost-devel lmdb openssl libxcrypt libnghttp2 jemalloc spdlog \
     nlohmann_json yaml-cpp zlib gtest gmock
@@ -83,7 +91,7 @@ check_arm64() {
   make_system bookworm
   inside root 'dpkg --add-architecture arm64 && scripts/setup.sh arm64 && cmake --preset arm64'
   inside root "ninja -C build-arm64 -j $JOBS conclaved conclave core_tests"
-  inside root 'scripts/run_tests.py build-arm64 -L core -LE sim'
+  inside root 'TEST_PLATFORM=arm64 scripts/run_tests.py build-arm64 -L core -LE sim'
   inside root 'qemu-aarch64 -d in_asm build-arm64/tests/base_test --gtest_filter="Crc32c*" 2>&1 | grep -c crc32cx'
   mkdir -p "$work/arm64-bin"
   for program in conclave conclaved; do

@@ -7,6 +7,7 @@ conclave_test(linearizability_test
   SOURCES linearizability_test.cc known_histories_test.cc etcd_key_model_test.cc
           generated_history_test.cc every_order_test.cc history_files.cc etcd_history_generator.cc
   LINKS conclave_test_linearizability
-  LABELS core)
+  LABELS core quick
+  APART KnownHistories.*)
 target_compile_definitions(linearizability_test PRIVATE
-  KNOWN_HISTORIES="${CONCLAVE_LINEARIZABILITY}")
+  OWN_HISTORIES="${CMAKE_CURRENT_SOURCE_DIR}/cases" KNOWN_HISTORIES="${CONCLAVE_LINEARIZABILITY}")

@@ -1,4 +1,5 @@
 conclave_test(lock_test
   SOURCES mutex_test.cc
   LINKS conclave_lock conclave_client conclave_test_model
-  LABELS core)
+  LABELS core quick
+  APART Mutex.TellsWhoWaitsForWhom)

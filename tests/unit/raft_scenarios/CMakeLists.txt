@@ -6,6 +6,7 @@ set(CONCLAVE_RAFT_SCENARIOS ${CMAKE_SOURCE_DIR}/../shared/raft-scenarios
 conclave_test(raft_scenarios_test
   SOURCES raft_scenarios_test.cc scenario.cc format.cc group.cc pure_cases.cc
   LINKS conclave_raft
-  LABELS scenarios core)
+  LABELS scenarios core quick
+  APART RaftScenariosOfOthers.*)
 target_compile_definitions(raft_scenarios_test PRIVATE
   OWN_CASES="${CMAKE_CURRENT_SOURCE_DIR}/cases" OTHER_CASES="${CONCLAVE_RAFT_SCENARIOS}")

@@ -8,4 +8,5 @@ conclave_test(replica_test
           turns_test.cc auto_defragmenter_test.cc
           slices_test.cc group_commit_test.cc
   LINKS conclave_test_member
-  LABELS core)
+  LABELS core quick
+  APART *Quickly)

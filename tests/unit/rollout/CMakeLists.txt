@@ -1,3 +1,4 @@
 conclave_test(rollout_test
   SOURCES rollout_test.cc
-  LINKS conclave_rollout conclave_client conclave_test_model)
+  LINKS conclave_rollout conclave_client conclave_test_model
+  LABELS quick)

@@ -3,4 +3,5 @@ set_source_files_properties(session_machine_test.cc turn_machine_test.cc PROPERT
 conclave_test(session_test
   SOURCES fields_test.cc key_removal_test.cc queue_test.cc session_machine_test.cc session_test.cc turn_machine_test.cc
   LINKS conclave_session conclave_client conclave_test_model
-  LABELS core)
+  LABELS core quick
+  APART Session.IsLostByItsOwnClock*)

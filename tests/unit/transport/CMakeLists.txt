@@ -1,6 +1,7 @@
 conclave_test(transport_rules_test
   SOURCES dial_list_test.cc handshake_test.cc lane_queue_test.cc presence_test.cc redial_test.cc
-  LINKS conclave_transport)
+  LINKS conclave_transport
+  LABELS quick)
 
 # A member in a process of its own, to be killed and stopped; it sends back what it gets.
 add_executable(transport_echo_member echo_member.cc)
