@@ -11,7 +11,8 @@ bool has_address_on(const EntryName& name, const KeyValue& kv, const std::string
   return instance && canonical_host(parse_host_port(instance->address).value().host) == host;
 }
 
-// `register --id leader` names its process in the entry, and a person's entry has no lease.
+// Recognizes the entry of `elect --register`. Other entries with the id "leader" differ: that of
+// `register` names its process, and one written by hand has no lease.
 bool is_election_entry(const EntryName& name, const KeyValue& kv) {
   return name.id == "leader" && kv.lease != 0 && announcer_of(kv) == Announcer{};
 }

@@ -35,8 +35,7 @@ Result<std::vector<InstanceName>> find_instances(Store& store, KeyTest is_wanted
   }
 }
 
-// `edit` gets the override's key, whose value is empty if there is none, and returns its new value;
-// empty: none.
+// Receives the override's key and returns its new value. An empty value means no override.
 using OverrideEdit = std::function<std::string(const KeyValue&)>;
 Result<void> edit_override(Store& store, const std::string& key, const OverrideEdit& edit) {
   for (;;) {
@@ -63,8 +62,8 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted
   return names;
 }
 
-// A rollout also drains the machine's candidates in elections, by keys that have the form of an
-// override. A user who may not read the elections has only the registry to put back.
+// A rollout also drains the machine's candidates in elections, with keys in the format of an
+// override. For a user who may not read the elections, this function does nothing and succeeds.
 Result<void> undrain_candidates(Store& store, const std::string& host,
                                 std::vector<InstanceName>& names) {
   const std::string prefix = "+elect/";

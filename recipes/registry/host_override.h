@@ -9,14 +9,14 @@
 
 namespace conclave {
 
-// An operator's decision about all instances of one machine: those whose address has this host.
+// Overrides the status or weight of all instances on one machine, for example to drain them.
 //
-// Caveats: a host is compared as it is written, apart from capital letters and the spellings of an
-// IP address; no name is looked up. An instance that is first announced later is not affected. The
-// instances change one after another, so after an error some may have: call it again.
+// Caveats: hosts are compared as text, ignoring only case and the spelling of IP addresses. No name
+// is resolved. Instances that first register later are not affected. The instances are changed one
+// by one, so an error may leave some of them unchanged: repeat the call.
 //
-// The calls block, for 5 s at most in each request, and read the whole registry. `store` may be a
-// Client. Errors: invalid_argument; those of a transaction.
+// The calls read the whole registry, and block for at most 5 s per request. `store` may be a
+// Client. They fail with invalid_argument, or with the errors of a transaction.
 //
 //   auto drained = decide_host(client, "10.0.0.7", {.status = InstanceStatus::draining});
 //   reboot();
@@ -29,21 +29,21 @@ struct InstanceName {
   friend bool operator==(const InstanceName&, const InstanceName&) = default;
 };
 
-// The host of the instance's address, in the form in which hosts are compared. Does not block.
+// Returns the host part of the instance's address, normalized for comparison. Does not block.
 std::string machine_of(const Instance& instance);
 
-// As Registry::decide() for each instance, in all services. Returns them.
+// Calls Registry::decide() for each instance whose address has this host, and returns them all.
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
                                               const InstanceOverride& decided);
-// Undoes that, also for instances that are not there at present: each gets back the override that
-// it had before, or none. One whose own status was decided meanwhile keeps that. Returns them.
-// It also ends a rollout's drain of the machine's candidates in elections, and returns each with
-// "+elect/NAME" in the place of a service.
+// Undoes decide_host(), even for instances that are not registered now, and returns the instances.
+// Each gets its previous override back, if any, but a status set for it alone since then is kept.
+// The call also ends a rollout's drain of the machine's candidates in elections, and returns those
+// candidates with "+elect/NAME" as their service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 
-// The entries of `conclave elect --register` whose leader is on this machine at present.
-// decide_host() leaves them alone: all candidates share one such entry, so an override would also
-// hide the next leader, on another machine.
+// Returns the entries of `conclave elect --register` whose current leader is on this machine.
+// decide_host() skips them: all candidates share one entry, so an override would also hide the next
+// leader, on another machine.
 Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host);
 
 }  // namespace conclave

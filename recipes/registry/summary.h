@@ -16,11 +16,11 @@ namespace conclave {
 struct ServiceRecord {
   std::shared_ptr<const ServiceView> view = std::make_shared<const ServiceView>();
   std::int64_t vacant_since_ms = 0;
-  bool is_retired = false;  // its last instance has drained before it left
+  bool is_retired = false;  // The service's last instance was drained before it left.
 };
 
-// Consul's own command sends the weight 1 unasked, while our default is 100. Returns the end of a
-// sentence about a service that has both, and otherwise "".
+// Consul's command sends the weight 1 by default, while our default is 100. Returns a warning, to
+// follow the service's name, if the service mixes both weights. Otherwise returns "".
 inline std::string mixed_weights_text(const ServiceView& service) {
   const auto available = service.available();
   const auto light = std::ranges::find_if(available, [](const InstancePointer& one) {

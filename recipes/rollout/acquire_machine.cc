@@ -17,13 +17,12 @@ namespace {
 
 using machine::Clocks;
 
-// A store that was wiped or restored need not end a watch, so every host reads now and then.
+// A watch may stay silent after the store was wiped or restored, so waiting hosts also poll.
 constexpr Duration kHeadPollInterval = std::chrono::seconds(10);
 constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
 constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
-// The slots of the watches before it are for the plan and for what the host waits behind.
 constexpr std::size_t kFirstServiceSlot = 2;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 constexpr std::size_t kLongestRecheckFailure = 1024;
@@ -96,7 +95,7 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
-  // A host that waits without a lease may have sent nothing during the outage.
+  // A host without a lease may have sent no request during an outage, and so seen no error.
   if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
@@ -171,7 +170,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     report_waiting(clocks, reading);
     return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
   }
-  // The queue is left, so that a host with a wrong clock or another time zone holds nobody up.
+  // A host that is held, or whose window is closed, leaves the queue. Otherwise it would block the
+  // hosts behind it, for example if its clock or its time zone differs from theirs.
   if ((reading.find(RolloutReason::window_closed) != nullptr &&
        !CONCLAVE_PLANTED(closed_window_blocks)) ||
       (snapshot.hold && !CONCLAVE_PLANTED(held_host_blocks))) {
@@ -181,7 +181,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   queue_up(clocks, reading);
 }
 
-// Ends with the refusal, unless the host is done and has a recheck to wait for or to report.
+// Ends with the refusal, unless the host is done and still has to await or report its recheck.
 void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
@@ -204,8 +204,8 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
-// The plan decides in which zone and at which rank the host queues, and which services it needs.
-// Returns false if the latest read was made without that knowledge.
+// Derives the host's zone and rank in the queue from the plan. Returns false if the caller has to
+// read again, because the latest read used another zone or rank, or lacked the plan's services.
 bool AcquireMachine::learn_place(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
@@ -225,8 +225,8 @@ bool AcquireMachine::learn_place(Clocks clocks, const Reading& reading) {
   return false;
 }
 
-// Lets a status show a host that is in no queue: one that waits for a window, and a listed one that
-// has asked. Returns false if there is nothing to write.
+// A host that waits for a window, or a listed host that has asked, may be in no queue. Writes a key
+// below Keys::notes so that the status shows it. Returns false if there is nothing to write.
 bool AcquireMachine::leave_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
@@ -260,7 +260,8 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  // No permit will end and make room, but the service may do without a host further back.
+  // No upgrade is running whose end could free capacity. Move to the back of the queue, because
+  // keep_up may be able to spare a host that is behind this one.
   if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
       std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
@@ -291,14 +292,14 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
   if (done_)
     refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
-  // A new version removes the hosts' reports.
+  // A new version deletes the hosts' reports, so the same refusal has to be reported again.
   const std::int64_t round = reading.snapshot.round();
   if (std::exchange(refused_round_, round) == round && refusal_ == refusal) return;
   refusal_ = refusal;
   actions_.emplace_back(Fact(std::move(refusal)));
 }
 
-// `is_first`: nobody is ahead, so this host has to notice the ends of soaks and deadlines.
+// `is_first` says that no host is ahead, so this host must notice when soaks and deadlines end.
 void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::string& watched,
                           bool is_first) {
   end_outage();
@@ -343,7 +344,7 @@ void AcquireMachine::watch_instances(const Reading& reading) {
   for (; watched_.contains(slot); ++slot) watch(slot, "", 0);
 }
 
-// A key that ends with a slash is a prefix.
+// A `key` that ends with a slash is watched as a prefix. An empty `key` stops the watch.
 void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_t revision) {
   if (std::exchange(watched_[slot], key) == key) return;
   const auto id = static_cast<machine::WatchId>(slot);
@@ -401,7 +402,7 @@ void AcquireMachine::judge_groups(Clocks clocks) {
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
   const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
   if (!refusal) {
-    // The survey has taken time, in which the window may have closed.
+    // The maintenance window may have closed while the survey was running.
     const bool is_late =
         reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
     if (has_left_queue || is_late || had_outage_) return read(clocks);
@@ -416,7 +417,7 @@ void AcquireMachine::judge_groups(Clocks clocks) {
 void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSurvey& survey) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
-  // An earlier admission may have taken effect unheard, and been taken away since.
+  // Use a new token: an earlier admission may have succeeded unnoticed, and been revoked since.
   token_ = session::hex16(random_.next());
   attempt_ = {{change.admit(request_, token_, survey.lines()), snapshot.plan.value()},
               snapshot.tally_revision};
@@ -445,7 +446,7 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   if (answer || !current) return;
   had_outage_ = true;
   if (answer.error().code == Errc::not_found) drop_lease(clocks);
-  // The read tells the user if the store is away.
+  // Read again, because a failed read is what reports an outage to the caller.
   stale_ = true;
   if (pending_ == Request::none) read(clocks);
 }
@@ -502,7 +503,7 @@ void AcquireMachine::on_timer(Clocks clocks) {
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
-  // A dead member can make a survey outlast a short deadline every time.
+  // Use a finished survey now. A dead member can make every survey outlast a short deadline.
   if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) judge_groups(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
@@ -525,7 +526,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
   return Error{Errc::unavailable, "no answer from the cluster in time"};
 }
 
-// A host without a permit waits for the end of its lease, so that it leaves no key in a queue.
+// Without a new permit, the host waits for its lease to be revoked, to leave no key in a queue.
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   phase_ = Phase::ended;
   if (answer) answer->done_as_other_machine = done_as_other_machine_;

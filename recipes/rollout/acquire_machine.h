@@ -20,33 +20,33 @@
 
 namespace conclave::rollout {
 
-// Asks for a permit, until it has one or is refused. An operation (machine/operation.h).
+// Asks for a rollout's permit until the host is admitted or refused. See machine/operation.h.
 //
-// It reads the rollout, takes one step, and reads again; an event only makes it read. The queues
-// are the semaphore's: the first of each zone goes to the gate, and the first there is admitted.
-// Everybody watches the plan, and besides
+// The machine reads the rollout, takes one step, and reads again. A watch event only causes a read.
+// As in a semaphore, the first host in each zone's queue joins the main queue (the gate), whose
+// first host is admitted. Every host watches the plan. What else it watches depends on its state:
 //
 //   behind another host               that host's key
 //   first in a zone that is full      the permits of the zone
-//   first at the gate                 all that admission depends on
-//   held, or the window is closed     nothing: it is in no queue, and has no lease
-//   a group cannot spare it           nothing either; it surveys its groups again and again
-//   done, and owes a recheck          the soak's timer; it is in no queue either
+//   first in the main queue           all keys that an admission depends on
+//   held, or the window is closed     nothing; the host is in no queue and has no lease
+//   a group cannot spare the host     nothing; the host polls its groups (groups.h)
+//   done, with a pending recheck      the soak's timer; the host is in no queue
 //
-// The queues only give order, and keep hosts from racing. The admission's own compares keep the
-// promises, so the machine need not know whether its lease is still valid.
+// The queues only order the hosts and reduce contention. The compares of the admitting transaction
+// enforce the limits, so the machine need not know whether its lease is still valid.
 class AcquireMachine {
  public:
   using Value = RolloutAdmission;
-  // The caller has to answer with on_survey().
+  // Asks the caller to read the state of the host's groups, and to pass it to on_survey().
   struct SurveyWanted {};
-  // A refusal says why the host waits, and is reported whenever that changes.
+  // A RolloutRefusal says why the host is waiting, and is reported whenever the reason changes.
   using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
                             machine::Ended<Value>>;
   using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
                               machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
 
-  // `seed` must differ for all requests. Unless it `waits`, any obstacle is a refusal.
+  // `seed` must be unique to this request. If `waits` is false, any obstacle ends the request.
   AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
                  bool surveys = false);
 
@@ -59,19 +59,19 @@ class AcquireMachine {
   void on_revoke(machine::Clocks clocks, const Result<void>& answer);
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
-  // It causes no action. The machine takes the survey up at its next timer.
+  // Only stores the survey. The machine evaluates it when its timer next fires.
   void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const;
 
  private:
-  // The machine only moves down this list.
+  // The phase only advances in this order, and never goes back.
   enum class Phase : std::uint8_t {
-    direct,    // if nobody waits and nothing forbids it, the host is admitted without a queue
-    queued,    // another host was faster, so this one queues in any case
-    yielding,  // keep_up has kept it out although no host was at work, so it queues at the back
-    ended,     // it has its answer, and waits at most for the end of its lease
+    direct,    // The host may skip the queue if no host is waiting and no rule forbids it.
+    queued,    // The host has lost a race for a permit, so it always queues.
+    yielding,  // keep_up refused the host while no host was upgrading, so it queues at the back.
+    ended,     // The result is known. At most the revocation of the lease is outstanding.
   };
   enum class Request : std::uint8_t {
     none,
@@ -83,26 +83,26 @@ class AcquireMachine {
     survey,
     admission
   };
-  // The admission that was sent last.
+  // The latest transaction that this machine has sent to admit the host.
   struct Attempt {
     SavedPermit permit{};
-    std::int64_t tally_revision = 0;  // it can take effect only while the tally has this revision
-    bool is_in_doubt = false;         // it was not answered
+    std::int64_t tally_revision = 0;  // The admission succeeds only at this revision of the tally.
+    bool is_in_doubt = false;         // No reply came, so the transaction may have succeeded.
   };
-  // The caller wants an end, but an admission has to be settled first.
+  // The caller has given up, but the outcome of an admission has to be found out first.
   struct GivingUp {
     Instant by;
     bool is_cancelled = false;
   };
-  // All that one read returns, and the obstacles that follow from it.
+  // The result of one read of the store, and the obstacles to admission that follow from it.
   struct Reading {
     Snapshot snapshot;
     QueueTicket::Place gate;
     QueueTicket::Place zone{};
     std::vector<RolloutRefusal> obstacles{};
-    std::optional<Capacity> capacity{};  // if the read had the plan's services
-    std::int64_t window_changes_ms = 0;  // when the window opens or closes; 0: not soon
-    bool follows_note = false;           // a note was sent just before, whatever came of it
+    std::optional<Capacity> capacity{};  // Set if the read included the services of keep_up.
+    std::int64_t window_changes_ms = 0;  // When the window next opens or closes, or 0 if not soon.
+    bool follows_note = false;           // The previous request tried to write a note.
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -136,26 +136,29 @@ class AcquireMachine {
   const bool surveys_;
   Random random_;
   std::string token_;
-  std::string own_zone_;  // the list of hosts may replace it in `request_`
+  std::string own_zone_;  // The caller's zone. The plan's list may override `request_.zone`.
   std::int64_t since_ms_ = 0;
 
   Phase phase_ = Phase::direct;
   Request pending_ = Request::none;
   std::uint64_t request_id_ = 0;
-  bool stale_ = false;  // something has changed since the latest read was sent
+  bool stale_ = false;  // The store may have changed since the latest read was sent.
   Attempt attempt_{};
-  bool done_as_other_machine_ = false;  // see RolloutAdmission
+  bool done_as_other_machine_ = false;
   std::optional<RolloutRefusal> refusal_{};
   std::int64_t refused_round_ = 0;
-  // The answer, if the host gives up waiting for its recheck.
+  // The refusal to return if the caller gives up while the host is waiting for its recheck.
   std::optional<RolloutRefusal> done_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
-  // Since the latest read the store was unreachable or has lost our lease, and perhaps permits.
+  // True if the store was unreachable or lost our lease since the latest read. The store may then
+  // have lost permits too.
   bool had_outage_ = false;
-  Instant grace_until_ = Instant::min();  // see kReinstatementGrace
+  // After an outage, this host waits until this time, so that upgrading hosts can first write their
+  // lost permits back.
+  Instant grace_until_ = Instant::min();
 
-  std::optional<Reading> surveyed_{};  // the reading for which a survey is under way
+  std::optional<Reading> surveyed_{};  // The reading that the pending survey belongs to.
   std::optional<Result<GroupSurvey>> survey_{};
   bool is_needed_by_group_ = false;
 
@@ -166,22 +169,22 @@ class AcquireMachine {
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;
   int revoking_ = 0;
-  std::string rank_ = "0";  // see queue_rank()
+  std::string rank_ = "0";  // The host's priority in the queues, from queue_rank().
   QueueTicket gate_{keys_.gate};
   QueueTicket zone_{keys_.zone_queue(own_zone_)};
-  std::map<std::size_t, std::string> watched_{};  // by slot
-  std::vector<std::string> zone_permits_{};       // the keys that fill the host's zone
+  std::map<std::size_t, std::string> watched_{};  // The key that each slot watches.
+  std::vector<std::string> zone_permits_{};       // The keys of the permits in the host's zone.
 
   Instant read_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
   WallClockAlarm alarm_{};
   std::optional<GivingUp> giving_up_{};
-  std::optional<machine::Ended<Value>> deferred_end_{};  // is reported once the lease is revoked
+  std::optional<machine::Ended<Value>> deferred_end_{};  // Reported once the lease is revoked.
   std::vector<Action> actions_{};
 };
 
-// As Rollout::acquire(), or try_acquire() unless it `waits`. If there is a `survey`, it is called
-// on this thread before each admission, and may block.
+// Implements Rollout::acquire(), or try_acquire() if `waits` is false. If `survey` is given, it is
+// called on this thread before each admission to read the host's groups, and may block.
 Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
                                         const RolloutRequest& request, bool waits, RolloutWait wait,
                                         const std::function<Result<GroupSurvey>()>& survey = {});

@@ -13,10 +13,10 @@
 namespace conclave::rollout {
 namespace {
 
-// etcd takes 128 compares in a transaction by default.
+// By default, etcd allows at most 128 compares in a transaction.
 constexpr std::size_t kMostInstanceCompares = 112;
 
-// Empty: it names no machine.
+// Returns the canonical form of `drain_host`, or "" if that is not a valid host.
 std::string machine_named(const std::string& drain_host) {
   const Result<std::string> name = registry::checked_host(drain_host);
   return name ? *name : "";
@@ -57,7 +57,7 @@ Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
   }
 }
 
-// The keys are sorted, so an override follows its instance.
+// The keys are sorted, so an instance's override comes directly after the instance.
 void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
   for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);

@@ -11,7 +11,7 @@
 
 namespace conclave::rollout {
 
-// Tells which addresses are one machine's; see RolloutRequest::drain_aliases.
+// Maps all addresses and names of a machine to one name. See RolloutRequest::drain_aliases.
 class Aliases {
  public:
   void add(const std::string& drain_host, const std::vector<std::string>& aliases);
@@ -24,31 +24,29 @@ class Aliases {
   std::map<std::string, std::string> machines_;
 };
 
-// The rule of RolloutPlan::keep_up, for the instances that one read has returned. Pure. An instance
-// is up if it gets requests: with its override, it has the status `up` and a weight above 0.
+// Evaluates RolloutPlan::keep_up for the instances that one read has returned. Pure. An instance is
+// up if its status is `up` and its weight is above 0, after any override is applied.
 class Capacity {
  public:
-  // Adds the reads of the services to `txn`.
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
 
-  // `answer` has the services of `terms`. The machines of the `holders` count as down.
+  // `answer` is the reply to request(). Machines that hold a permit (`holders`) count as down.
   Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
            const TxnResult& answer, Aliases aliases = {});
 
-  // How many instances of each service are up, also on machines that hold a permit.
+  // Counts the instances of each service that are up, including those on machines with a permit.
   std::vector<std::int64_t> instances_up() const;
-  // Why this machine may not go down now.
+  // Returns the refusal if too few instances would stay up without this machine.
   std::optional<RolloutRefusal> obstacle(const std::string& drain_host) const;
-  // Why no machine that has an instance of some service up may go down now.
+  // Returns a refusal if some service can spare none of the machines on which it is up.
   std::optional<RolloutRefusal> obstacle_for_all() const;
-  // Whether the services have an instance on this machine, in any status, or the drain of one.
+  // Whether this machine has an instance of the services, in any status, or a drain for one.
   bool knows(const std::string& drain_host) const;
-  // The prefix of the keys of one instance that is up on this machine. Empty: it has none, and so
-  // is exempt.
+  // Returns the key prefix of one instance that is up on this machine. Returns "" if there is none,
+  // in which case the machine is exempt from keep_up.
   std::string instance_on(const std::string& drain_host) const;
-  // Adds compares which hold as long as the instances that allow this machine's admission are
-  // unchanged. A transaction has room for about 50 instances. Any further instances count as they
-  // were read.
+  // Adds compares that make the admission fail if an instance that has to stay up changes first. A
+  // transaction has room for about 50 instances. Any further instances are not compared.
   void guard(const std::string& drain_host, std::vector<Compare>& compares) const;
 
  private:
@@ -65,9 +63,9 @@ class Capacity {
   };
   struct Service {
     RolloutPlan::KeepUp term;
-    std::map<std::string, Machine> machines{};  // those with an instance up
+    std::map<std::string, Machine> machines{};  // Only machines with an instance that is up.
     std::int64_t up = 0;
-    std::int64_t staying = 0;  // the instances on machines without a permit
+    std::int64_t staying = 0;  // The number of instances that are up on machines without a permit.
   };
 
   void take(const std::vector<KeyValue>& kvs, const Aliases& aliases);
@@ -75,31 +73,30 @@ class Capacity {
 
   std::vector<Service> services_;
   std::set<std::string> known_machines_;
-  std::string unknown_holder_;  // has a permit without a drain host, so it may be any machine
+  std::string unknown_holder_;  // A host with a permit but no drain_host. It could be any machine.
 };
 
-// Decides when a waiting host reads the services. Only the next host reads them every time. The
-// others read them once, and then watch one instance of their own: a host with none up is exempt.
+// Decides when a waiting host reads the services. Only the next host in line reads them each time.
+// Other hosts read once and then watch one of their own instances, to learn if they become exempt.
 class CapacityReader {
  public:
-  // Adds the reads of the services to `txn`, if they are needed.
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
-  // nullopt: `answer` does not have the services of the snapshot's plan.
+  // Returns nullopt if `answer` does not contain the services that the snapshot's plan names.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
                                const RolloutRequest& request);
-  // Whether the host needs the plan's `services` to decide. The next request then reads them.
-  // `is_stale`: a watch has fired since the last request.
+  // Whether the host needs the plan's `services` to decide. If so, the next request reads them.
+  // `is_stale` says that a watch has fired since the last request.
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
   void on_instance_changed() { wanted_ = known_; }
 
-  // Capacity::instance_on() of the last read of the services, and the revision of that read.
+  // The result of Capacity::instance_on() at the last read of the services, and that revision.
   const std::string& own_instance() const { return own_instance_; }
   std::int64_t revision() const { return revision_; }
 
  private:
   std::vector<RolloutPlan::KeepUp> wanted_{};
   std::vector<RolloutPlan::KeepUp> requested_{};
-  std::vector<RolloutPlan::KeepUp> known_{};  // those that `own_instance_` is from
+  std::vector<RolloutPlan::KeepUp> known_{};  // The services that `own_instance_` is based on.
   std::string own_instance_{};
   std::int64_t revision_ = 0;
 };

@@ -11,45 +11,43 @@
 
 namespace conclave::rollout {
 
-// Makes one transaction from a snapshot. It compares whatever it was made from, so it may arrive
-// late: then it changes nothing. Pure. Keys and snapshot must outlive it; all but reinstate() need
-// a plan.
+// Builds one transaction that changes a rollout. The transaction compares the keys that it was
+// derived from, so a delayed one changes nothing. Pure. The keys and the snapshot must outlive this
+// object. The snapshot must have a plan, except for reinstate().
 class Change {
  public:
   Change(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
 
-  // The caller has found no obstacle. Returns the new holder.
+  // Grants a permit and returns it. The caller must have checked that no rule forbids this.
   Holder admit(const RolloutRequest& request, const std::string& token,
                std::vector<std::string> groups = {});
-  // Makes sure that no admission which was made from this snapshot takes effect any more.
+  // Makes every admission fail that was built from this snapshot and is still in flight.
   void fence() { rewrites_tally_ = true; }
-  // The result that the holder reports.
   void finish(const Holder& holder, const RolloutResult& result);
-  // Counts a holder that is past its deadline, and frees its permit if the plan says so. A host
-  // whose recheck is late is counted too, and may still report it.
+  // Counts an overdue host as a failure, and frees its permit if the plan has release_overdue. A
+  // host whose recheck is late also counts as a failure, but may still report the recheck.
   void settle_overdue(const Holder& holder);
-  // Leaves the receipt, by which the holder learns that its permit was taken away.
+  // Deletes the permit but not its receipt, from which the host learns that the permit was revoked.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
-  // Puts a permit back that the store has lost, even above the limits, since the host is at work.
-  // It pauses the rollout. A missing plan comes back too, if the host's role `may_write_plan`.
+  // Rewrites a permit that the store has lost, and pauses the rollout. This may exceed the limits,
+  // because the host is already upgrading. With `may_write_plan`, a lost plan is rewritten too.
   void reinstate(const SavedPermit& permit, bool may_write_plan = true);
-  // Records the result of a permit that the store does not show.
+  // Records a host's result although its permit is missing from the store.
   void record_late(const Holder& holder, const RolloutResult& result);
-  // Pauses the rollout until `resume`, because the store has gone back. It needs no right to write
-  // the plan. It does nothing if an operator has started or resumed the plan since
-  // `known_approval`.
+  // Pauses the rollout until `resume`, without needing the right to write the plan. Does nothing if
+  // an operator has started or resumed the plan since StoredPlan::approval() was `known_approval`.
   void pause_after_restore(std::int64_t known_approval, const std::string& reason);
-  // Ends the recheck that the snapshot's host owes. `failure` is empty if the host has passed.
+  // Records the result of the pending recheck of the snapshot's host. An empty `failure` is a pass.
   void end_recheck(const std::string& failure);
   void waive_recheck() { owes_recheck_ = false; }
-  // Makes the snapshot's host, which is done, due again. `record` is its new record.
+  // Replaces the result of the snapshot's host, which was done, so that it counts as unfinished.
   void reopen(const Record& record);
-  // Begins the holder's deadline, or removes it if `length` is 0. The caller writes the holder.
+  // Starts the permit's deadline, or removes it if `length` is 0. The caller must write `holder`.
   void start_deadline(Holder& holder, std::chrono::milliseconds length);
-  // Notes that a host has ended now, and begins the soak that `plan` asks for.
+  // Records that a host has finished now, and starts the timer for the soak of `plan`.
   void start_soak(const RolloutPlan& plan);
-  // Begins the time within which the wave's hosts have to report their rechecks. Returns whether
-  // the plan limits that time. start_soak() calls it.
+  // Starts the timer within which the wave's hosts must report their rechecks. Returns false if the
+  // plan needs no such timer. start_soak() already calls this function.
   bool start_recheck_deadline(const RolloutPlan& plan);
 
   void write(const Holder& holder);
@@ -60,7 +58,6 @@ class Change {
   void put(std::string key, std::string value);
   void erase(std::string key, std::string range_end = "");
   Failures& failures() { return failures_; }
-  // Stops the rollout if the failures have reached `budget`.
   void apply_budget(std::int64_t budget, const std::string& latest);
 
   Txn txn();
@@ -81,14 +78,14 @@ class Change {
   Failures failures_;
   bool rewrites_tally_ = false;
   bool admits_ = false;
-  std::optional<bool> owes_recheck_{};  // for the snapshot's host; nullopt: unchanged
+  std::optional<bool> owes_recheck_{};  // The new state of the host's recheck, if it changes.
   std::optional<RolloutEvent> event_{};
   Txn txn_{};
 };
 
-// The failures as they will be once somebody has counted the holders that are late.
+// Returns the failures including overdue hosts that no process has counted in the store yet.
 Failures failures_with_overdue(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
-// The events "failure" and "stop" that counting them will cause.
+// Returns the "failure" and "stop" events that counting those overdue hosts will cause.
 std::vector<RolloutEvent> events_of_overdue(const Keys& keys, const Snapshot& snapshot,
                                             std::int64_t now_ms);
 

@@ -6,33 +6,32 @@
 
 #include "conclave/store/types.h"
 
-// How the store shows that a rollout has drained a machine. Pure.
+// Reads and writes the marks which show that a rollout has drained a machine. Pure.
 //
-// The drain is a layer (registry/entries.h) on the override of each instance of the machine. So the
-// store remembers what has to be put back, also after a reboot or a failure, and an operator's own
-// override comes out unchanged. Each candidate of an election on the machine has a key with the
-// same layers, election::Keys::drain().
+// A drain is a layer on top of the override of each instance on the machine (registry/entries.h).
+// The layer saves the override below it, so an operator's own override comes back unchanged, even
+// after a reboot or a failure. An election's candidate is drained by the same kind of layer, in the
+// key election::Keys::drain().
 namespace conclave::rollout {
 
 struct Drain {
-  std::string host{};  // the machine, in its canonical form
+  std::string host{};  // The drained machine, as registry::canonical_host() spells it.
   std::string rollout{};
-  std::string id{};  // under which the machine had its permit
-  // The instance may go for good during the upgrade. It has appeared after the drain began, or it
-  // was not up then, while another instance of its service was up on the machine.
+  std::string id{};  // The host id under which the machine held its permit.
+  // True if the instance may disappear for good during the upgrade. Either it appeared after the
+  // drain began, or it was not up then while another instance of its service on the machine was.
   bool is_late = false;
 
-  // The key of the permit under which the drain was made.
   std::string permit_key() const;
-  // Whether an upgrade is at work under this drain. `permit` is the key above, and has no value if
-  // it is absent.
+  // Whether the upgrade that made this drain is still running. `permit` is the key permit_key(),
+  // with an empty value if that key is absent.
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
 };
 
-// The drains among the layers of an override, from the top.
+// Returns the drains among the layers of an override, starting with the top layer.
 std::vector<Drain> drains_in(const KeyValue& override_kv);
-// The value of the override with the drain as its top layer, or without it. Empty: none is left.
+// Return the override's value with the drain added on top, or removed. "" means no override.
 std::string with_drain(const KeyValue& override_kv, const Drain& drain);
 std::string without_drain(const KeyValue& override_kv, const Drain& drain);
 

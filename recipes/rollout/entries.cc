@@ -21,11 +21,11 @@ using session::Fields;
 
 namespace {
 
-// A host refuses a plan whose format it does not know. So a plan has the lowest format whose
-// readers keep all of its rules: 2 adds keep_up, recheck and the list of hosts.
+// A host refuses a plan whose format it does not know. So a plan is stored in the lowest format
+// whose readers enforce all its rules. Format 2 adds keep_up, recheck and the list of hosts.
 constexpr std::int64_t kFirstPlanFormat = 1;
 constexpr std::int64_t kPlanFormat = 2;
-// etcd takes 128 operations in a transaction by default.
+// All parts are written in one transaction, in which etcd allows 128 operations by default.
 constexpr std::uint32_t kListParts = 64;
 
 // Whether this is the checksum of an /etc/machine-id that is absent, empty or not yet filled in.
@@ -34,9 +34,10 @@ bool is_blank_machine_id(std::string_view checksum) {
   return crc == crc32c("") || crc == crc32c("\n") || crc == crc32c("uninitialized\n");
 }
 
-// The command calls a machine HOST-CRC-NUMBER. CRC is the checksum of /etc/machine-id, and stands
-// for the installation, because it outlasts a new host name and a new state directory. Without a
-// machine id, the state directory's NUMBER has to do. Any other text is returned whole.
+// Returns the part of a machine's name that identifies its installation. `conclave` uses names of
+// the form HOST-CRC-NUMBER. CRC is the checksum of /etc/machine-id, and survives a new host name or
+// state directory. Without a machine id, the state directory's NUMBER is used too. A name of any
+// other form is returned whole.
 std::string_view installation_of(std::string_view machine) {
   constexpr std::size_t kShortestIdentity = 16;
   const std::size_t last = machine.rfind('-');
@@ -46,7 +47,7 @@ std::string_view installation_of(std::string_view machine) {
   const std::string_view identity = machine.substr(before);
   const bool is_hexadecimal =
       identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
-  // UUIDs of one computer may differ only in their first parts.
+  // Never shorten a UUID, because two UUIDs from one computer may differ only at the beginning.
   const bool is_uuid = last - before == 5 && machine.size() - last == 13;
   if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
   const std::string_view checksum = machine.substr(before + 1, last - before - 1);
@@ -84,7 +85,7 @@ std::vector<std::pair<std::string, std::string>> Keys::host_ranges() const {
   return {{root + "e", shared + "p"}, {shared + "q", root + "x"}, {zones, prefix_end(zones)}};
 }
 
-// encode() and decode() convert the remaining members to and from text.
+// The members that are missing here need a conversion, which encode() and decode() do.
 void StoredPlan::describe(FieldCodec& codec) {
   codec.always("round", round);
   codec.always("version", terms.version);

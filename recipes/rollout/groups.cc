@@ -17,8 +17,8 @@ bool is_permit_of(const Holder& permit, const Group& group, const Group::Member&
   return std::ranges::count(permit.groups, group.line_of(member)) > 0;
 }
 
-// An election may forget a candidate that is rebooting, so the permit alone can show that its
-// machine belongs to the group.
+// An election may forget a candidate while it reboots. Then only the candidate's permit shows that
+// its machine belongs to the group.
 bool is_permit_of_other_member(const Holder& permit, const Group& group) {
   const auto is_its = [&](const Group::Member& one) { return is_permit_of(permit, group, one); };
   const auto member = std::ranges::find_if(group.members, is_its);
@@ -62,8 +62,8 @@ std::optional<RolloutRefusal> judge_group(const Group& group, const std::vector<
                                                         " is healthy and in service"};
 }
 
-// A command that says "not now" at every tick of a timer would move the leader each time. An
-// operator's order, or the end of another host, shows that the obstacle may have gone.
+// A script that postpones on every run would cause a hand-over each time. So its host waits an hour
+// if it leads, unless a start, a resume or another host's result suggests that things have changed.
 std::optional<RolloutRefusal> leader_rest(const Keys& keys, const Snapshot& snapshot,
                                           const GroupSurvey& survey, std::int64_t now_ms) {
   const std::int64_t since_ms = survey.not_now_ms;

@@ -8,29 +8,29 @@
 
 namespace conclave::rollout {
 
-// What a host tells operators about itself. No decision depends on it.
+// A host's report of what it is doing. It is only displayed, and no admission depends on it.
 struct HostReport {
-  std::string kind{};  // as RolloutHost::activity
+  std::string kind{};  // One of the values of RolloutHost::activity, such as "draining".
   std::string text{};
-  std::string token{};  // of the permit that it is about; empty: the host has none
+  std::string token{};  // The token of the host's permit, or empty if the host has no permit.
   std::int64_t since_ms = 0;
 
   void describe(session::FieldCodec& codec);
 };
 
-// Writes one host's reports. A report must not hold an upgrade up, so each request waits for a
-// second at most, and errors are ignored. The store must outlive this object.
+// Writes one host's reports. A report must not delay an upgrade, so each request waits for at most
+// a second, and errors are ignored. The store must outlive this object.
 class HostReporter {
  public:
   HostReporter(Store& store, const std::string& rollout, std::string id)
       : store_(store), keys_(rollout), id_(std::move(id)) {}
 
-  // Its time stays as long as the kind and the token do.
+  // Keeps the stored `since_ms` if the report's kind and token are unchanged.
   void report(HostReport report) const;
   void withdraw() const;
-  // The host has declined its turn. The time of the first such report stays until it succeeds.
+  // Reports a postponed upgrade. The time of the first postponement stays until the host succeeds.
   void report_postponed(std::string why) const;
-  // For a standing plan, which keeps no results.
+  // Records the time of a success under a standing plan, which stores no results otherwise.
   void report_success() const;
 
  private:

@@ -30,7 +30,6 @@ std::string why_no_requests(const Instance& instance,
   return "is " + std::string(name_of(shown.status)) + (why.empty() ? "" : " (" + why + ")");
 }
 
-// The machine of each instance, by the instance's id.
 std::map<std::string, std::string> machines_by_id(const GetResult& keys) {
   std::map<std::string, std::string> machines;
   for (const KeyValue& kv : keys.kvs) {
@@ -75,7 +74,7 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
   return std::optional(std::move(machines));
 }
 
-// The keys are sorted, so an override follows its instance.
+// The keys are sorted, so an instance's override comes directly after the instance.
 RolloutShortage shortage_of(const KeptServices::Service& service) {
   RolloutShortage shortage{.service = service.term.service,
                            .unregistered = service.term.instances + 1};
@@ -95,14 +94,14 @@ RolloutShortage shortage_of(const KeptServices::Service& service) {
     shortage.causes.push_back(name->service + "/" + name->id + " " +
                               why_no_requests(*instance, decided));
   }
-  // A machine may have several instances, so one more than the rule asks for need not be enough.
+  // A machine may run several instances, so even one instance above the minimum may be too few.
   shortage.unregistered =
       std::max<std::int64_t>(shortage.unregistered, shortage.causes.empty() ? 1 : 0);
   return shortage;
 }
 
-// It looks at the last few revisions and then at ever fewer. Counting is much cheaper than reading
-// the instances, so those are read only where the count has changed.
+// Walks back through the store's history in growing steps. Counting keys is much cheaper than
+// reading them, so the instances are read only at revisions where their number has changed.
 std::vector<std::string> find_lost_instances(Store& store, const std::string& service,
                                              std::int64_t wanted) {
   std::vector<std::string> lost;
@@ -110,7 +109,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
   Get keys = all_keys_below(registry::service_prefix(service));
   const Result<GetResult> now = session::read(store, keys);
   if (!now) return lost;
-  std::map<std::string, std::string> known = machines_by_id(*now);  // and those that are lost
+  std::map<std::string, std::string> known = machines_by_id(*now);  // Also gets the lost ids.
   std::int64_t count = now->count;
   for (std::int64_t back = 1;
        back < std::min(now->revision, kHistoryRevisionsMax) && std::ssize(lost) < wanted;
@@ -124,7 +123,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
     const Result<GetResult> then = session::read(store, keys);
     if (!then) break;
     const std::map<std::string, std::string> earlier = machines_by_id(*then);
-    // By machine: how many more instances it had then than it has now, or is known to have lost.
+    // For each machine: its earlier instances, minus those that are present or known to be lost.
     std::map<std::string, std::int64_t> surplus;
     for (const auto& [id, machine] : earlier) ++surplus[machine];
     for (const auto& [id, machine] : known) --surplus[machine];

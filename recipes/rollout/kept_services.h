@@ -10,38 +10,38 @@
 #include "conclave/rollout/rollout_state.h"
 #include "conclave/store/store.h"
 
-// What a rollout's status reads of the registry, and how it explains a shortage of instances. No
-// admission uses this; capacity.h has the rule itself.
+// Reads the services of RolloutPlan::keep_up for the status, and explains a shortage of instances.
+// Admissions do not use this file; the rule itself is in capacity.h.
 namespace conclave::rollout {
 
 struct KeptServices {
   struct Service {
     RolloutPlan::KeepUp term;
-    TxnResult keys;  // the answer to Capacity::request()
+    TxnResult keys;  // The reply to Capacity::request().
   };
   std::vector<Service> readable{};
-  // The machines that have an instance of any service, if read_machines() was called. nullopt: the
-  // user may not read all services.
+  // The result of read_machines(), if that was called: the machines that have an instance of any
+  // service. It is nullopt if the user may not read all services.
   std::optional<std::set<std::string>> machines{std::in_place};
 };
 
-// The functions that take a store block, and have the errors of a read. They leave out what the
-// user may not read.
+// These two functions block, and return the errors of a read. A missing right is not an error: they
+// leave out what the user may not read.
 Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms);
 Result<std::optional<std::set<std::string>>> read_machines(Store& store);
 
-// The shortage of this service, with the instances that are registered but get no requests. Pure.
+// Describes the service's shortage, naming the registered instances that get no requests. Pure.
 RolloutShortage shortage_of(const KeptServices::Service& service);
 
-// The instances that the service has lost most recently, by the store's history, without those that
-// have returned under a new id. The search ends when it has found `wanted` of them, at a
-// compaction, or at an error.
+// Searches the store's history for the ids of instances that the service has lost most recently.
+// Instances that have returned under a new id are left out. The search ends after `wanted` ids, at
+// a compaction, or at an error.
 std::vector<std::string> find_lost_instances(Store& store, const std::string& service,
                                              std::int64_t wanted);
-// Adds those instances to the causes of the state's shortage, and to the text of its obstacle.
+// Adds the lost instances `ids` to the causes in `state.shortage` and to the obstacle's text.
 void add_lost_instances(RolloutState& state, const std::vector<std::string>& ids);
-// "; web/b is down, web/c is gone": what follows the text of the obstacle.
+// Returns the suffix for the obstacle's text, such as "; web/b is down, web/c is gone".
 std::string causes_text(const RolloutShortage& shortage);
 
 }  // namespace conclave::rollout

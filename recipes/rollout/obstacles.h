@@ -11,39 +11,39 @@
 
 namespace conclave::rollout {
 
-// The rules of admission. Pure.
+// The rules that decide whether a host is admitted. "The host" is Snapshot::id. Pure.
 
-// Why the snapshot's host will not be admitted however long it waits; nullopt also if it holds a
-// permit that it may use.
+// Returns the refusal if the host will never be admitted, however long it waits. Returns nullopt if
+// waiting may help, or if the host already holds a permit that it may use.
 std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& snapshot,
                                             const RolloutRequest& request);
 
-// The failure stop, the pause and the hold that keep the snapshot's host from starting. The
-// snapshot must have a plan.
+// Returns a refusal for each of these that applies: a stop after failures, a pause, and a hold on
+// the host. The snapshot must have a plan.
 std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
-// Every reason that may pass for which the snapshot's host is not admitted now, in the order of
-// RolloutReason, apart from those of capacity.h. The snapshot must have a plan.
+// Returns all temporary reasons why the host is not admitted now, in the order of RolloutReason.
+// The rule keep_up is left to capacity.h. The snapshot must have a plan.
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms);
 
-// The soak that is measured. Hosts that owe a recheck wait for the end of the soak's timer, so a
-// plan with rechecks always has one.
+// Returns the duration of the soak's timer. Hosts wait for that timer before their recheck, so a
+// plan with rechecks has a soak of at least one second.
 std::chrono::milliseconds soak_of(const RolloutPlan& plan);
-// Whether a host that succeeds now has to pass its check again before the next wave.
+// Whether a host that succeeds now has to pass a recheck before the next wave opens.
 bool wave_needs_rechecks(const RolloutPlan& plan, const Tally& tally);
-// Whether the snapshot's host is done, and the next wave waits for its recheck.
+// Whether the host is done, and the next wave is waiting for the host's recheck.
 bool owes_recheck(const Snapshot& snapshot);
-// Whether the present wave is full, has ended, and has soaked. The snapshot must have a plan.
+// Whether the current wave is full and finished, and its soak is over. The snapshot needs a plan.
 bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms);
-// Whether they are due, and the store has measured that the plan's deadline has passed since.
+// Whether the rechecks are due, and the store's timer for their deadline has run out.
 bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms);
 
-// The canaries that have neither succeeded nor been skipped.
+// Returns the canaries that have neither succeeded nor been skipped.
 std::vector<std::string> canaries_due(const Snapshot& snapshot);
-// The wave of the latest host that has begun, from 0.
+// Returns the index, from 0, of the wave in which the latest host has started.
 std::size_t present_wave(const std::vector<std::int64_t>& sizes, const Tally& tally);
-// A holder or a recheck that is past its deadline, and is not yet counted or released.
-// Null: there is none.
+// Returns an overdue permit or recheck that still has to be counted as a failure or released.
+// Returns null if there is none.
 const Holder* unsettled_holder(const Snapshot& snapshot, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

@@ -15,7 +15,7 @@ namespace {
 
 using OrderKind = RolloutOrder::Kind;
 
-// In the order of RolloutOrder::Kind.
+// The name of each order's event, indexed by RolloutOrder::Kind.
 constexpr std::array<const char*, 13> kOrderEvents{"plan",  "set",    "pause", "resume", "forgive",
                                                    "hold",  "unhold", "skip",  "retry",  "release",
                                                    "abort", "delete", "retire"};
@@ -35,15 +35,15 @@ Result<Txn> erase_txn(const Keys& keys, const Snapshot& snapshot, bool force) {
   return txn;
 }
 
-// As terms_of() returns the terms once they are stored.
+// Normalizes a plan, so that it compares equal to what terms_of() returns after it is stored.
 RolloutPlan in_stored_form(RolloutPlan terms) {
   std::ranges::sort(terms.hosts, {}, &RolloutPlan::Host::id);
   if (!terms.hosts.empty()) terms.fleet = std::ssize(terms.hosts);
   return terms;
 }
 
-// A host that writes the plan back into a wiped store does not know the list. Terms that were made
-// from that plan have no hosts either, although nobody has asked to admit every host.
+// A host that rewrites the plan into a wiped store cannot restore the list of hosts. A new plan
+// that is derived from that plan has no list either, but must not therefore admit every host.
 bool awaits_lost_list(const Snapshot& snapshot, const RolloutOrder& order) {
   const bool builds_on_plan = order.kind == OrderKind::set || order.inherited;
   return builds_on_plan && !order.force && snapshot.plan && snapshot.plan->has_list &&
@@ -98,7 +98,7 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
   record.reason = order.reason;
   change.write(snapshot.id, record);
   change.pass_canary(snapshot.id);
-  // The host may be admitted just now.
+  // An admission of this host may be in flight, and must not succeed after the skip.
   change.fence();
   return {};
 }
@@ -147,7 +147,7 @@ Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   return {};
 }
 
-// Turns the signs of a restore into an ordinary pause, which hosts of every release see.
+// Converts the pause after a restore into a pause in the plan, which hosts of every release obey.
 void adopt_restore(const Keys& keys, const Snapshot& snapshot, StoredPlan& plan, Change& change) {
   if (snapshot.restored_revision != 0) change.erase(keys.restored);
   if (!snapshot.restored.empty() && !std::exchange(plan.paused, true)) {
@@ -211,8 +211,8 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
 
 }  // namespace
 
-// Receipts stay: they tell a host that its permit was taken away, also if a full store has refused
-// the put.
+// The receipts are kept. They tell a host that its permit was revoked, even if a full store has
+// refused to write Keys::deleted.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   Txn txn;
   txn.success = {Delete{.key = keys.root, .range_end = keys.deleted},
@@ -257,7 +257,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
       terms_of(snapshot) == in_stored_form(order.plan)) {
     return Txn{};
   }
-  // A forgotten version would make every host run again at each of its timers, without a wave.
+  // If an operator forgot --version, every host would upgrade again on each run, without waves.
   if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
     return does_not_fit(
         keys.name + " has the version " + plan.terms.version +
@@ -280,15 +280,15 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();
   }
-  // Admissions compare the plan, and waiting hosts watch it.
+  // Always rewrite the plan: that fails admissions in flight, and wakes the waiting hosts.
   change.write(plan);
   change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
                    plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
-  // Hosts would take a plan for deleted if a later one had come and gone before it arrived.
+  // If a newer plan was created and deleted meanwhile, hosts would treat this plan as deleted too.
   if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
-  // A new budget was held against the failures of the snapshot.
+  // A new failure budget was checked against the snapshot's failures, so those must not change.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }

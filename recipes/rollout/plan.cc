@@ -10,11 +10,11 @@
 namespace conclave {
 namespace {
 
-// Every host reads the plan, and evaluates its windows.
+// The lists in a plan are limited, because every host reads the plan and evaluates its windows.
 constexpr std::size_t kLongestPlanList = 100;
-// A host that waits at the head of the queue watches each of these services.
+// The services are limited, because the host at the head of the queue watches each of them.
 constexpr std::size_t kMostKeptServices = 10;
-// The list is written in one transaction, and etcd takes requests of 1.5 MiB by default.
+// The list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
 constexpr std::size_t kLargestHostListBytes = 1'400'000;
 constexpr std::int64_t kLargestWave = 1'000'000'000;
 constexpr std::chrono::hours kLongestPlanTime(100 * 8760);
@@ -37,7 +37,7 @@ Result<void> check_waves(const RolloutPlan& plan) {
   for (std::size_t i = 1; i < plan.waves.size(); ++i) {
     const Share& before = plan.waves[i - 1];
     const Share& wave = plan.waves[i];
-    // A number and a percentage may come to the same in a small fleet.
+    // A count and a percentage may give the same size in a small fleet, so such a tie is allowed.
     if (before.percent == wave.percent ? wave.value <= before.value : sizes[i] < sizes[i - 1]) {
       return bad_plan("waves must grow, since each counts the hosts in all, but " + wave.text() +
                       " follows " + before.text());

@@ -9,24 +9,24 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
   return plan;
 }
 
-// The same command line must give the same plan when it is repeated, although the stop is gone
-// then.
+// Starting a new version clears the stop. So a repeated command line goes by the stored flag
+// `inherited`, or it would produce a different plan than the first time.
 bool PlanChange::inherits_from(const RolloutTerms& stored) const {
   const std::string version = named().version;
   if (resets_ || version.empty() || stored.plan.is_standing()) return false;
   return version == stored.plan.version ? stored.inherited : stored.stopped;
 }
 
-// A `set` changes only the terms that are named. A `start` replaces them all but the windows and
-// blackouts: those say when the fleet may be touched, whatever the version, and a line that does
-// not name them must not let hosts begin at noon. After a stop it also keeps the safeguards, since
-// the hosts that they have held back are still waiting.
+// A `set` changes only the named settings. A `start` resets all others, except the windows and
+// blackouts: those apply to every version, and omitting them must not let hosts upgrade at noon.
+// After failures have stopped a version, a `start` also keeps safeguards such as canaries and
+// waves, because the hosts that those kept out are still waiting.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                                            const RolloutTerms& stored) const {
   const bool starts = kind == RolloutOrder::Kind::start;
   RolloutPlan plan = stored.plan;
   if (starts && inherits_from(stored)) {
-    // Their defaults are the safest values.
+    // These three settings are not inherited, because their defaults are the safest values.
     plan.limit = RolloutPlan().limit;
     plan.ignore_groups = false;
     plan.failure_budget = RolloutPlan().failure_budget;
@@ -44,7 +44,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                      std::to_string(plan.fleet) +
                      " hosts: leave --fleet out, or change the list with --hosts"};
   }
-  // Without a version, the plan's own check says more.
+  // A standing plan is left to RolloutPlan::check(), which has a better message for that case.
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }

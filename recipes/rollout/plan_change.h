@@ -10,7 +10,7 @@
 
 namespace conclave::rollout {
 
-// The terms that an operator names in `rollout start` or `rollout set`.
+// The settings that an operator has named in `rollout start` or `rollout set`.
 class PlanChange {
  public:
   template <class T>
@@ -21,23 +21,23 @@ class PlanChange {
   }
   bool empty() const { return edits_.empty(); }
 
-  // Makes `start` forget the terms of a version that failures have stopped.
+  // Keeps `start` from inheriting the settings of a version that failures have stopped.
   void reset() { resets_ = true; }
 
-  // Whether a `start` with these terms keeps the safeguards of `stored` that they do not name.
+  // Whether a `start` inherits from `stored` the safeguards that the operator has not named.
   bool inherits_from(const RolloutTerms& stored) const;
-  // The plan after a `start` or `set` with these terms. Errors: invalid_argument.
+  // Returns the plan that results from a `start` or `set`. Errors: invalid_argument.
   Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutTerms& stored) const;
-  // The named terms alone; all others have their defaults.
+  // Returns a plan with the named settings, and with the defaults for all others.
   RolloutPlan named() const { return applied_to({}); }
 
   struct Committed {
-    RolloutPlan before{};  // empty if there was none
+    RolloutPlan before{};  // Empty if the rollout did not exist.
     RolloutPlan after{};
     bool inherited = false;
   };
-  // Stores that plan, and makes it anew if another operator changes the stored one meanwhile.
-  // Blocks. Errors: those of Rollout::order().
+  // Stores the result of plan_after(), and retries if another operator changes the plan meanwhile.
+  // Blocks, and returns the errors of Rollout::order().
   Result<Committed> commit(const Rollout& rollout, RolloutOrder::Kind kind) const;
 
  private:
@@ -45,10 +45,10 @@ class PlanChange {
 
   std::vector<std::function<void(RolloutPlan&)>> edits_;
   bool resets_ = false;
-  bool names_hosts_ = false;  // also if the list is empty
+  bool names_hosts_ = false;  // The operator has named a list of hosts, even an empty one.
 };
 
-// The flags of the safeguards that `before` has and `after` lacks, such as "--soak".
+// Returns the flags of the safeguards that `before` has and `after` lacks, such as "--soak".
 std::vector<std::string> lost_safeguards(const RolloutPlan& before, const RolloutPlan& after);
 
 }  // namespace conclave::rollout

@@ -55,10 +55,10 @@ Result<void> run_keeper(Store& store, const std::string& name, const RolloutPerm
       [&wait](const auto& fact) { pass_note(wait, rollout::note_of(fact)); });
 }
 
-// A transaction that was made from a snapshot. Without operations there is nothing to do.
+// One step of edit(). A transaction without operations means that there is nothing to do.
 struct Edit {
   Txn txn{};
-  bool is_last = true;  // otherwise another is made after it
+  bool is_last = true;  // If false, edit() reads again and makes another transaction.
 };
 
 Edit settling(const Keys& keys, const Snapshot& snapshot, const Holder& holder,
@@ -74,7 +74,6 @@ Result<Snapshot> snapshot_in(Store& store, const Keys& keys, const std::string& 
   return Snapshot::read(keys, id, answer, timers.watch, store.executor().now(), store.cluster_id());
 }
 
-// Reads what `order` needs.
 Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timers,
                                const RolloutOrder& order) {
   if (Result<void> good = check_name(keys.name); !good) return good.error();
@@ -83,8 +82,8 @@ Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timer
   return snapshot_in(store, keys, order.host, *read, timers);
 }
 
-// Commits what `make(snapshot, now_ms)` makes of that snapshot, until nothing has come between.
-// `counted` gets the revision of each edit but the last.
+// Reads a snapshot and commits the transaction that `make` builds from it, retrying on conflicts.
+// `counted` receives the revision of each committed step except the last.
 Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
@@ -113,8 +112,8 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   return order;
 }
 
-// Overdue hosts are counted first, so that the order applies to what a status has shown. In a full
-// store, a deletion does without its one put.
+// Counts overdue hosts as failed first, so that the order applies to the state that the status has
+// shown. If the store is full, a deletion omits its only put, which the store would refuse.
 Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
                        const RolloutOrder& order, bool is_store_full) {
   std::int64_t counted = 0;
@@ -143,7 +142,7 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
   return erased ? Result<void>() : erased.error();
 }
 
-// Ends the drains that one host has made below `prefix`.
+// Removes the drains that host `id` of the rollout `name` has left on the keys below `prefix`.
 Result<void> end_drains(Store& store, const std::string& prefix, const std::string& name,
                         const std::string& id) {
   for (std::string from = prefix;;) {
@@ -166,7 +165,7 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
   }
 }
 
-// Turns the changes of a rollout's shared keys into events. Pure.
+// Turns the changes of the keys below Keys::shared into the events of Rollout::watch(). Pure.
 class EventReader {
  public:
   explicit EventReader(const Keys& keys) : keys_(keys) {}
@@ -183,7 +182,8 @@ class EventReader {
              loaded.revision}};
   }
 
-  // A permit that goes without news has succeeded: that needs no put, which a full store refuses.
+  // Every result but a success writes an event to Keys::news, so a permit that is deleted without
+  // one has succeeded. A success avoids that write, because a full store would refuse it.
   std::vector<RolloutEvent> take(const machine::Advanced& advanced) {
     const std::string stop_before = stop();
     may_have_late_recheck_ = true;
@@ -216,8 +216,8 @@ class EventReader {
     return events;
   }
 
-  // For a user who may not count late hosts: the events that counting them would cause. Each is
-  // returned once, and is left out when somebody else has counted the host.
+  // Returns the events that counting overdue hosts would cause, for a user who may not count them.
+  // Each event is returned once, and take() omits it when another process does count the host.
   std::vector<RolloutEvent> foresee(const Snapshot& snapshot, std::int64_t now_ms) {
     std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
     std::erase_if(events, [this](const RolloutEvent& event) {
@@ -226,7 +226,7 @@ class EventReader {
     return events;
   }
 
-  // The rechecks lie outside the shared keys, so it takes a read after each change to find out.
+  // The keys of rechecks are not watched, so each change needs one read to look for late rechecks.
   void on_counted() { may_have_late_recheck_ = false; }
 
   bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
@@ -249,7 +249,7 @@ class EventReader {
 
  private:
   bool was_foreseen(const RolloutEvent& event) {
-    // The host is at work anew, so its next failure is news.
+    // The host has started again, so its next failure has to be reported.
     if (event.kind == "start") {
       std::erase_if(foreseen_,
                     [&event](const auto& one) { return std::get<1>(one) == event.host; });
@@ -274,7 +274,7 @@ class EventReader {
   std::map<std::string, Holder> holders_{};
   std::map<std::string, KeyValue> timers_{};
   bool may_have_late_recheck_ = false;
-  std::set<std::tuple<std::string, std::string, std::string>> foreseen_{};  // kind, host, reason
+  std::set<std::tuple<std::string, std::string, std::string>> foreseen_{};
 };
 
 }  // namespace
@@ -377,7 +377,7 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
                              *services, store.executor().wall_clock_ms());
   };
   RolloutState state = evaluate();
-  // A host that serves none of the kept services may well serve another.
+  // A host without an instance of the keep_up services may run another service, which is no fault.
   if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {
     auto machines = rollout::read_machines(store);
     if (!machines) return machines.error();
@@ -420,7 +420,7 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;
   }
-  // etcd may have carried out the request that it has refused.
+  // etcd may have applied the deletion although it reported a full store, so not_found is success.
   done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/true);
   return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }
@@ -437,9 +437,9 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
                             const RolloutWait& wait) const {
   if (auto good = check_name(name_); !good) return good;
   const Keys keys(name_);
-  // Unlike the callbacks, the requests must not outlast the wait.
+  // Requests to the store must end by the wait's deadline. The callbacks have no such limit.
   std::optional<Instant> requests_end = wait.deadline;
-  // A deadline that has passed already still allows one look at the plan.
+  // Even if the deadline has already passed, allow one second to read the plan.
   if (requests_end)
     requests_end = std::max(*requests_end, store_->executor().now() + std::chrono::seconds(1));
   const auto within_wait = [&](const auto& call) {
@@ -508,7 +508,7 @@ Result<std::vector<std::string>> Rollout::names(Store& store) {
       from = key + '\0';
       continue;
     }
-    // A rollout that was deleted may have left some keys, which sort before the plan.
+    // A deleted rollout may have left keys behind, so only the plan's key proves that one exists.
     const std::string root = key.substr(0, slash + 1);
     const Keys keys(Keys::id_in(all, key.substr(0, slash)));
     const bool ours = keys.root == root;

@@ -22,173 +22,174 @@ namespace rollout {
 struct SeenTimers;
 }
 
-// When a blocking call of a Rollout gives up, and whom it tells meanwhile.
+// Says when a blocking call of Rollout gives up, and how the call reports its progress.
 struct RolloutWait {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // Called on the waiting thread; they must not throw. The first whenever the reason for the wait
-  // changes; the second with a line for people, such as that the store is away, or back.
+  // Both run on the waiting thread and must not throw. `on_refusal` is called whenever the reason
+  // for the wait changes. `on_note` gets messages for display, such as news of an outage.
   std::function<void(const RolloutRefusal&)> on_refusal{};
   std::function<void(const std::string&)> on_note{};
 };
 
-// The result of a host's second check; see RolloutRequest::rechecks.
+// The result of a host's second health check, after the soak. See RolloutRequest::rechecks.
 struct RolloutRecheck {
-  std::int64_t ticket = 0;  // from RolloutAdmission::recheck
-  std::string failure{};    // why the check has failed; empty: it has passed
+  std::int64_t ticket = 0;  // Copy this from RolloutAdmission::recheck.
+  std::string failure{};    // Why the check failed. Empty if it passed.
 };
 
 struct RolloutRequest {
-  std::string id{};    // the host's name, the same in every request
-  std::string zone{};  // counts towards the limit for each zone; empty: towards none
-  // Pins the permit: a text that only this machine has, also after a reboot. Others with the same
-  // id are refused while it is held. Once the host is done, another machine with its id counts as
-  // a new installation, and is due. Empty: whoever names the id has the permit, and may release()
-  // it.
+  std::string id{};    // The host's name. It must be the same in every request.
+  std::string zone{};  // The zone whose limit the host counts against. Empty means no zone.
+  // Pins the permit to one machine. Use a text that is unique to the machine and survives a reboot.
+  // While the permit is held, other machines with the same id are refused. Once the host is done,
+  // another machine with its id counts as a new installation and has to upgrade. If this is empty,
+  // any caller that names the id holds the permit and may release() it.
   std::string machine{};
   bool standing_only = false;
-  // While it waits in the queue, the host has a lease; if it dies, it delays others for this long.
+  // The TTL of the host's lease in the queue. If a waiting host dies, it delays others this long.
   std::chrono::seconds ttl{10};
-  // The host in the addresses of this machine's instances in the registry, such as "10.0.0.7".
+  // The host part of the addresses that this machine's instances have registered, as in "10.0.0.7".
   // RolloutPlan::keep_up needs it. The caller drains the instances itself; see decide_host().
   std::string drain_host{};
-  // Under RolloutPlan::recheck, a pinned host that is done has to ask again, or the next wave stays
-  // closed. With `rechecks`, acquire() waits until the host's wave has ended and soaked, and then
-  // returns a ticket in RolloutAdmission::recheck. Check the host, and ask again with `rechecked`.
+  // Under RolloutPlan::recheck, the next wave stays closed until each finished host with a
+  // `machine` has checked its health again. Set `rechecks` to make acquire() wait for the end of
+  // the wave and its soak, and return a ticket in RolloutAdmission::recheck. Then check the host,
+  // and call acquire() again with the result in `rechecked`.
   bool rechecks = false;
-  bool rechecks_only = false;  // a host that is due again is refused as `done`, not admitted
+  bool rechecks_only = false;  // A host that has to upgrade again is refused as `done`.
   std::optional<RolloutRecheck> rechecked{};
-  // For a caller that asks on behalf of other machines. Windows in the zone "local" then go by
+  // Set this if you ask on behalf of other machines. Windows in the time zone "local" then use
   // RolloutTerms::local_zone, if the plan has one.
   bool use_plan_zone = false;
-  std::string address{};  // only shown, beside the id; at most 256 bytes
-  // Further addresses and names of the machine of `drain_host`.
+  std::string address{};  // Displayed beside the id, and at most 256 bytes long.
+  // Other addresses and names of the machine that `drain_host` names.
   std::vector<std::string> drain_aliases{};
 };
 
-// A durable permit: a plain value, whose destruction releases nothing.
+// A host's right to upgrade. This is a plain value: destroying it does not release the permit.
 struct RolloutPermit {
   std::string id{};
-  std::string version{};  // that was admitted; empty: the plan is standing
+  std::string version{};  // The version to install. Empty under a standing plan.
   std::int64_t deadline_ms = 0;
-  bool resumed = false;  // the id had it before this request
-  // All that keep() and finish() need. Write it to disk to go on after a reboot.
+  bool resumed = false;  // True if this id already held the permit before the request.
+  // Everything that keep() and finish() need. Write it to disk to continue after a reboot.
   std::string saved{};
 
-  // Errors: corrupt.
+  // Rebuilds a permit from its `saved` text. Errors: corrupt.
   static Result<RolloutPermit> restore(const std::string& saved);
-  // Whether a window of the plan, as it was at the admission, is open at this time since 1970.
+  // Whether a maintenance window is open at this Unix time, by the plan as it was at admission.
   bool is_in_window(std::int64_t time_ms) const;
-  // Whether both are for the same start of a version, and this one is no later attempt. If the
-  // earlier one ended in success, the store was restored and has forgotten that: finish() this one
-  // as a success, and do no work.
+  // Whether this permit is for the same start of a version as `earlier`, and is not a later
+  // attempt. If so, and `earlier` ended in success, a restore from a backup has lost that result.
+  // In that case skip the work, and finish() this permit as a success.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
-// A permit, or why there is none.
+// The answer to a request: either a permit, or the reason why the host got none.
 struct RolloutAdmission {
   std::optional<RolloutPermit> permit{};
-  RolloutRefusal refusal{};  // if there is no permit
-  std::int64_t recheck = 0;  // not 0: the host is done, and its recheck is due now
-  // The store has this id as done by a request with another `machine`. With a permit, this one
-  // counts as a new installation.
+  RolloutRefusal refusal{};  // Meaningful only if there is no permit.
+  std::int64_t recheck = 0;  // If not 0, the ticket for a recheck that the host must do now.
+  // True if the store records this id as done by a different RolloutRequest::machine. If a permit
+  // was granted all the same, the asking machine counts as a new installation.
   bool done_as_other_machine = false;
-  bool is_due = false;  // only RolloutRequest::rechecks_only has kept the host from asking
+  bool is_due = false;  // The host has to upgrade, but RolloutRequest::rechecks_only was set.
 };
 
 struct RolloutResult {
   enum class Kind : std::uint8_t {
     success,
-    postponed,  // "not now": the host has done nothing, and will ask again
+    postponed,  // The host has changed nothing, and will ask again later.
     failure,
-    broken,  // a failure in mid-work: the host keeps its permit until an operator decides
+    broken,  // The upgrade failed midway. The host keeps its permit until an operator decides.
   };
   Kind kind = Kind::success;
   std::string reason{};
-  // For a success: what an operator should know all the same. Rollout::status() shows it until the
-  // host's next success, the next version, or `forgive`.
+  // A warning for the operator that goes with a success. Rollout::status() shows the warning until
+  // the host's next success, the next version, or `forgive`.
   std::string warning{};
 
   friend bool operator==(const RolloutResult&, const RolloutResult&) = default;
 };
 
-// The plan as the store has it.
+// The stored plan of a rollout, without the state of its hosts.
 struct RolloutTerms {
   RolloutPlan plan{};
-  std::int64_t revision = 0;  // as RolloutState::revision
-  bool stopped = false;       // by failures
-  bool inherited = false;     // as RolloutOrder::inherited, at the start of this version
-  // The time zone of the machine that started the plan or last set its windows. Empty: unknown.
+  std::int64_t revision = 0;  // The same value as RolloutState::revision.
+  bool stopped = false;       // True if failures have stopped the rollout.
+  bool inherited = false;     // The value of RolloutOrder::inherited when this version started.
+  // The time zone of the machine that started the plan or last set its windows. Empty if unknown.
   std::string local_zone{};
 };
 
-// An operator's action.
+// An operator's command to a rollout. Pass it to Rollout::order().
 struct RolloutOrder {
   enum class Kind : std::uint8_t {
-    // Makes the rollout, or begins another version, which starts without results and failures;
-    // permits, holds and a pause stay. The same plan again changes nothing, but lifts an abort.
-    // Windows and blackouts are those of the new plan, like all its terms.
+    // Creates the rollout, or begins a new version. A new version has no results or failures, but
+    // permits, holds and a pause remain. Starting the same plan again only lifts an abort. All
+    // settings come from the new plan, including the windows and blackouts.
     start,
-    set,      // replaces the plan; its version and its canaries must stay
-    pause,    // admits nobody until `resume`
-    resume,   // ends the pause, also that after a restore, and nothing else
-    forgive,  // clears the failures, their stop and the hosts' warnings, and nothing else
-    hold,     // does not admit the host, in any version, until `unhold`
+    set,      // Replaces the plan. The version and the canaries must not change.
+    pause,    // Admits no host until `resume`.
+    resume,   // Only ends a pause, including the automatic pause after a restore.
+    forgive,  // Only clears the failures, the stop that they caused, and the hosts' warnings.
+    hold,     // Keeps the host out of this and all later versions, until `unhold`.
     unhold,
-    skip,     // the host does without this version, or without its recheck; frees its permit
-    retry,    // a host that has failed, is overdue, was skipped or is done may run again
-    release,  // frees the host's permit; the host waits for `retry`
-    abort,    // admits nobody any more, and sends the waiting hosts away
-    erase,    // removes the rollout; refused while a host has a permit, unless `force`
-    // The host is gone for good. It loses its permit and its hold, and a version skips it. Then the
-    // drains of `conclave rollout run` end, which needs rights to the registry and the elections.
-    // After an error a part may be done, so repeat the order.
+    skip,     // Frees the host's permit, and excuses the host from this version or its recheck.
+    retry,    // Lets a host run again that has failed, is overdue, was skipped or is done.
+    release,  // Frees the host's permit. The host cannot run again until `retry`.
+    abort,    // Admits no more hosts, and gives the waiting hosts a final refusal.
+    erase,    // Deletes the rollout. While a host holds a permit, this needs `force`.
+    // Removes a host that is gone for good: frees its permit, lifts its hold, and skips it in this
+    // version. Then ends the drains that `conclave rollout run` made for the host, which needs
+    // rights to the registry and the elections. An error may leave this half done, so repeat it.
     retire,
   };
   Kind kind = Kind::pause;
-  std::string host{};    // for hold, unhold, skip, retry, release, retire
-  std::string reason{};  // shown by status(); one line
-  RolloutPlan plan{};    // for start, set
-  // For erase, see above. It also matters to set and to an inherited start, if a wiped store has
-  // lost the list of hosts and the new plan names none. The rollout then goes on waiting for its
-  // list. With `force`, it drops the list and admits every host.
+  std::string host{};    // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`.
+  std::string reason{};  // One line of text, which status() shows.
+  RolloutPlan plan{};    // The new plan, for `start` and `set`.
+  // Lets `erase` delete a rollout whose permits are held. For `set` and an inherited `start`, it
+  // matters if a wiped store has lost the list of hosts and the new plan has none. The rollout then
+  // drops the list and admits every host. Without `force`, it keeps waiting for the list.
   bool force = false;
-  // Not 0: Errc::mismatch unless this is still RolloutState::revision.
+  // If not 0, the order fails with Errc::mismatch unless RolloutState::revision has this value.
   std::int64_t if_revision = 0;
-  // For start: the plan has terms of the former version that the operator has not named again. It
-  // is only recorded, so that `conclave rollout start` can tell a repeated command line.
+  // For `start`: true if the plan took over settings from the previous version. Conclave only
+  // stores this flag, so that `conclave rollout start` can recognize a repeated command line.
   bool inherited = false;
-  // For start and set: the time zone to record. Empty: this machine's, but a `set` that leaves
-  // windows and blackouts as they are keeps the recorded one.
+  // For `start` and `set`: the time zone to store with the plan. Empty means this machine's zone,
+  // except that a `set` which changes neither windows nor blackouts keeps the stored zone.
   std::string local_zone{};
 };
 
-// Takes a fleet through an upgrade, or through its reboots, by a plan that the store has.
+// Upgrades or reboots a fleet a few hosts at a time, following a plan that is kept in the store.
 //
-// Caveats. A permit has no lease: it is held until finish() or release(), an operator, or the
-// plan's release_overdue frees it. No stop interrupts a host that is at work. Windows go by each
-// host's own clock. Two processes with the same id and machine get the same permit: let only one
-// run. Unless keep() runs beside the work, a host does not learn that its permit was taken away.
+// Caveats: a permit has no lease. It is held until finish(), release(), an operator or the plan's
+// release_overdue frees it. Stopping a rollout does not interrupt running upgrades. Each host
+// judges windows by its own clock. Two processes with the same id and machine get the same permit,
+// so run only one. Without keep(), an upgrading host does not learn that its permit was revoked.
 //
-// A backup may predate a failure or a pause. So a plan is paused until `resume` if it is found in
-// another cluster than the one in which it was started or last resumed, or if a host sees the store
-// go back. A restore that keeps the cluster's id, as etcd's may, goes unnoticed if no host is
-// waiting or at work: pause the rollout yourself then.
+// A backup may lack a failure or a pause. So the rollout pauses until `resume` if a host notices a
+// restore, or if the cluster's id has changed since the plan was started or last resumed. A restore
+// of etcd may keep the cluster's id, and then goes unnoticed unless a host is waiting or upgrading.
+// Pause the rollout yourself after such a restore.
 //
-// Promises: at no revision does an admission exceed the limits or the wave, or pass a pause, a
-// failure stop or a hold; a host that is done with a version is not admitted for it again. Only a
-// host that is asking is admitted. Its requests do not grow with the hosts that wait or are done.
+// Guarantees: no host is admitted beyond the limits or its wave, or despite a pause, a hold or a
+// stop after failures. A host that is done is not admitted for that version again. Only hosts that
+// ask are admitted. A host's requests do not grow with the number of waiting or finished hosts.
 //
-// Errors of all calls: invalid_argument: a name, id or zone that is empty, too long or has control
-// characters; corrupt: the stored plan cannot be read; those of the store. With authentication,
-// an operator needs to read and write the keys that begin with "+rollout/<name>/". A host needs to
-// read them, and the services of `keep_up`, but writes only some; docs/security.md has its role.
+// Every call can fail with the store's errors, with corrupt if the stored plan is unreadable, and
+// with invalid_argument if a name, id or zone is empty, too long or has control characters. With
+// authentication, an operator needs to read and write the prefix "+rollout/<name>/". A host reads
+// that prefix and the services of `keep_up`, but writes only some keys; see docs/security.md.
 //
-// Threads: any, and several at once, but not the client's own. The object needs no session. It
-// only remembers since when it has seen each deadline run, so use one object to follow a rollout:
-// on etcd, a change of the Raft leader starts the store's own timers again.
+// Threads: any threads may call at once, except the client's own. No session is needed. Use one
+// object to follow a rollout: etcd restarts the store's timers whenever its Raft leader changes, so
+// the object remembers for how long it has seen each deadline running.
 //
-// Lifetime: the store, which may be a Client, must outlive it.
+// Lifetime: the store, which may be a Client, must outlive this object.
 //
 //   const Rollout upgrades(client, "upgrades");
 //   Result<RolloutAdmission> asked = upgrades.acquire({.id = "web-3", .machine = machine_id});
@@ -203,51 +204,52 @@ class Rollout {
 
   const std::string& name() const { return name_; }
 
-  // Asks once, on the store's present state, and blocks for 5 s at most (8 s if the answer to an
-  // admission is lost). An id that has the permit gets it again, under any stop. Errors:
-  // unavailable; resource_exhausted: the store is full; unknown_outcome: the id may hold a permit,
-  // so ask again; refused: this machine lacks the plan's time zone.
+  // Asks for a permit without queueing. Blocks for at most 5 s, or 8 s if the reply to an admission
+  // is lost. An id that holds a permit gets it again, even after a pause, a stop or an abort.
+  // Errors: unavailable; resource_exhausted if the store is full; refused if this machine lacks the
+  // plan's time zone; unknown_outcome if the id may now hold a permit, so ask again.
   Result<RolloutAdmission> try_acquire(const RolloutRequest& request) const;
-  // Waits, through outages too, for a permit or a final refusal. At the deadline it returns the
-  // latest refusal, or an error of try_acquire() if the store does not answer; after a stop
-  // request, cancelled. An admission that is under way then is awaited for 3 s, so a permit may
-  // still be returned. While the window is closed or the host is held, it has no lease.
+  // Waits for a permit or a final refusal, even through outages. At the deadline it returns the
+  // latest refusal, or an error of try_acquire() if the store is silent. A stop request gives
+  // cancelled. In both cases an admission in flight gets 3 s more, so a permit may still be
+  // returned. The host has no lease while its window is closed or an operator holds it.
   Result<RolloutAdmission> acquire(const RolloutRequest& request,
                                    const RolloutWait& wait = {}) const;
-  // Frees the permit of `id` as a success, unless it is pinned. False: there was none to free. It
-  // works in a full store if the plan is standing and the host is not overdue. Blocks for 5 s at
-  // most for each request. Errors: not_found: there is no such rollout.
+  // Frees the permit of `id` and records a success. Returns false if `id` has no permit, or a
+  // pinned one. This works in a full store if the plan is standing and the host is not overdue.
+  // Each request blocks for at most 5 s. Errors: not_found if the rollout does not exist.
   Result<bool> release(const std::string& id) const;
 
-  // Waits until the store shows the permit, and puts a pinned one back if the store has lost it.
-  // Errors: not_held: it was taken away; call finish() with `postponed` to tidy up; refused: the
-  // host has failed, and waits for `retry`; cancelled; unavailable: the deadline has passed.
+  // Waits until the store shows the permit, and writes a pinned permit back if the store lost it.
+  // Errors: not_held if the permit was revoked (call finish() with `postponed` to clean up);
+  // refused if the host has failed and needs `retry`; cancelled; unavailable at the deadline.
   Result<void> confirm(const RolloutPermit& permit, const RolloutWait& wait = {}) const;
-  // Does the same over and over, for a thread beside the work, and counts the host as failed when
-  // it is overdue. It returns only with an error of confirm().
+  // Like confirm(), but keeps watching the permit, and returns only with an error. Run it on a
+  // second thread during the upgrade. It also counts the host as failed once the host is overdue.
   Result<void> keep(const RolloutPermit& permit, const RolloutWait& wait) const;
-  // Waits until the store has the result. It may be repeated, and then tells a store that was
-  // restored from a backup what it has forgotten. Errors: not_held: the permit was taken away (a
-  // success is recorded all the same); mismatch: the store has gone back to an earlier version;
-  // cancelled; unavailable.
+  // Waits until the store has recorded the result. The call is idempotent, and repeating it after a
+  // restore from a backup writes a lost result again.
+  // Errors: not_held if the permit was revoked (a success is still recorded); mismatch if the store
+  // was restored to an earlier version of the plan; cancelled; unavailable.
   Result<void> finish(const RolloutPermit& permit, const RolloutResult& result,
                       const RolloutWait& wait = {}) const;
 
-  // For operators. Each request waits 5 s at most. Errors: not_found: no such rollout or host.
+  // The calls below are for operators. Each request waits for at most 5 s. A call fails with
+  // not_found if the rollout or the host does not exist.
   //
-  // The names of all rollouts. It costs two reads for each.
+  // Returns the names of all rollouts, at the cost of two reads per rollout.
   static Result<std::vector<std::string>> names(Store& store);
   Result<RolloutState> status() const;
-  // Unlike status(), it does not read the hosts that wait or are done.
+  // Returns the plan. Unlike status(), this does not read the hosts that are waiting or done.
   Result<RolloutTerms> terms() const;
-  // After an error nothing has changed, except that after unknown_outcome it may have. Errors:
-  // invalid_argument: see RolloutPlan::check(); refused: it does not fit the state; mismatch.
+  // Carries out an order. After any error but unknown_outcome, nothing has changed. Errors:
+  // invalid_argument (see RolloutPlan::check()); refused if the state forbids the order; mismatch.
   Result<void> order(const RolloutOrder& order) const;
-  // Counts the overdue hosts as failed, and frees their permits if the plan says so. Hosts that
-  // ask do that, too; this is for the time when none does.
+  // Counts overdue hosts as failed, and frees their permits if the plan has release_overdue. Hosts
+  // that ask for a permit do the same, so this call is needed only while no host is asking.
   Result<void> count_overdue() const;
-  // Calls `on_event` on this thread for each event from now on, in order, through outages, until
-  // `wait` ends it. It counts overdue hosts; without the right to, it only reports their failures.
+  // Calls `on_event` on this thread for each new event, in order and through outages, until `wait`
+  // says to stop. Also counts overdue hosts as failed, or only reports them if it lacks the right.
   Result<void> watch(const std::function<void(const RolloutEvent&)>& on_event,
                      const RolloutWait& wait) const;
 

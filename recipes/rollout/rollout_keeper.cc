@@ -43,8 +43,8 @@ bool RolloutKeeper::is_held_elsewhere() const {
   return other != nullptr && (other->machine != permit_.holder.machine || !snapshot_.plan);
 }
 
-// A permit of release 0.2.0 has no serial. But a serial is at least the time of its admission, and
-// both times are from this host's clock.
+// A permit of release 0.2.0 has no serial, so its time of admission is compared instead. That works
+// because a serial is never below its own time of admission, by the same host's clock.
 bool RolloutKeeper::has_later_admission() const {
   const Holder& holder = permit_.holder;
   if (holder.serial != 0) return snapshot_.latest_serial > holder.serial;
@@ -53,7 +53,7 @@ bool RolloutKeeper::has_later_admission() const {
          (other != nullptr && other->since_ms > holder.since_ms);
 }
 
-// For a pinned permit that is gone: whether the store has moved on since, and has not gone back.
+// Whether a pinned permit is missing because it has ended, and not because a restore has lost it.
 bool RolloutKeeper::is_outdated() const {
   if (CONCLAVE_PLANTED(old_file_admits)) return false;
   const Holder& holder = permit_.holder;
@@ -62,8 +62,8 @@ bool RolloutKeeper::is_outdated() const {
   return snapshot_.round() == holder.round && snapshot_.record.attempts >= holder.attempt;
 }
 
-// A check may only be slow, and the permit keeps other hosts from going down meanwhile. So the host
-// waits for its deadline, unless it is the one host that the later version admits.
+// A failing health check may only be slow, and the permit keeps other hosts from going down too. So
+// the host keeps it until the deadline, unless the new version waits for this canary alone.
 bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
   constexpr std::int64_t kTimeWithoutDeadlineMs = 3'600'000;
   const Holder& own = *snapshot_.own();
@@ -85,7 +85,7 @@ void RolloutKeeper::on_held(machine::Clocks clocks) {
   }
   permit_.holder = own;
   if (snapshot_.round() == own.round) permit_.plan = snapshot_.plan.value();
-  // A status may have shown the stop already, so no result may come before the count.
+  // Count the missed deadline before any result, because the status may already show the stop.
   if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
     change.settle_overdue(own);
     return send(clocks.now, Request::update, change.txn());
@@ -109,12 +109,12 @@ void RolloutKeeper::on_held(machine::Clocks clocks) {
   send(clocks.now, Request::result, change.txn());
 }
 
-// A store that was restored from a backup may lack a result that it has had.
+// Whether the result still has to be written, for example because a restore has lost it.
 bool RolloutKeeper::lacks_result() const {
   const Holder& holder = permit_.holder;
   if (holder.version.empty() || snapshot_.round() != holder.round) return false;
   if (snapshot_.record.state == RolloutHost::State::done || is_held_elsewhere()) return false;
-  // With its receipt, the permit was taken away before the store had the result.
+  // If the receipt is still there, the permit was revoked before the store got the result.
   const bool is_pinned = !holder.machine.empty();
   if (is_pinned && (snapshot_.receipt ? has_later_admission() : is_outdated())) return false;
   if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
@@ -122,7 +122,7 @@ bool RolloutKeeper::lacks_result() const {
 }
 
 bool RolloutKeeper::conclude(machine::Clocks clocks) {
-  // A host that has broken off keeps its permit, so its run is not over.
+  // A host that has failed midway keeps its permit, so its run is not over.
   if (goal() != Goal::record || result_.kind == RolloutResult::Kind::broken) return false;
   const Holder& holder = permit_.holder;
   const bool lacks = lacks_result();
@@ -145,7 +145,7 @@ bool RolloutKeeper::conclude(machine::Clocks clocks) {
 
 void RolloutKeeper::reinstate(machine::Clocks clocks) {
   if (free_earlier_permit(clocks)) return;
-  // A host's role cannot write the plan, and a permit means nothing without one.
+  // This host may not write the lost plan, and a permit is useless without a plan. Wait for one.
   if (was_denied() && !snapshot_.plan) return wait(clocks.now, keys_.plan, snapshot_.revision);
   Change change(keys_, snapshot_, clocks.wall_ms);
   change.reinstate(permit_, /*may_write_plan=*/!was_denied());
@@ -153,7 +153,7 @@ void RolloutKeeper::reinstate(machine::Clocks clocks) {
   send(clocks.now, Request::reinstatement, change.txn());
 }
 
-// A backup may have an earlier permit of this host. Returns false if there is none.
+// Frees an older permit of this host that a restore has brought back. Returns false if none exists.
 bool RolloutKeeper::free_earlier_permit(machine::Clocks clocks) {
   const Holder* earlier = snapshot_.own();
   if (earlier == nullptr) return false;

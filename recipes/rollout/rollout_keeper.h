@@ -14,11 +14,11 @@
 
 namespace conclave::rollout {
 
-// Keeps a permit of a rollout, counts it as failed when it is overdue, and records its result. The
-// errors are those of Rollout::confirm(), keep() and finish().
+// Maintains a rollout's permit in the store, counts the host as failed once it is overdue, and
+// records its result. The errors are those of Rollout::confirm(), keep() and finish().
 class RolloutKeeper final : public semaphore::PermitKeeper {
  public:
-  // `result` is for Goal::record. `was_recorded`: the store has acknowledged that result before.
+  // `result` is for Goal::record. `was_recorded` says that the store has acknowledged it before.
   RolloutKeeper(const std::string& rollout, SavedPermit permit, Goal goal,
                 const RolloutResult& result = {}, bool was_recorded = false)
       : PermitKeeper(goal),
@@ -28,16 +28,16 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
                 result.warning.substr(0, kLongestReason)},
         has_gone_back_(was_recorded) {}
 
-  // As of the latest read. Call them only after the keeper has ended.
+  // These three accessors reflect the latest read. Call them only after the keeper has ended.
   const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
-  // For Goal::confirm: the stop, pause or hold under which the host would not be admitted now.
-  // Empty: there is none.
+  // For Goal::confirm, describes the stop, pause or hold that would keep the host from being
+  // admitted now. Returns "" if there is none.
   std::string stop() const;
-  // Whether it has given the permit up for a later version.
+  // Whether the keeper has given up the permit because a later version has started.
   bool has_yielded() const { return has_yielded_; }
 
-  // Call it before the start. The keeper then frees the permit if a later version has started and
-  // the host has failed. `is_checking`: the command has ended, and the host has to prove healthy.
+  // Makes the keeper free the permit if a later version has started and the host has failed. Call
+  // it before start(). `is_checking` says that the script has ended and the health check remains.
   void yield_to_later_version(bool is_checking) {
     yields_ = true;
     is_checking_ = is_checking;
@@ -64,7 +64,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   Keys keys_;
   SavedPermit permit_;
   RolloutResult result_;
-  bool has_gone_back_;  // if the store shows the permit, it was restored from a backup
+  bool has_gone_back_;  // If the store still shows the permit, it was restored from a backup.
   bool yields_ = false;
   bool is_checking_ = false;
   bool has_yielded_ = false;
@@ -72,7 +72,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   machine::TimerWatch timers_{};
 };
 
-// The line for people that a fact of a keeper or of an AcquireMachine stands for; may be empty.
+// Returns the message to display for a fact of RolloutKeeper or AcquireMachine, or "" for none.
 template <class Fact>
 std::string note_of(const Fact& fact) {
   return std::visit(

@@ -24,21 +24,21 @@ namespace {
 
 using ShownState = RolloutHost::State;
 
-// An estimate that is further away than this many windows is none.
+// The end of a rollout is not estimated if it lies more than this many windows ahead.
 constexpr int kMostWindowsAhead = 2000;
-// For a recheck under a plan without a deadline. The packaged timer runs a host every ten minutes.
+// The time allowed for a recheck if the plan has no deadline. Our systemd timer fires every 10 min.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
 struct HostTable {
   std::map<std::string, RolloutHost> hosts;
-  std::int64_t took_ms = 0;                        // the sum, of the hosts that count as done
-  std::map<std::string, std::string> drain_hosts;  // of those in a queue or at work, by id
-  std::set<std::string> begun;                     // hosts that have a place in a wave
-  std::set<std::string> spared;                    // hosts in a queue that keep_up would admit
-  Aliases aliases;                                 // of those in a queue or at work
+  std::int64_t took_ms = 0;                        // The total time that the finished hosts took.
+  std::map<std::string, std::string> drain_hosts;  // The drain_host of each queued or running host.
+  std::set<std::string> begun;                     // Hosts that retry, and have a place in a wave.
+  std::set<std::string> spared;                    // Queued hosts that keep_up would admit.
+  Aliases aliases;                                 // The aliases of queued and running hosts.
 
-  // Of a host that has asked.
+  // Returns the host's entry, and marks the host as having asked for a permit.
   RolloutHost& of(const std::string& id) {
     RolloutHost& host = hosts[id];
     host.id = id;
@@ -53,7 +53,6 @@ struct HostTable {
   }
 };
 
-// A plan without a list has every host.
 bool is_in_plan(const RolloutPlan& plan, const std::string& id) {
   return plan.hosts.empty() ||
          std::ranges::binary_search(plan.hosts, id, {}, &RolloutPlan::Host::id);
@@ -77,7 +76,8 @@ void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
   }
 }
 
-// Without a timer in the store, the clocks decide. That is only shown, and counts as no failure.
+// If the store has no timer for the rechecks, the wall clock decides whether they are late. That
+// verdict is only displayed, and does not count as a failure.
 void take_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   const bool has_deadline = plan.deadline.count() != 0;
@@ -96,9 +96,9 @@ void take_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_
   }
 }
 
-// A note has no lease, so its host counts as waiting only until the window for which it was
-// written, and as due afterwards. If that goes by local time, or by a zone that this computer
-// lacks, only the host knows when it opens.
+// A key below Keys::notes has no lease, so its host may be dead. The host counts as waiting only
+// until its window opens, and as due afterwards. If the windows use local time, or a zone that this
+// computer lacks, the opening time that the host wrote is trusted.
 void take_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
                   const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
@@ -154,7 +154,7 @@ void take_report(RolloutHost& host, const HostReport& report, bool is_postponeme
   if (is_postponement) host.postponed_since_ms = report.since_ms;
   const bool is_idle = host.state == ShownState::due;
   if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
-  // The host learns only at its next run that its hold has ended.
+  // Ignore a stale report: the host learns only at its next run that its hold has ended.
   if (report.kind == name_of(RolloutReason::held) && !host.held) return;
   host.activity = report.kind;
   host.activity_since_ms = report.since_ms;
@@ -162,7 +162,7 @@ void take_report(RolloutHost& host, const HostReport& report, bool is_postponeme
   if (is_idle ? !host.held : host.note.empty()) host.note = report.text;
 }
 
-// They come last, so that they change neither the counts nor the outcome.
+// The hosts' reports are added last, so that they affect neither the counts nor the outcome.
 void take_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
                   const std::vector<KeyValue>& kvs) {
   std::map<std::string, std::size_t> places;
@@ -211,7 +211,7 @@ std::set<std::string> full_zones_of(const RolloutPlan& plan, const Snapshot& sna
   return full;
 }
 
-// A full zone is an obstacle of the rollout only if it keeps out every host that waits.
+// Full zones count as an obstacle of the whole rollout only if they keep out every waiting host.
 void explain_full_zones(RolloutState& state, const std::set<std::string>& full_zones) {
   std::int64_t kept_out = 0;
   for (RolloutHost& host : state.hosts) {
@@ -224,7 +224,7 @@ void explain_full_zones(RolloutState& state, const std::set<std::string>& full_z
   }
 }
 
-// The time after `rounds` runs of `took_ms`, each of which begins in a window. 0: unknown.
+// Returns when `rounds` successive runs of `took_ms` end if each starts in a window. 0 if unknown.
 std::int64_t after_runs(const Windows& windows, std::int64_t time_ms, std::int64_t rounds,
                         std::int64_t took_ms) {
   constexpr std::int64_t kCenturyMs = 100LL * 365 * 86'400'000;
@@ -277,7 +277,7 @@ std::int64_t estimate_end(const RolloutState& state, const Snapshot& snapshot,
 
 RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snapshot) {
   using Outcome = RolloutState::Outcome;
-  // A host that is not listed will never run, whatever the store has of it.
+  // A host that is not in the plan's list will never run, so the outcome must not wait for it.
   const auto is_due = [&state](const RolloutHost& host) {
     return host.state == ShownState::due && !CONCLAVE_PLANTED(due_host_ignored) &&
            is_in_plan(state.plan, host.id);
@@ -291,8 +291,8 @@ RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snap
   return all_ended ? Outcome::some_failed : Outcome::under_way;
 }
 
-// A pipeline's container may lack tzdata, and an upgrade may take a zone's name away. The operator
-// still has to see the hosts, and to be able to set other windows.
+// The windows may be unreadable here, because tzdata is missing or has dropped a zone's name. The
+// status must work all the same, so that the operator can see the hosts and set other windows.
 std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
                                             const Result<Windows>& windows, std::int64_t now_ms) {
   if (windows) return obstacles(snapshot, *windows, "", now_ms);
@@ -303,14 +303,14 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
   return found;
 }
 
-// An operator's role may lack the right to read some of the services.
+// Adds the state of keep_up. `services` may be incomplete, if the user may not read them all.
 void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
                       const KeptServices& services) {
   const bool sees_all = services.readable.size() == state.plan.keep_up.size();
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
     if (!host.holds_permit) table.spared.insert(id);
-    // A wrong --drain-host would otherwise switch keep-up off without a sign.
+    // Flag a --drain-host that matches no instance, because it silently disables keep_up.
     const Result<std::string> name = registry::checked_host(machine);
     host.uncovered = sees_all && !services.readable.empty() && name && !table.aliases.has(*name) &&
                      !(services.machines && services.machines->contains(*name));
@@ -339,7 +339,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
     if (!host.uncovered) continue;
-    // The machine may have other services, and then nothing is wrong with it.
+    // If the user may not read all services, one of those may run on the machine, so do not warn.
     host.uncovered = services.machines.has_value();
     if (!host.note.empty()) continue;
     host.note = host.uncovered
@@ -349,7 +349,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   }
 }
 
-// The store keeps the results of hosts that were taken off the list, but they count no more.
+// The store keeps the results of hosts that were removed from the list, but they are not counted.
 void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table) {
   state.hosts.reserve(table.hosts.size());
   for (auto& [id, host] : table.hosts) {
@@ -370,8 +370,8 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
   });
 }
 
-// Finds the hosts that the obstacles do not concern. A host names its machine, its zone and its
-// local time only when it asks, so for a host that is not asking the answer may be "perhaps".
+// Finds the hosts that may start despite the obstacles. A host reveals its machine, zone and local
+// time only when it asks, so for other hosts the answer may be uncertain (`also_admissible`).
 class Exceptions {
  public:
   Exceptions(const Snapshot& snapshot, const HostTable& table,
@@ -390,7 +390,7 @@ class Exceptions {
     for (const std::string& canary : canaries_) {
       if (!table_.hosts.contains(canary)) consider(state, {.id = canary});
     }
-    // A standing plan does not remember its hosts, and a plan without a list knows only some.
+    // There may be unknown hosts: a standing plan remembers none, and one without a list only some.
     const RolloutPlan& plan = state.plan;
     if (plan.is_standing() || plan.fleet == 0 || std::ssize(state.hosts) < plan.fleet) {
       consider(state, {});
@@ -398,7 +398,7 @@ class Exceptions {
   }
 
  private:
-  // A host without an id stands for those that the store does not know.
+  // A `host` with an empty id represents all hosts that the store does not know.
   void consider(RolloutState& state, const RolloutHost& host) const {
     if (!host.id.empty() && !is_in_plan(state.plan, host.id)) return;
     if (full_zones_.contains(host.zone)) return;
@@ -433,7 +433,7 @@ class Exceptions {
     }
   }
 
-  // Empty: the host surely does not pass.
+  // Describes the hosts that might pass this obstacle. Returns "" if `host` certainly does not.
   std::string_view who_may_pass(const RolloutHost& host, RolloutReason reason) const {
     if (reason == RolloutReason::keep_up && !table_.drain_hosts.contains(host.id)) {
       return "hosts that keep-up can spare";
@@ -452,7 +452,7 @@ class Exceptions {
   const std::vector<std::string> canaries_ = canaries_due(snapshot_);
 };
 
-// Canaries cannot succeed while the shortage lasts. Any other obstacle ends in its own way.
+// Waiting for canaries counts as part of the shortage, since they cannot succeed while it lasts.
 bool is_blocked_by_shortage(const RolloutState& state) {
   const auto is_part_of_it = [](const RolloutRefusal& one) {
     return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
@@ -483,7 +483,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   }
   state.warnings = warnings_in(keys, kvs, plan.round);
   HostTable table;
-  // A standing plan keeps no record of who has asked.
+  // A standing plan does not record which hosts have asked, so it cannot show `never_asked`.
   if (!plan.terms.is_standing()) {
     for (const auto& [id, zone] : state.plan.hosts)
       table.hosts[id] = {.id = id, .zone = zone, .never_asked = true};
@@ -493,7 +493,6 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   take_waiters(table, keys, kvs, windows, now_ms, plan);
   take_holders(table, snapshot, now_ms);
   explain_capacity(state, snapshot, table, services);
-  // A host that writes the plan back into a wiped store does not know the list.
   if (plan.has_list && state.plan.hosts.empty()) {
     state.obstacles.push_back({RolloutReason::not_listed,
                                "the store has lost the list of hosts; give it again with conclave "

@@ -11,47 +11,47 @@
 
 namespace conclave {
 
-// What a rollout tells of itself. Plain values. Times are milliseconds since 1970, by the clock of
-// the machine that noted them; 0: none. Later releases may add enumerators.
+// The values in which a rollout reports its state. Times are milliseconds since 1970, by the clock
+// of the machine that recorded them, and 0 means no time. Later releases may add enumerators.
 
 // Why a host is not admitted.
 enum class RolloutReason : std::uint8_t {
-  // Waiting does not help against these.
+  // These refusals are final: waiting does not help.
   no_plan,
-  not_standing,   // the request is for standing plans only, and this one has a version
-  other_machine,  // another machine holds the permit of this id
-  done,           // the host has this version
+  not_standing,   // The request is for standing plans only, but this plan has a version.
+  other_machine,  // Another machine holds the permit of this id.
+  done,           // The host has already installed this version.
   skipped,
-  failed,  // the host has failed, and an operator has not asked for a retry
+  failed,  // The host has failed, and no operator has asked for a retry.
   aborted,
-  // These pass.
-  stopped,  // by failures
+  // These refusals are temporary.
+  stopped,  // Failures have stopped the rollout.
   paused,
   held,
   window_closed,
   canaries_first,
-  wave_at_work,  // the wave is full, and some of its hosts have not ended
+  wave_at_work,  // The wave is full, and some of its hosts are still upgrading.
   soaking,
-  waves_over,  // the last wave is smaller than the fleet
+  waves_over,  // The last wave is full, and is smaller than the fleet.
   full,
   zone_full,
-  queued,      // others wait, and come first
-  rechecking,  // hosts of the last wave have not passed their check again yet
-  keep_up,     // too few instances of a service would stay up
-  // Waiting does not help against these either.
-  not_listed,     // the plan has a list of hosts, and this one is not in it
-  no_drain_host,  // the plan keeps services up, and the request names no drain_host
-  // These pass. The cluster or an election cannot spare the host,
-  group_busy,   // for example because another of its machines holds a permit
-  group_short,  // because another of its machines is unhealthy
+  queued,      // Other hosts are ahead in the queue.
+  rechecking,  // Some hosts of the previous wave have not passed their recheck yet.
+  keep_up,     // Too few instances of a service would stay up.
+  // These refusals are final too.
+  not_listed,     // The host is not in the plan's list of hosts.
+  no_drain_host,  // The plan has `keep_up`, but the request has no `drain_host`.
+  // These refusals are temporary. The host's group (the cluster or an election) cannot spare it.
+  group_busy,   // For example, another machine of the group holds a permit.
+  group_short,  // Another machine of the group is unhealthy.
 };
-// The enumerator's name: "window_closed".
+// Returns the enumerator's name, such as "window_closed".
 std::string_view name_of(RolloutReason reason);
 
 struct RolloutRefusal {
   RolloutReason reason = RolloutReason::no_plan;
-  std::string text{};         // for people
-  std::int64_t until_ms = 0;  // when the window opens, or the soak ends
+  std::string text{};         // The reason as a message for display.
+  std::int64_t until_ms = 0;  // When the window opens or the soak ends.
 
   bool is_final() const {
     return reason <= RolloutReason::aborted || reason == RolloutReason::not_listed ||
@@ -63,10 +63,10 @@ struct RolloutRefusal {
 struct RolloutHost {
   enum class State : std::uint8_t {
     running,
-    overdue,  // holds its permit past the deadline
+    overdue,  // The host still holds its permit after the deadline.
     failed,
-    waiting,  // in the queue, or for a window
-    due,      // has to run, and is not asking now
+    waiting,  // The host is in the queue, or is waiting for a window to open.
+    due,      // The host still has to upgrade, but is not asking for a permit now.
     skipped,
     done,
   };
@@ -74,25 +74,25 @@ struct RolloutHost {
   std::string zone{};
   State state = State::due;
   bool holds_permit = false;
-  bool held = false;      // by an operator
-  std::string version{};  // of its permit, which may be that of an earlier plan
-  std::string note{};     // why it has failed, is held or was skipped; what it waits for
+  bool held = false;      // An operator has excluded the host with `hold`.
+  std::string version{};  // The version of the host's permit, which may be from an earlier plan.
+  std::string note{};     // Why the host failed, is held or was skipped, or what it waits for.
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
-  std::string address{};     // RolloutRequest::address
-  bool never_asked = false;  // the plan lists it, and it has not asked for this version
-  // It waits or works under `keep_up`, but no service has an instance at its `drain_host`, so the
-  // rule does not hold it back. The `drain_host` may be wrong.
+  std::string address{};     // The address that the host gave in its request.
+  bool never_asked = false;  // The plan lists the host, but it has not asked for this version.
+  // The host is waiting or upgrading under `keep_up`, but no service has an instance at its
+  // `drain_host`. So `keep_up` never makes this host wait. The `drain_host` may be wrong.
   bool uncovered = false;
-  // It is done, but has not reported its recheck within the plan's deadline after the soak. Without
-  // a deadline it has a quarter of an hour. `deadline_ms` is that time.
+  // The host is done, but has not reported its recheck by `deadline_ms`. That time is the end of
+  // the soak plus the plan's deadline, or plus 15 minutes if the plan has no deadline.
   bool recheck_overdue = false;
-  // What `conclave rollout run` has last said, and since when; `note` has it in words. With a
-  // permit: "draining", "working", "rebooting", "checking" or "returning". Without one:
-  // "postponed", or the name of a RolloutReason. Empty: nothing.
+  // What `conclave rollout run` last reported on this host, if anything; `note` has the message. A
+  // host with a permit is "draining", "working", "rebooting", "checking" or "returning". A host
+  // without a permit reports "postponed" or the name of a RolloutReason.
   std::string activity{};
   std::int64_t activity_since_ms = 0;
-  // When it first declined its turn, since its last success.
+  // When the host first postponed its upgrade since its last success.
   std::int64_t postponed_since_ms = 0;
 };
 std::string_view name_of(RolloutHost::State state);
@@ -100,74 +100,74 @@ std::string_view name_of(RolloutHost::State state);
 // A service of RolloutPlan::keep_up that cannot spare an instance, although no host has a permit.
 struct RolloutShortage {
   std::string service{};
-  // The instances that get no requests, for people: "web/web-3 is down", "web/web-4 is gone".
+  // Describes each instance that gets no requests: "web/web-3 is down", "web/web-4 is gone".
   std::vector<std::string> causes{};
-  std::int64_t unregistered = 0;  // the further instances that it takes to spare one
-  bool blocks = false;            // it is all that keeps the rollout from going on
+  std::int64_t unregistered = 0;  // How many more instances must register before one can be spared.
+  bool blocks = false;            // True if only this shortage keeps the rollout from continuing.
 };
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
-    under_way,  // always, if the plan is standing or has no fleet, unless it is stopped or aborted
-    succeeded,  // the whole fleet is done or skipped, and no known host is due
-    some_failed,  // the whole fleet has ended, with failures
+    under_way,    // A plan that is standing or has no `fleet` stays here until stopped or aborted.
+    succeeded,    // The whole fleet is done or skipped, and no known host still has to upgrade.
+    some_failed,  // The whole fleet has finished, but some hosts have failed.
     stopped,
     aborted,
   };
   std::string name{};
   RolloutPlan plan{};
-  // Rises with each action of an operator and each failure: for RolloutOrder::if_revision.
+  // Increases with each operator's order and each failure. Pass it as RolloutOrder::if_revision.
   std::int64_t revision = 0;
   std::int64_t started_ms = 0;
   Outcome outcome = Outcome::under_way;
-  bool paused = false;        // by an operator, or because the store was restored
-  std::int64_t failures = 0;  // since they were last forgiven
-  int wave = 0;               // from 1; 0: the plan has none
+  bool paused = false;        // An operator has paused the rollout, or the store was restored.
+  std::int64_t failures = 0;  // The number of failures since the last `forgive`.
+  int wave = 0;               // The current wave, counted from 1. It is 0 if the plan has no waves.
   std::int64_t done = 0;
   std::int64_t failed = 0;
   std::int64_t skipped = 0;
-  std::int64_t running = 0;  // also overdue ones, and those with an earlier version
+  std::int64_t running = 0;  // Includes overdue hosts, and hosts that install an earlier version.
   std::int64_t waiting = 0;
-  // Every reason why a host that has not begun is not admitted now.
+  // All reasons why a host that has not started yet would be refused now.
   std::vector<RolloutRefusal> obstacles{};
-  // If hosts keep asking, and take as long as those that are done. 0: unknown.
+  // The estimate assumes that hosts keep asking and take as long as earlier ones. 0 if unknown.
   std::int64_t estimated_end_ms = 0;
-  // All that the store knows of, by state; waiting ones by the time for which they have waited. A
-  // host that the plan's list lacks is left out, unless it is held, asks, or has a permit or a
-  // recheck.
+  // All hosts that the store knows, sorted by state. Waiting hosts are sorted by how long they have
+  // waited. A host that is not in the plan's list appears only if it is held, is asking, holds a
+  // permit or has a pending recheck.
   std::vector<RolloutHost> hosts{};
-  std::string local_zone{};  // as RolloutTerms::local_zone
-  // For each of `plan.keep_up`. Empty: the user may not read all of those services.
+  std::string local_zone{};  // The plan's time zone, as in RolloutTerms::local_zone.
+  // One count for each entry of `plan.keep_up`. Empty unless the user may read all those services.
   std::vector<std::int64_t> instances_up{};
-  // If there are obstacles: the hosts that may start all the same. These are canaries, hosts that
-  // try again in their wave, and waiting hosts that `keep_up` can spare.
+  // The hosts that may start despite `obstacles`: canaries, hosts that retry within their wave, and
+  // waiting hosts that `keep_up` can spare. Empty if there are no obstacles.
   std::vector<std::string> admissible{};
   struct Warning {
     std::string host{};
     std::string text{};
     std::int64_t since_ms = 0;
   };
-  // From RolloutResult::warning, by host.
+  // Each host's RolloutResult::warning, sorted by host.
   std::vector<Warning> warnings{};
-  // Further hosts that might start if they asked, for people: "hosts in other zones". Empty: none.
+  // Describes any other hosts that might be admitted if they asked, as in "hosts in other zones".
   std::string also_admissible{};
-  // Like `instances_up`, by name, for each service that the user may read.
+  // The number of instances that are up, for each service of `keep_up` that the user may read.
   std::map<std::string, std::int64_t> instances_up_by_service{};
   std::optional<RolloutShortage> shortage{};
   struct Success {
     std::string host{};
     std::int64_t ended_ms = 0;
   };
-  // Of a standing plan: the latest of each host, the newest first.
+  // Under a standing plan, the latest success of each host, with the newest first.
   std::vector<Success> successes{};
 };
 std::string_view name_of(RolloutState::Outcome outcome);
 
 struct RolloutEvent {
-  // Of a host: "start", "success", "failure", "postponed", "recheck" (it has passed). Of the
-  // rollout: "stop", "plan", and the operator's "set", "pause", "resume", "forgive", "hold",
-  // "unhold", "skip", "retry", "release", "abort", "delete", "retire". "gap": events are missing,
-  // since the store has compacted or lost them.
+  // A host's events are "start", "success", "failure", "postponed" and "recheck" (which passed).
+  // The rollout's events are "stop", "plan", and the orders "set", "pause", "resume", "forgive",
+  // "hold", "unhold", "skip", "retry", "release", "abort", "delete" and "retire". The kind "gap"
+  // means that events are missing, because the store has compacted or lost them.
   std::string kind{};
   std::string host{};
   std::string version{};

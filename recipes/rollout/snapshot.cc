@@ -1,4 +1,4 @@
-// How a Snapshot (entries.h) is read from the store.
+// Reads a Snapshot from the store. The declarations are in entries.h.
 #include <algorithm>
 #include <utility>
 #include <variant>
@@ -12,7 +12,7 @@ namespace {
 
 using session::Fields;
 
-// The plan must have been taken.
+// `snapshot.plan` must be set first, because values are decoded for the plan's round.
 void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   if (kv.key.starts_with(keys.holders)) {
     snapshot.holders.push_back(
@@ -65,7 +65,7 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
 std::string why_restored(const Snapshot& snapshot) {
   if (!snapshot.plan) return "";
   const std::optional<std::uint64_t>& recorded = snapshot.plan->cluster;
-  // The `resume` of release 0.2.0 leaves the key s/restored, but drops the cluster.
+  // A `resume` by release 0.2.0 keeps the key s/restored, but rewrites the plan without a cluster.
   if (!recorded)
     return snapshot.restored_revision >= snapshot.plan_revision ? snapshot.restored : "";
   if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster ||
@@ -150,7 +150,7 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
   return snapshot;
 }
 
-// A restore may raise the store's revision, but not the revisions of its keys.
+// A restore may raise the store's revision, so the revisions of the keys are compared too.
 bool RestoreDetector::has_gone_back(const Snapshot& snapshot) const {
   return snapshot.plan &&
          (snapshot.revision < revision_ ||

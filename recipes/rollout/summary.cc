@@ -18,7 +18,7 @@ std::string remedy(const char* when, const char* verb, const RolloutState& state
          shell_word(state.name) + (host.empty() ? "" : " " + shell_word(host));
 }
 
-// Adds what the hosts have said about themselves, and permits that no deadline watches.
+// Adds findings from the hosts' own reports, and for long-held permits that have no deadline.
 void add_host_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
   const auto add = [&](const auto& concerns, const auto& report) {
     const auto first = std::ranges::find_if(state.hosts, concerns);
@@ -40,7 +40,8 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
            (host.activity == "group_short" || host.activity == "no_drain_host");
   };
   add(is_blocked, [&](const RolloutHost& host, std::int64_t count) {
-    // A machine that has just been upgraded may need a moment to catch up.
+    // This is only a notice during the first minute, because a machine that has just been upgraded
+    // may need time to catch up.
     out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
                             summary::first_and_more(host.id, count, "is", "are") + " " + host.note,
                             host.activity_since_ms});
@@ -56,7 +57,6 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   });
 }
 
-// Adds what holds up a rollout that has not succeeded yet.
 void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
                           std::int64_t now_ms) {
   using State = RolloutHost::State;
@@ -77,7 +77,8 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
       out.problem("waves_over",
                   obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
     }
-    // If no host is asking and no instance is at fault, the remaining hosts may be exempt.
+    // If no host is waiting and no instance is at fault, the shortage is only a notice, because the
+    // remaining hosts may all be exempt from keep_up.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
@@ -100,7 +101,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
                     remedy("if it is gone for good", "retire", state, late->id),
                 late->deadline_ms);
   }
-  // etcd starts a timer again whenever its Raft leader changes, and one read does not show that.
+  // etcd restarts timers when its Raft leader changes. One read cannot see that, so use the clock.
   const auto slow = std::ranges::find_if(state.hosts, [now_ms](const RolloutHost& host) {
     return host.state == State::running && host.deadline_ms != 0 &&
            now_ms >= host.deadline_ms + kClockToleranceMs;
@@ -170,7 +171,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                  {"overdue", rollout.overdue()}},
       .gauges = {rollout.overdue(), state.outcome == Outcome::stopped ? 1 : 0, state.paused ? 1 : 0,
                  state.failed, state.done},
-      // The estimate of the end moves with the time, and keep_up with the keys of other recipes.
+      // The estimated end changes with time, and keep_up depends on keys outside the rollout.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
   if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout, now_ms);
   if (!state.warnings.empty()) {

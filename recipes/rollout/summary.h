@@ -14,11 +14,11 @@ namespace conclave {
 
 struct RolloutRecord {
   RolloutState state{};
-  // In the time zone of the plan's windows. Empty: never, or there are no windows.
-  std::string window_closes{};  // if one is open
+  // These times are formatted in the windows' time zone. They are empty if no such time is known.
+  std::string window_closes{};  // Set only while a window is open.
   std::string next_window{};
   std::int64_t next_window_ms = 0;
-  std::shared_ptr<rollout::SeenTimers> timers{};  // for the next read
+  std::shared_ptr<rollout::SeenTimers> timers{};  // Passed on to the next read. See status.h.
 
   std::int64_t overdue() const {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);
@@ -28,7 +28,7 @@ struct RolloutRecord {
     return std::ranges::count(state.hosts, true, &RolloutHost::never_asked);
   }
 
-  // Fills in the windows. Returns when one opens or closes next; 0: not soon.
+  // Sets the fields about windows. Returns when a window next opens or closes, or 0 if not soon.
   std::int64_t find_windows(std::int64_t now_ms);
 };
 

@@ -14,7 +14,7 @@
 namespace conclave::rollout {
 namespace {
 
-// Abseil silently takes UTC for a TZ that names no file, such as "CET-1CEST,M3.5.0,M10.5.0/3".
+// Abseil silently uses UTC if TZ names no file, as in "CET-1CEST,M3.5.0,M10.5.0/3". Refuse that.
 Result<absl::TimeZone, std::string> zone_of_machine() {
   const absl::TimeZone zone = absl::LocalTimeZone();
   if (zone != absl::UTCTimeZone()) return zone;
@@ -30,7 +30,7 @@ Result<absl::TimeZone, std::string> zone_of_machine() {
 
 }  // namespace
 
-// Abseil takes any path for a name, and the name comes from the store.
+// The name comes from the store and Abseil would open any path, so only plain names are loaded.
 Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone) {
   const std::string lower = lower_cased(name);
   if (lower == "local" || lower == "localtime") {
@@ -67,7 +67,7 @@ std::string local_zone_name() {
     }
   }
   if (name.empty()) name = "UTC";
-  // A name that was guessed must at least give the same times in winter and in summer.
+  // The name is only a guess, so check that it gives this machine's times in winter and in summer.
   const Result<absl::TimeZone, std::string> named = zone_of(name, {});
   return named && has_same_clocks(*named, *own) ? name : "";
 }

@@ -9,15 +9,15 @@
 
 namespace conclave::rollout {
 
-// The time zones that windows and blackouts name. These functions read the files of tzdata.
+// Looks up the time zones that windows and blackouts name. These functions read the tzdata files.
 
-// "local" stands for the zone named `local_zone` or, if that is empty, for this machine's zone.
+// The name "local" means the zone `local_zone`, or this machine's zone if `local_zone` is empty.
 Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone);
-// The name of this machine's time zone, such as "Europe/Berlin". Empty if it has none.
+// Returns the name of this machine's time zone, such as "Europe/Berlin", or "" if it has none.
 std::string local_zone_name();
 // Whether both zones show the same time, in winter and in summer.
 bool has_same_clocks(const absl::TimeZone& one, const absl::TimeZone& other);
-// How a zone is read whose name suggests something else. Empty for a name that is clear.
+// Returns a warning for a misleading name, such as "EST" or "Etc/GMT+1", and otherwise "".
 std::string reading_of_zone(const std::string& name);
 
 }  // namespace conclave::rollout

@@ -8,9 +8,9 @@
 
 namespace conclave::rollout {
 
-// Canaries and hosts that try again go first, since those behind them may be waiting for them. So
-// does a host that is exempt from keep_up, whose repair may make room for all others. The digits of
-// a ticket sort after "-" and before the letters.
+// Canaries and retrying hosts go first, because other hosts may be waiting for them. So does a host
+// that is exempt from keep_up, because its repair may free capacity for the others. In a key,
+// digits follow the rank, and digits sort after "-" and before the letters.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
   const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0 &&
                       !CONCLAVE_PLANTED(canary_queues_last);
@@ -19,8 +19,8 @@ std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
   return canary ? "2" : (snapshot.record.begun ? "1" : "0");
 }
 
-// Older tickets sort later, so the key ahead is the next one. A host that is not in the queue looks
-// only at those who would be ahead of it.
+// Older keys in a queue sort later, so the host ahead of us has the next higher key. A host that
+// has not joined the queue yet reads only the keys that would be ahead of its own.
 Get QueueTicket::request(const std::string& rank) const {
   return {.key = key.empty() ? queue + rank : key,
           .range_end = prefix_end(queue),

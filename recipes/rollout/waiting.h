@@ -6,34 +6,34 @@
 #include "conclave/machine/operation.h"
 #include "conclave/rollout/entries.h"
 
-// Where a host waits for a permit, and for which time of day. Pure.
+// Helpers for a waiting host: its place in a queue, and an alarm for a time of day. Pure.
 namespace conclave::rollout {
 
-// What a host's tickets begin with; higher ranks go first. `is_exempt`: from keep_up. `yields`:
-// keep_up has kept the host out although no host was at work.
+// Returns the prefix of the host's keys in the queues; higher ranks go first. `is_exempt` says that
+// keep_up does not apply, and `yields` that keep_up refused the host while no host was upgrading.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields);
 
-// A host's key in one queue: that of its zone, or the gate.
+// A host's key in one queue, which is either its zone's queue or the main queue (Keys::gate).
 struct QueueTicket {
   struct Place {
     bool taken = false;
-    std::string ahead{};  // the key before ours, or the last one if we are not in the queue
+    std::string ahead{};  // The key just ahead of ours, or ahead of where we would join.
   };
 
-  std::string queue{};  // the prefix of its keys; empty: the host has no zone
-  std::string key{};    // empty until the host enters
+  std::string queue{};  // The queue's prefix. Empty for the zone's queue of a host without a zone.
+  std::string key{};    // Empty until the host joins the queue.
 
   Get request(const std::string& rank) const;
   Place place_in(const OpResult& answer) const;
 };
 
-// Rings at a time of the wall clock, which may be set meanwhile.
+// An alarm for a wall-clock time. It keeps working if the clock is adjusted meanwhile.
 class WallClockAlarm {
  public:
-  // 0: never.
+  // A `time_ms` of 0 turns the alarm off.
   void set(machine::Clocks clocks, std::int64_t time_ms);
   void cancel() { check_at_ = Instant::max(); }
-  // Call it at timer(). It also rings if the clock was set back, perhaps into an earlier window.
+  // Call this at timer(). The alarm also rings if the clock was set back, as a window may be open.
   bool rings(machine::Clocks clocks);
   Instant timer() const { return check_at_; }
 

@@ -22,7 +22,7 @@ constexpr int kMinutesOfDay = 24 * 60;
 constexpr int kDaysToFindOpening = 800;
 constexpr int kDaysToFindClosing = 8;
 constexpr std::size_t kLongestWindowText = 256;
-// In the order of absl::Weekday.
+// The names are in the order of absl::Weekday.
 constexpr std::array<std::string_view, 7> kWeekdayNames{
     "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
 constexpr std::array<std::string_view, 11> kWeekNames{
@@ -33,12 +33,12 @@ constexpr std::size_t kLastWeek = 5;
 
 struct Window {
   std::bitset<7> weekdays;
-  std::bitset<6> weeks;  // of the month; none: every week
+  std::bitset<6> weeks;  // The weeks of the month. If none is set, the window opens every week.
   int from_minute = 0;
-  int to_minute = kMinutesOfDay;  // above kMinutesOfDay: on the next day
+  int to_minute = kMinutesOfDay;  // A value above kMinutesOfDay is on the next day.
   absl::TimeZone zone = absl::UTCTimeZone();
-  std::string zone_name;  // as it was written; empty if there was none
-  std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // each without its end
+  std::string zone_name;  // The zone as the operator wrote it, or empty.
+  std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // Each excludes its end.
 
   bool opens_on(absl::CivilDay day) const {
     if (!weekdays[static_cast<std::size_t>(absl::GetWeekday(day))]) return false;
@@ -58,7 +58,7 @@ struct Window {
              return time >= blackout.first && time < blackout.second;
            });
   }
-  // The next instant at which it may open or close.
+  // Returns the next instant at which the window may open or close.
   absl::Time edge_after(absl::Time time) const {
     absl::Time next = absl::InfiniteFuture();
     const auto add = [&](absl::Time edge) { next = edge > time ? std::min(next, edge) : next; };
@@ -69,7 +69,7 @@ struct Window {
     const absl::CivilDay today = absl::ToCivilDay(time, zone);
     for (const int minute : {from_minute, to_minute % kMinutesOfDay}) {
       for (int day = -1; day <= 2; ++day) {
-        // A clock change may skip the minute, or show it twice.
+        // Daylight saving time may skip this minute, or repeat it.
         const absl::TimeZone::TimeInfo shown = zone.At(absl::CivilMinute(today + day) + minute);
         for (const absl::Time edge : {shown.pre, shown.trans, shown.post}) add(edge);
       }
@@ -97,7 +97,7 @@ std::vector<std::string_view> pieces_of(std::string_view text, std::string_view 
   return pieces;
 }
 
-// Takes the dashes that editors put in, and blanks around a dash.
+// Replaces typographic dashes, which editors insert, with "-", and removes blanks around a dash.
 std::string with_plain_dashes(std::string text) {
   for (const std::string_view other : {"\u2013", "\u2014", " -", "- "}) {
     for (std::size_t at = text.find(other); at != std::string::npos; at = text.find(other)) {
@@ -196,7 +196,7 @@ std::optional<absl::CivilDay> date_of(std::string_view text) {
   const std::optional<int> month = small_number(text.substr(5, 2), 2, 2);
   const std::optional<int> day = small_number(text.substr(8, 2), 2, 2);
   if (!year || !month || !day) return std::nullopt;
-  // Abseil turns 30 February into a day of March.
+  // Abseil would turn 30 February into a day of March, so check that the date is unchanged.
   const absl::CivilDay date(*year, *month, *day);
   return date.month() == *month && date.day() == *day ? std::optional(date) : std::nullopt;
 }
@@ -235,7 +235,7 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
   return {};
 }
 
-// How the days and hours of a window are read, where people mean different things by them.
+// Returns a warning for each ambiguity in the window's days and hours, saying how it is read.
 std::vector<std::string> readings_of_window(const std::string& given, const Window& window) {
   constexpr int kNoon = kMinutesOfDay / 2;
   std::vector<std::string> readings;
@@ -278,14 +278,13 @@ struct Windows::Calendar {
   bool always_open = false;
   bool local = false;
 
-  // Null: all are closed.
   const Window* open_at(absl::Time time) const {
     const auto found = std::ranges::find_if(
         windows, [time](const Window& window) { return window.is_open(time); });
     return found == windows.end() ? nullptr : &*found;
   }
 
-  // Both return `limit` or a later time if nothing changes before it.
+  // These two return the next closing or opening time, or at least `limit` if none comes earlier.
   absl::Time closing(absl::Time time, absl::Time limit) const {
     while (time < limit) {
       const Window* window = open_at(time);
@@ -336,7 +335,7 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
       !read_calendar_list("blackout", blackouts, blackout_of, {}, closed)) {
     return {};
   }
-  // Whoever works in another zone than UTC, or names one elsewhere, may have meant that zone.
+  // Warn of the default, UTC, only if this machine or another window or blackout uses another zone.
   const auto is_not_utc = [](const absl::TimeZone& zone) {
     return !has_same_clocks(zone, absl::UTCTimeZone());
   };

@@ -11,34 +11,34 @@
 
 namespace conclave::rollout {
 
-// The times at which a plan admits hosts; plan.h has the syntax. Times are milliseconds since 1970.
-// parse() reads the files of the time zones; everything else is pure.
+// A plan's maintenance windows and blackouts; plan.h has the syntax. Times are milliseconds since
+// 1970. Parsing reads the tzdata files, while the methods of a parsed object are pure.
 class Windows {
  public:
-  // `local_zone` names the zone that "local" stands for; if it is empty, that is this machine's.
-  // Errors: invalid_argument, naming the window, the blackout or the zone.
+  // `local_zone` is the time zone that "local" means. If it is empty, this machine's zone is used.
+  // Fails with invalid_argument, naming the faulty window, blackout or zone.
   static Result<Windows> parse(const std::vector<std::string>& windows,
                                const std::vector<std::string>& blackouts,
                                std::string_view local_zone = {});
-  // Warnings for the operator: one for each way in which a valid window or blackout could be
-  // misunderstood. Each says how the text is read.
+  // Returns a warning for each way in which an operator could misunderstand a valid window or
+  // blackout. Each warning says how Conclave reads the text.
   static std::vector<std::string> warnings(const std::vector<std::string>& windows,
                                            const std::vector<std::string>& blackouts);
-  // Also refuses a window that never opens from `now_ms` on.
+  // Fails if parse() would fail, or if a window never opens after `now_ms`.
   static Result<void> check(const std::vector<std::string>& windows,
                             const std::vector<std::string>& blackouts, std::int64_t now_ms);
-  // Splits a list at semicolons, and at those commas that do not stand between days.
+  // Splits a list of windows at semicolons and commas, except for commas between days ("Sat,Sun").
   static std::vector<std::string> split(std::string_view list);
 
   struct Span {
     bool open = true;
-    // When that changes. 0: it stays open for more than a week, or closed for more than two years.
+    // When `open` changes. 0 if it stays open for over a week, or closed for over two years.
     std::int64_t until_ms = 0;
   };
   Span at(std::int64_t time_ms) const;
-  // Whether at() may differ from one host to another, since a zone is "local".
+  // Whether a window or blackout uses the zone "local", so that at() may differ between hosts.
   bool is_local() const;
-  // "Tue 2026-12-29 02:00 CET", in the zone of the first window.
+  // Formats a time in the zone of the first window, as in "Tue 2026-12-29 02:00 CET".
   std::string text(std::int64_t time_ms) const;
 
  private:

@@ -11,13 +11,13 @@
 
 namespace conclave::registry {
 
-// Remembers the latest instance keys that the store has deleted, to recognize them in a backup.
+// Remembers recently deleted instance keys, to recognize them if a restore brings them back.
 class Departures {
  public:
   // `kv` is the key as it was before the deletion.
   void add(const KeyValue& kv) {
     const Identity identity = identity_of(kv);
-    // A key that names no process may come back on purpose.
+    // Ignore keys that a person or another client wrote, because they may be put back on purpose.
     if (identity.first == 0) return;
     const auto [last, is_new] = last_revisions_.try_emplace(identity);
     last->second = std::max(last->second, kv.mod_revision);
@@ -27,7 +27,7 @@ class Departures {
     order_.pop_front();
   }
 
-  // Whether `kv` is a value that one of these keys had before its deletion.
+  // Whether `kv` is a value that a remembered key had before its deletion.
   bool contains(const KeyValue& kv) const {
     const auto found = last_revisions_.find(identity_of(kv));
     return found != last_revisions_.end() && kv.mod_revision <= found->second;
@@ -36,7 +36,7 @@ class Departures {
  private:
   static constexpr std::size_t kCountMax = 20'000;
 
-  // A process that has lost its lease announces its instance again on another one.
+  // The lease is included because a process that loses its lease registers again with a new one.
   using Identity = std::pair<std::uint64_t, LeaseId>;
   static Identity identity_of(const KeyValue& kv) { return {announcer_of(kv).nonce, kv.lease}; }
 

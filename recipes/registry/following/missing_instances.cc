@@ -20,7 +20,7 @@ void MissingInstances::remove(const std::string& id) {
 }
 
 void MissingInstances::one_has_left() {
-  // Never below the number of missing ones: an instance may leave, come back and leave again.
+  // An instance may leave, return and leave again, so keep expected() from falling below count().
   if (expected() > count()) ++left_;
 }
 

@@ -13,11 +13,10 @@ namespace conclave::registry {
 namespace {
 
 constexpr std::size_t kMissingIdsShownMax = 5;
-// Most bridges list the same instances, so a few keys are enough.
+// Most bridges list the same instances, so reading the keys of some bridges is enough.
 constexpr std::int64_t kMissingKeysReadMax = 100;
 constexpr std::chrono::milliseconds kMissingRequestTimeout(1000);
 
-// For each instance, the field "key.N" has the key that it had, and "address.N" its address.
 std::string encode_missing(const MissingByService& missing) {
   session::Fields fields;
   std::size_t count = 0;
@@ -81,7 +80,7 @@ Result<void> MissingKey::write(const MissingByService& missing, const std::stop_
     if (!opened) return opened.error();
     session_ = std::move(*opened);
   }
-  // A key that ended with its lease alone would be taken for a place in the queue of a lock.
+  // Without "bridge-", the key would end in a bare lease id and be mistaken for a lock's waiter.
   const LeaseId lease = session_->lease();
   const std::string key =
       std::string(kMissingRoot) + "bridge-" + hex(static_cast<std::uint64_t>(lease));

@@ -12,8 +12,7 @@
 namespace conclave {
 namespace {
 
-// A directory asks the store every few seconds, so its age stays below this while the store
-// answers.
+// A directory polls every few seconds, so its data stays younger than this while the store answers.
 constexpr std::chrono::seconds kLiveAgeMax(8);
 constexpr std::chrono::seconds kBridgeAgeMax(4);
 constexpr std::chrono::seconds kFirstReportInterval(30);
@@ -67,7 +66,8 @@ DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, W
         OutageReport outages;
         registry::MissingTracker tracker(services);
         registry::MissingKey key(store);
-        // A bridge needs only the right to read. It asks once for each time that instances vanish.
+        // A bridge's user may have only the right to read. After a denied write, the next attempt
+        // waits until all missing instances are gone and others vanish.
         bool is_denied = false;
         do {
           const DirectoryStatus status = directory.status();

@@ -8,7 +8,7 @@
 namespace conclave::registry {
 namespace {
 
-// 4,096 leaves, so that a leaf has few services even if there are tens of thousands.
+// The trie has 4,096 leaves, so that each holds few services even if there are tens of thousands.
 constexpr std::size_t kTrieFanOut = 16;
 constexpr int kTrieDepth = 3;
 
@@ -16,7 +16,8 @@ constexpr int kTrieDepth = 3;
 
 struct ServiceTrieNode {
   std::array<ServiceTrie, kTrieFanOut> children{};
-  std::map<std::string, std::shared_ptr<const ServiceView>, std::less<>> services{};  // of a leaf
+  // Only a leaf has services.
+  std::map<std::string, std::shared_ptr<const ServiceView>, std::less<>> services{};
 };
 
 namespace {

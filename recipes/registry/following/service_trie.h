@@ -9,17 +9,16 @@
 
 namespace conclave::registry {
 
-// The services of a view by name, as a hash trie that never changes. A new trie shares all nodes
-// with the former one but those on the path to the changed service. So making a view, and comparing
-// two, costs the same however many other services there are. nullptr is the empty trie.
+// An immutable hash trie that maps names to services. A changed trie shares all nodes with its
+// predecessor, except those on the path to the changed service. So the cost of making a view, or of
+// comparing two, does not depend on the number of other services. nullptr is the empty trie.
 using ServiceTrie = std::shared_ptr<const ServiceTrieNode>;
 
-// A trie in which `name` has `service`; nullptr removes it.
+// Returns a trie in which `name` maps to `service`. A null `service` removes the name.
 ServiceTrie with_service(const ServiceTrie& trie, std::string_view name,
                          std::shared_ptr<const ServiceView> service);
-// nullptr: there is none.
 std::shared_ptr<const ServiceView> find_service(const ServiceTrie& trie, std::string_view name);
-// The names whose services are not the same object in both, sorted.
+// Returns the sorted names that do not map to the same object in both tries.
 std::vector<std::string> differing_services(const ServiceTrie& one, const ServiceTrie& other);
 
 }  // namespace conclave::registry
