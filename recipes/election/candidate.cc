@@ -30,11 +30,11 @@ namespace election {
 
 namespace {
 
-// How long a destructor waits for a silent store: for the candidate's key, and then for its lease.
+// How long a destructor waits for an unresponsive cluster to delete the key and revoke the lease.
 constexpr Duration kLeavingTime = std::chrono::seconds(3);
 constexpr Duration kClockPoll = std::chrono::milliseconds(50);
 
-// The candidate's threads block all signals, but a program that a callback starts must not.
+// The candidate's threads block all signals. Programs that callbacks start must not inherit that.
 template <class Returned, class... Arguments>
 void run_under_mask(std::function<Returned(Arguments...)>& callback, const sigset_t& mask) {
   if (!callback) return;
@@ -56,7 +56,7 @@ CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
   return options;
 }
 
-// Answers for a thread that has ended before its core, which would otherwise wait for ever.
+// Answers orders after the callback thread has ended. Otherwise the core would wait for ever.
 void answer_without_thread(CandidateCore& core, const Order& order) {
   std::optional<Report> report;
   if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
@@ -69,22 +69,22 @@ void answer_without_thread(CandidateCore& core, const Order& order) {
 
 }  // namespace
 
-// Makes the callbacks of a Candidate the service of its core (candidate/role.h).
+// Carries out a CandidateCore's orders (candidate/role.h) by running the user's callbacks.
 class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
  public:
   CandidateThread(std::shared_ptr<CandidateCore> core, CandidateOptions options)
       : core_(std::move(core)), options_(with_mask_of_this_thread(std::move(options))) {}
   CandidateThread(const CandidateThread&) = delete;
   CandidateThread& operator=(const CandidateThread&) = delete;
-  // The thread shares this object, and so has nothing left to do.
+  // The thread holds a reference to this object, so it has finished its work by now.
   ~CandidateThread() {
     if (thread_.joinable()) thread_.detach();
   }
 
   void start() {
     CandidateListener listener;
-    // This object owns the core, so the core's callbacks must not own this object in turn. The
-    // thread keeps it alive until the core has finished.
+    // This object owns the core, so the core's callbacks hold weak references to avoid a cycle. The
+    // thread keeps this object alive until the core has finished.
     listener.order = [weak = weak_from_this(), &core = *core_](const Order& order,
                                                                const auto& turn) {
       const std::shared_ptr<CandidateThread> self = weak.lock();
@@ -92,22 +92,22 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       self->take(order, turn);
     };
     listener.trouble =
-        machine::if_alive(*this, [this](const Error& error) { tell([&] { trouble_ = error; }); });
+        machine::if_alive(*this, [this](const Error& error) { update([&] { trouble_ = error; }); });
     listener.finished = machine::if_alive(*this, [this](const Finished& finished) {
       following_.request_stop();
       detaching_.request_stop();
-      tell([&] { finished_ = finished; });
+      update([&] { finished_ = finished; });
     });
     listener.read_position = machine::if_alive(
-        *this, [this](std::uint64_t serial) { tell([&] { position_serial_ = serial; }); });
-    listener.vouched =
-        machine::if_alive(*this, [this](Instant until) { tell([&] { promised_until_ = until; }); });
+        *this, [this](std::uint64_t serial) { update([&] { position_serial_ = serial; }); });
+    listener.deadline_extended = machine::if_alive(
+        *this, [this](Instant until) { update([&] { promised_until_ = until; }); });
     core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
     on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_core(); });
     thread_ = thread_without_signals<std::thread>([self = shared_from_this()] { self->run(); });
   }
 
-  // Once the service is demoted, it waits for the store until `patience` has passed.
+  // After the service is demoted, this waits for the cluster until `patience` has passed.
   Result<void> close(Duration patience = Timeout::kLongest) {
     const Executor& executor = core_->executor();
     if (!executor.runs_here() && !executor.shutdown_token().stop_requested()) {
@@ -149,7 +149,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   };
 
   template <class Change>
-  void tell(Change change) {
+  void update(Change change) {
     const std::lock_guard lock(mutex_);
     change();
     changed_.notify_all();
@@ -160,7 +160,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return candidate;
   }
 
-  // Returns false if the executor is blocked, or if only the store is left to wait for.
+  // Returns false if the executor is blocked, or if `patience` has passed and no demotion is due.
   bool wait_for_core(Duration patience) {
     const Executor& executor = core_->executor();
     const Instant began = executor.now();
@@ -176,25 +176,25 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return true;
   }
 
-  // The core gives no further order: its client is being destroyed, or close() has given up on it.
+  // Stops the callbacks without the core, whose client is being destroyed or is blocked.
   void end_without_core() {
     std::unique_lock lock(mutex_);
     auto sources = stop_sources_;
     lock.unlock();
     for (std::stop_source& source : sources) source.request_stop();
-    tell([this] {
+    update([this] {
       stops_ = true;
       if (!finished_) finished_.emplace();
     });
   }
 
-  // On the executor.
+  // Runs on the executor.
   void take(const Order& order, const std::shared_ptr<session::Claim>& turn) {
     using Kind = Order::Kind;
     std::optional<Leader> leader;
     if (order.kind == Kind::follow) {
       leader = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
-      // The service has recovered, perhaps from a restart by the very attempt that is under way.
+      // A running attempt to follow may itself have restarted the service, so do not interrupt it.
       const std::lock_guard lock(mutex_);
       if (followed_ == leader) return;
     }
@@ -205,7 +205,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     // A term that is resumed after a pause keeps its token.
     if (order.kind == Kind::lead && over_.stop_requested()) over_ = {};
     if (order.kind == Kind::stop || order.kind == Kind::clean_up) over_.request_stop();
-    tell([&] {
+    update([&] {
       leader_ = std::move(leader);
       followed_.reset();
       following_token_ = following_.get_token();
@@ -247,7 +247,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         demote(lock);
         report(Report::demoted);
       } else if (trouble_) {
-        tell_trouble(lock);
+        report_trouble(lock);
       } else if (detach_order_) {
         detach(lock);
       } else {
@@ -271,7 +271,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     }
   }
 
-  void tell_trouble(std::unique_lock<std::mutex>& lock) {
+  void report_trouble(std::unique_lock<std::mutex>& lock) {
     const std::optional<Error> trouble = std::exchange(trouble_, std::nullopt);
     lock.unlock();
     if (trouble && options_.on_trouble) options_.on_trouble(*trouble);
@@ -282,7 +282,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     const Leader leader = std::exchange(leader_, std::nullopt).value();
     const std::stop_token over = following_token_;
     if (options_.follow) followed_ = leader;
-    for (Backoff pauses = machine::kRetryBackoff; !over.stop_requested(); tell_trouble(lock)) {
+    for (Backoff pauses = machine::kRetryBackoff; !over.stop_requested(); report_trouble(lock)) {
       lock.unlock();
       if (options_.on_follower) options_.on_follower(leader);
       const bool succeeded = !options_.follow || options_.follow(leader, over).has_value();
@@ -297,7 +297,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   void detach(std::unique_lock<std::mutex>& lock) {
     const DetachOrder order = std::exchange(detach_order_, std::nullopt).value();
     const auto is_over = [&] { return order.over.stop_requested(); };
-    for (Backoff pauses = machine::kRetryBackoff; !is_over(); tell_trouble(lock)) {
+    for (Backoff pauses = machine::kRetryBackoff; !is_over(); report_trouble(lock)) {
       lock.unlock();
       const bool succeeded = !options_.detach || options_.detach(order.over).has_value();
       lock.lock();
@@ -329,7 +329,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     if (!has_given_up_demotion_) report(end);
   }
 
-  // The core orders the demotion in time, unless a user's callback blocks its executor.
+  // The core normally orders the demotion in time. If its executor is blocked, this thread does.
   void wait_for_end_of_term(std::unique_lock<std::mutex>& lock) {
     const Executor& executor = core_->executor();
     const Duration stop_margin = Timeout(options_.session.ttl).length() / 5;
@@ -350,7 +350,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     }
   }
 
-  // The core gives the turns back.
+  // The core deletes the leader's key, so the handles must not resign when they are destroyed.
   void forget_terms() {
     for (Leadership& term : terms_) term.let_go();
     terms_.clear();
@@ -372,33 +372,33 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   std::shared_ptr<CandidateCore> core_;
   CandidateOptions options_;
-  // Of the executor.
+  // Only the executor uses these three members.
   std::stop_source over_;
   std::stop_source following_;
   std::stop_source detaching_;
-  // Of the thread. The terms before a pause stay here, since the user may still refer to them.
+  // Used by the callback thread. Terms from before a pause are kept, since the user may hold them.
   std::list<Leadership> terms_;
   bool has_given_up_demotion_ = false;  // the core cannot report this if the Client is gone
   std::atomic<bool> has_left_core_ = false;
   std::mutex closing_;
   std::thread thread_;
 
-  mutable std::mutex mutex_;  // for all below
+  mutable std::mutex mutex_;  // guards all members below
   std::condition_variable changed_;
-  std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
+  std::shared_ptr<session::Claim> turn_;  // set from the order to lead until the demotion
   std::stop_source term_over_;
-  std::array<std::stop_source, 3> stop_sources_;  // copies of those of the executor
+  std::array<std::stop_source, 3> stop_sources_;  // copies of `over_`, `following_`, `detaching_`
   bool promoted_ = false;
   bool stops_ = false;
   bool pauses_ = false;
-  bool continues_ = false;  // `turn_` is a new term of a service that is promoted already
+  bool continues_ = false;  // `turn_` is a new term for a service that is already promoted
   Instant promised_until_{};
   bool cleans_up_ = false;
   int unanswered_waits_ = 0;
-  std::optional<Leader> leader_;    // that the thread has yet to follow
-  std::optional<Leader> followed_;  // that the callback `follow` has yet to succeed for
+  std::optional<Leader> leader_;    // the leader that the thread has yet to follow
+  std::optional<Leader> followed_;  // the leader for which `follow` has not succeeded yet
   std::stop_token following_token_;
-  std::optional<DetachOrder> detach_order_;  // that the thread has yet to begin
+  std::optional<DetachOrder> detach_order_;  // an order that the thread has yet to begin
   std::uint64_t position_serial_ = 0;
   std::optional<Error> trouble_;
   std::optional<Finished> finished_;
@@ -435,24 +435,22 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .value = std::move(value),
                                    .process = HolderInfo::of_this_process({}),
                                    .rank = has_position ? election::Rank() : options.priority,
-                                   .changing = has_position,
+                                   .rank_changes = has_position,
                                    .preempts = options.preempt,
-                                   .healthy = options.healthy,
-                                   .stays = true,
-                                   .follows = follows || options.copies != 0,
-                                   .needs_entry = true,
-                                   .outlasts_refusals = true,
+                                   .lifetime = election::Lifetime::many_terms,
+                                   .on_refusal = election::OnRefusal::retry,
+                                   .initial = {.healthy = options.healthy},
                                    .stop_margin = sessions->ttl / 5,
                                    .requeue_delay = session::requeue_delay(sessions->ttl),
-                                   .remembers = remembers,
-                                   .has_follow_hook = follows,
-                                   .cleans_up = options.service_outlives_process,
-                                   .may_pause = options.service_outlives_process,
+                                   .is_remembered = remembers,
                                    .never_leads = options.never_lead,
                                    .max_lag = options.max_lag,
                                    .copies = options.copies,
                                    .ttl = sessions->ttl};
+  if (options.copies != 0) config.service.follow_mode = election::FollowMode::informed;
+  if (follows) config.service.follow_mode = election::FollowMode::hook;
   if (options.service_outlives_process) {
+    config.service.cleans_up = config.service.may_pause = true;
     election::recognize_predecessors(
         config, std::make_shared<const election::RunningMark>(config.name, config.value));
   }

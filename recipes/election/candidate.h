@@ -15,7 +15,7 @@ namespace conclave {
 
 struct CandidateOptions {
   SessionOptions session{};
-  // As in StandOptions (election.h).
+  // `priority` and `preempt` work as in StandOptions (election.h).
   std::int64_t priority = 0;
   bool preempt = false;
   // Only a healthy candidate campaigns; see Candidate::set_healthy().
@@ -23,67 +23,67 @@ struct CandidateOptions {
 
   // Each callback may be empty. None may throw.
 
-  // Makes this process the leader, and returns when it is; then the followers are told. `over`
-  // fires when the term is to end. `term` may be used until on_demote has returned. After an error
-  // on_demote is called and the turn passes on.
+  // Promotes the service. The followers are told about the new leader only after this has returned.
+  // `over` fires when the term must end. `term` may be used until on_demote has returned. After an
+  // error, on_demote is called and the next candidate becomes leader.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
-  // Makes it stop leading; it follows each call of on_leader. After an error it is called again,
-  // this process does not campaign meanwhile, and a hand-over is cancelled.
+  // Demotes the service after on_leader. If it fails, it is called again, this process does not
+  // campaign meanwhile, and a pending hand-over is cancelled.
   std::function<Result<void>()> on_demote{};
-  // Another leads, or has proclaimed a new value. Of several changes only the newest is told.
+  // Called when another candidate leads or proclaims a new value. Only the latest change is passed.
   std::function<void(const Leader&)> on_follower{};
-  // What the candidate waits out: a store that is unreachable or full, a right that is missing.
+  // Reports errors that the candidate retries: an unreachable or full store, or a missing right.
   std::function<void(const Error&)> on_trouble{};
 
   // The options below are for a service that has data; docs/election.md has the rules.
 
   // Use this instead of on_follower if following can fail or take long. Return when the service is
-  // in sync with the leader. After an error it is called again, and the candidate ranks behind
-  // those that are in sync. `over` fires when that leader's term has ended.
+  // in sync with the leader. After an error it is called again, and the candidate ranks behind the
+  // candidates that are in sync. `over` fires when the leader's term has ended.
   std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
-  // Returns the service's position, such as a replication offset, which takes the place of
-  // `priority`. It is called once a second, when a term ends, and after each on_leader, on_demote
-  // and follow. It also runs beside these, but such a result decides nothing.
+  // Returns the service's position, such as a replication offset, which replaces `priority`. It is
+  // called once a second, when a term ends, and after each on_leader, on_demote and follow. It may
+  // also run during those callbacks, but then its result is not used to choose a leader.
   std::function<Result<std::int64_t>()> read_position{};
-  // The candidate does not lead while it is out of sync, or more than this below the position of
-  // the last leader. It needs read_position, and a position that only grows. While the cluster
-  // remembers no leader, the candidate first waits for one TTL, in case the store was wiped.
+  // The candidate does not lead while it is out of sync, or lags more than this behind the last
+  // leader's position. This needs a read_position that only grows. If the cluster remembers no
+  // leader, the candidate first waits for one TTL, in case the store was wiped.
   std::optional<std::int64_t> max_lag{};
-  // The candidate only follows.
+  // The candidate follows the leader, and never becomes leader itself.
   bool never_lead = false;
-  // Set this if the service stays promoted when this process dies, as a database server does. Then
-  // on_demote is also called without on_leader, to finish the demotion of a process that died. If
-  // that process ran on this machine, nobody waits for its lease after that. And the election can
-  // be paused: see Election::pause(). During a pause, leads() and term.valid() are false, but
-  // `over` does not fire and close() does not demote. After it, on_leader is called again, without
-  // on_demote in between.
+  // Set this if the service stays promoted when this process dies, as a database server does.
+  // on_demote is then also called without on_leader, to finish the demotion of a process that died.
+  // If the dead process ran on this machine, its lease is revoked after that demotion. The election
+  // can also be paused; see Election::pause(). During a pause, leads() and term.valid() are false,
+  // but `over` does not fire and close() does not demote. After the pause, on_leader is called
+  // again, without on_demote in between.
   bool service_outlives_process = false;
   // Set this to N if the service acknowledges a write only when N candidates have it, the leader
-  // included. Nobody then leads until a candidate is known to have every acknowledged write. It is
-  // 0 or from 2 to 50, and the same for all candidates. It needs a read_position that only grows,
-  // and has the effects of max_lag without its limit.
+  // included. A candidate then leads only if it is known to have every acknowledged write. N is 0
+  // or from 2 to 50, and the same for all candidates. This needs a read_position that only grows,
+  // and has the same effects as an unlimited max_lag.
   std::int64_t copies = 0;
-  // Under `copies`, this is called when a term has ended. Return when the service receives and
-  // acknowledges nothing more from the former leader, and keep it so until `follow` or on_leader is
-  // called. After an error it is called again. Without it, a leader that is frozen or was not
-  // demoted can still get writes acknowledged, which the next leader then lacks.
+  // With `copies`, this is called when a term has ended. Stop the service from receiving and
+  // acknowledging the former leader's writes, until `follow` or on_leader is called. After an error
+  // it is called again. Without this callback, a leader that is frozen or was not demoted can still
+  // get writes acknowledged, which the next leader then lacks.
   std::function<Result<void>(std::stop_token over)> detach{};
-  // "HOST:PORT", where this candidate listens for UDP from the others; empty: no failsafe mode. If
-  // all candidates set it, the leader stays in office while none of them reaches the store. Until
-  // the store is back, term.valid() then rests on the others' promises not to lead. If the lease
-  // has expired by then, term.lost() fires but `over` does not, and on_leader is called again with
-  // a new term, without on_demote in between. docs/failsafe.md has the rules and the limits.
+  // The "HOST:PORT" on which this candidate listens for UDP from the others; empty: no failsafe
+  // mode. If all candidates set it, the leader keeps leading while none of them reaches the
+  // cluster. term.valid() then relies on the other candidates' promises not to lead. If the lease
+  // has expired when the cluster is back, term.lost() fires but `over` does not, and on_leader is
+  // called with a new term, without on_demote in between. docs/failsafe.md has the details.
   std::string failsafe_address{};
 };
 
-// Keeps this process campaigning in an election, over lost sessions, outages and hand-overs, and
-// calls it when it leads and when another does.
+// Keeps this process campaigning in an election, through lost sessions, outages and hand-overs.
+// Callbacks tell the process when it becomes leader and when another candidate does.
 //
-// Caveats. When the store stops answering, `over` fires and on_demote is due a fifth of the TTL
-// before the session's validity ends; the library cannot make a callback return, nor run one in a
-// process that is paused. After an operator's break on_demote runs late. Only the fence excludes a
-// former leader for sure (session/holding.h). A candidate that has lost its session waits half
-// the TTL, 5 s at most, before it campaigns again, so that the leader of a wiped store stops first.
+// Caveats. When the cluster stops answering, `over` fires and on_demote is called a fifth of the
+// TTL before the session's validity ends. The library cannot make a callback return, nor run one in
+// a frozen process. If an operator deletes the leader's key, on_demote runs late. Only the fence
+// reliably excludes a former leader (session/holding.h). After losing its session, a candidate
+// waits half the TTL (at most 5 s), so that the leader of a wiped store can stop first.
 //
 // A candidate with callbacks stores its terms and its position without a lease, for
 // Election::history() and for the choice of the next leader.
@@ -91,8 +91,8 @@ struct CandidateOptions {
 // Rights: to read and write "<name>/" and "+elect/<name>/".
 //
 // Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
-// library. Only read_position has a thread of its own. Its methods: any thread. These threads
-// block all signals, except that a callback runs with the mask of the thread that called start().
+// library. Only read_position has a thread of its own. These threads block all signals, except that
+// a callback runs with the mask of the thread that called start(). Any thread may call the methods.
 //
 // Lifetime: the Client should outlive it. If the Client is destroyed first, a term ends with
 // on_demote, and the candidate does not campaign again.
@@ -106,8 +106,8 @@ struct CandidateOptions {
 //   Result<Candidate> candidate = Candidate::start(client, "db", "10.0.0.7:5432", options);
 class Candidate {
  public:
-  // Returns at once, also while the store is unreachable. Errors: invalid_argument. io: it cannot
-  // listen on `failsafe_address`; looking that host up may block.
+  // Returns at once, even while the cluster is unreachable, but resolving `failsafe_address` may
+  // block. Errors: invalid_argument; io: the candidate cannot listen on `failsafe_address`.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);
 
@@ -116,22 +116,22 @@ class Candidate {
   // Calls close() and ignores its result.
   ~Candidate();
 
-  // A leader that is not healthy steps down, and a waiter leaves the queue until it is. A
-  // follower that becomes healthy again is told once more whom to follow.
+  // An unhealthy leader steps down, and an unhealthy follower leaves the queue until it recovers. A
+  // follower that has recovered is told again which leader to follow.
   void set_healthy(bool healthy);
-  // For a number that changes, such as a replication offset. With `preempt`, it must have been
-  // above the leader's for 2 s, and two leaders in a row at most are displaced by such numbers.
+  // Changes the priority. With `preempt`, a changed priority must exceed the leader's for 2 s
+  // before it preempts, and changing priorities displace at most two leaders in a row.
   void set_priority(std::int64_t priority);
 
-  // True from the success of on_leader until the term is to end.
+  // True from the success of on_leader until the term must end.
   bool leads() const;
 
-  // Ends a term in good order, leaves the queue and closes the session. Blocks until the callbacks
-  // have returned and, for a few seconds at most, for the store. Errors: refused: on_demote has
-  // failed, and is not called again. unknown_outcome: it was called from a callback or a handler,
-  // where it cannot wait. The candidate then closes in the background, and on_demote may run after
-  // it has been destroyed. It is also returned after 3 s if the client's loop thread is blocked;
-  // the service has been demoted then.
+  // Demotes the service if it leads, leaves the queue and closes the session. Blocks until the
+  // callbacks have returned, and waits a few seconds at most for the cluster. Errors: refused:
+  // on_demote has failed, and is not called again. unknown_outcome: close() was called from a
+  // callback or a handler, where it cannot wait. The candidate then closes in the background, and
+  // on_demote may run after the Candidate is destroyed. unknown_outcome is also returned after 3 s
+  // if the client's loop thread is blocked; the service has been demoted by then.
   Result<void> close();
 
  private:

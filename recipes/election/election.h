@@ -43,14 +43,14 @@ class [[nodiscard]] Leadership : public Holding {
   // Lock::release().
   Result<void> resign(Timeout timeout = std::chrono::seconds(5));
 
-  // The next two are for a term from Election::stand().
+  // The next two methods work only for a term from Election::stand().
 
-  // Fires when an operator or a preempting candidate asks for the turn. Stop leading, and call
-  // resign(), which then gives the turn to the successor. Its callbacks run as those of lost() do.
+  // Fires when an operator or a preempting candidate asks this leader to hand over. Stop leading
+  // and call resign(), so that the successor leads. Stop callbacks run as those of lost() do.
   std::stop_token asked_to_resign() const;
-  // Ends the term, and gives the turn to the candidate with that value. Errors: those of
+  // Ends the term, and makes the candidate with the value `successor` the leader. Errors: those of
   // Election::hand_over(), after which we still lead; those of resign(); invalid_argument: the term
-  // is not from stand(), or the value is our own.
+  // is not from stand(), or `successor` is our own value.
   Result<void> hand_over(const std::string& successor);
 
  private:
@@ -58,7 +58,7 @@ class [[nodiscard]] Leadership : public Holding {
   friend class election::CandidateThread;
   explicit Leadership(std::shared_ptr<session::Claim> turn) : Holding(std::move(turn)) {}
 
-  std::shared_ptr<election::Campaign> campaign_;  // of a term from stand()
+  std::shared_ptr<election::Campaign> campaign_;  // set only for a term from stand()
 };
 
 struct Leader {
@@ -71,41 +71,41 @@ struct Leader {
   friend bool operator==(const Leader&, const Leader&) = default;
 };
 
-// How a candidate stands; see Election::stand().
+// The options of Election::stand().
 struct StandOptions {
-  // When a term ends, the candidate with the highest priority leads; of equals the first in line.
+  // When a term ends, the candidate with the highest priority leads. The longest wait breaks a tie.
   std::int64_t priority = 0;
   // Asks a leader of a lower priority to resign, unless an operator has chosen that leader.
   bool preempt = false;
-  // As try_campaign().
+  // Fails at once if another candidate leads or waits, as try_campaign() does.
   bool only_if_free = false;
   AcquireOptions wait{};
 };
 
 struct HandOver {
   Leader former{};
-  Leader leader{};  // the same as `former` if the successor led already
+  Leader leader{};  // equal to `former` if the successor was already the leader
 };
 
-// How an operator hands over; see Election::hand_over() and Election::step_down().
+// The options of Election::hand_over() and Election::step_down().
 struct HandOverOptions {
-  // Overrides `max_lag` and `copies` (candidate.h). The successor leads although it is out of sync
-  // or behind, so the data that it lacks is lost. Its position becomes the new mark.
+  // Overrides `max_lag` and `copies` (candidate.h). The successor leads even if it is out of sync
+  // or behind, so the data that it lacks is lost. From then on, lag is measured from its position.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // Called on the waiting thread if the successor is out of sync or behind, and no maximum lag
-  // protects the hand-over. May be empty.
+  // Called on the waiting thread if the successor is out of sync or behind, and the leader has no
+  // `max_lag` that would prevent a loss of data. May be empty.
   std::function<void(const std::string&)> on_warning{};
-  // For step_down() in the upgrade of a machine: its `rollout run --drain-host`. If a candidate of
-  // that machine is drained and another machine leads, nothing is left to do.
+  // For step_down() during an upgrade: the machine that `rollout run --drain-host` has drained. If
+  // that machine has a drained candidate and another machine leads, step_down() changes nothing.
   std::string drained_host{};
 };
 
-// How an operator pauses or resumes an election.
+// The options of Election::pause() and Election::resume().
 struct PauseOptions {
-  // For resume(): go on although the paused leader has no process that could demote its service, or
-  // although the next leader would lack data that another candidate has.
+  // Makes resume() proceed even if the paused leader has no process that could demote its service,
+  // or if the next leader would lack data that another candidate has.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -113,79 +113,80 @@ struct PauseOptions {
 
 struct PauseChange {
   bool changed = false;            // false: the election was already in that state
-  std::optional<Leader> leader{};  // who was kept as leader, or has been promoted again
+  std::optional<Leader> leader{};  // the leader that the pause keeps, or the leader after resume()
 };
 
-// One term, as the cluster remembers it. Times are milliseconds since 1970 on the clock of the
-// candidate that noted them, so use them only for display.
+// One term in an election's history. Times are milliseconds since 1970 on the clock of the
+// candidate that recorded them, so use them only for display.
 struct TermRecord {
-  std::string leader{};  // the first 200 bytes of its value
+  std::string leader{};  // the first 200 bytes of the leader's value
   std::string host{};    // empty for a client such as etcdctl
   Fence fence{};
   std::int64_t began_ms = 0;
-  std::int64_t ended_ms = 0;  // 0: the term goes on
-  // Why the term ended; empty while it goes on. One of "hand-over", "preempted", "quit",
+  std::int64_t ended_ms = 0;  // 0 while the term is running
+  // Why the term ended; empty while it is running. One of "hand-over", "preempted", "quit",
   // "unhealthy", "promotion-failed", "cut-off", "lost", "withdrawn" (before the promotion began),
-  // "re-elected" (in failsafe mode, its leader went on into the next term) and "unknown". "lost"
-  // means that the key disappeared, as after a crash. "unknown" is for a leader that does not
+  // "re-elected" (a leader in failsafe mode also won the next term) and "unknown". "lost" means
+  // that the leader's key disappeared, as after a crash. "unknown" is for a leader that does not
   // record its terms.
   std::string reason{};
   bool promoted = false;                   // the promotion succeeded
   bool demoted = false;                    // the demotion is known to have finished
-  std::optional<std::int64_t> position{};  // the leader's last known one
+  std::optional<std::int64_t> position{};  // the leader's last known position
 };
 
 struct CandidateStatus {
-  // `info` and `age` are set if it takes part. The age is that of its term, or else of its
-  // candidacy. One that does not stand has position 0, no key, and 200 bytes of its value at most.
+  // `info` and `age` are set only if `takes_part` is. `age` counts from the start of the term for a
+  // leader, and of the candidacy for others. A candidate that is not campaigning has position 0, no
+  // key, and at most the first 200 bytes of its value.
   Contender contender{};
-  bool takes_part = false;  // in priorities and hand-overs
-  // nullopt: it has none, or ranks last since its number is unknown or its promotion has failed.
+  bool takes_part = false;  // the candidate supports priorities and hand-overs; etcdctl does not
+  // nullopt: the candidate has no priority, its priority is unknown, or its promotion has failed.
   std::optional<std::int64_t> priority{};
   bool preempts = false;
-  std::string hindrance{};  // why it does not stand, in words
+  std::string hindrance{};  // why this candidate is not campaigning; for display
 
   // Whether the cluster remembers this candidate. The fields below are set only if it does.
   bool remembered = false;
-  std::optional<std::int64_t> position{};  // the last one that it has reported
+  std::optional<std::int64_t> position{};  // the last position that the candidate has reported
   // How far `position` is below ElectionStatus::mark; never negative.
   std::optional<std::int64_t> lag{};
   std::optional<std::int64_t> max_lag{};
   bool in_sync = true;
-  bool follow_runs = false;   // it has been told to follow, and has not succeeded yet
-  bool follow_fails = false;  // its last attempt to follow has failed
+  bool follow_runs = false;   // the candidate was told to follow, and has not succeeded yet
+  bool follow_fails = false;  // the candidate's last attempt to follow has failed
   bool never_leads = false;
-  bool is_last_leader = false;  // it leads, or was the last one to be promoted
-  // It is ready to lead, but waits for a better candidate. `hindrance` says for which.
+  bool is_last_leader = false;  // this is the candidate that was promoted most recently
+  // The candidate is ready to lead, but waits for a better candidate, which `hindrance` names.
   bool waits_for_better = false;
-  // It is healthy, but its maximum lag keeps it from leading.
+  // The candidate is healthy, but may not lead because its data may be too old.
   bool held_by_max_lag = false;
-  // `hindrance` as a word for programs, such as "unhealthy"; docs/keys.md lists the words. It is
-  // also set for a candidate that the cluster does not remember.
+  // `hindrance` as one word for programs, such as "unhealthy"; docs/keys.md lists the words. This
+  // field is set even if the cluster does not remember the candidate.
   std::string reason{};
 
-  // What its hooks report (docs/hooks.md). These are set only while it is running.
+  // What the candidate's hooks report (docs/hooks.md). Set only while the candidate is running.
   std::vector<std::string> warnings{};
-  std::string check_error{};  // why it is unhealthy
-  std::string hook_error{};   // why its last change of role has failed
+  std::string check_error{};  // why the health check fails
+  std::string hook_error{};   // why the last hook that changes the service's role has failed
   bool cannot_reach_leader = false;
-  std::string waiting{};       // why it has the turn and does not lead yet, in words
-  std::int64_t copies = 0;     // see CandidateOptions::copies (candidate.h)
-  bool has_lost_data = false;  // its position has fallen, under `copies` or in a pause
+  std::string waiting{};    // why the first candidate in the queue does not lead yet; for display
+  std::int64_t copies = 0;  // see CandidateOptions::copies (candidate.h)
+  bool has_lost_data = false;  // the position has fallen; reported only with `copies` or in a pause
 };
 
 struct PauseStatus {
   std::int64_t since_ms = 0;
   std::optional<std::string> leader{};  // the value of the leader that the pause keeps
-  bool leader_runs = false;             // that leader has a process, so resume() needs no force
-  bool resuming = false;                // resume() was called, and the leader has yet to act
+  bool leader_runs = false;  // the leader's process is running, so resume() needs no force
+  bool resuming = false;     // resume() was called, and the leader has yet to act
 };
 
-// Whether the leader would outlast an outage of the store; see CandidateOptions::failsafe_address.
+// Whether the leader would survive a cluster outage; see CandidateOptions::failsafe_address.
 struct FailsafeStatus {
   bool is_on = false;
-  // What an operator would have to mend, in words. It is empty if the mode is on, and while there
-  // is no leader or the leader has yet to record whom it would ask.
+  // Why failsafe mode is off, for display. Empty if the mode is on, if there is no leader, or if
+  // the leader has not yet stored the list of its peers.
   std::string obstacle{};
 };
 
@@ -193,21 +194,21 @@ struct FailsafeStatus {
 struct ElectionStatus {
   std::string name{};
   std::int64_t revision = 0;
-  std::vector<CandidateStatus> candidates{};  // in line, the leader first
-  std::vector<CandidateStatus> aside{};       // those that do not stand now
-  bool leader_acts = false;                   // its promotion has succeeded, or it takes no part
-  std::optional<std::string> successor{};     // the value of the one that a hand-over is to
-  std::vector<std::string> strays{};          // see QueueState
+  std::vector<CandidateStatus> candidates{};  // in the order of the queue, the leader first
+  std::vector<CandidateStatus> aside{};       // running candidates that are not campaigning
+  bool leader_acts = false;  // the first candidate was promoted, or is a client such as etcdctl
+  std::optional<std::string> successor{};  // the value of a pending hand-over's successor
+  std::vector<std::string> strays{};       // see QueueState
 
   std::vector<CandidateStatus> absent{};  // remembered candidates that have no process now
   std::vector<TermRecord> history{};      // the last 20 terms, the oldest first
   std::optional<std::int64_t> mark{};     // the position of the present or the last leader
-  std::optional<std::int64_t> max_lag{};  // the smallest one among the running candidates
+  std::optional<std::int64_t> max_lag{};  // the smallest `max_lag` of the running candidates
   std::optional<PauseStatus> pause{};
-  std::int64_t copies = 0;  // the smallest one among the running candidates that have one
-  // Under `copies`, nobody could lead without force if the leader failed now.
+  std::int64_t copies = 0;  // the smallest `copies` of the running candidates, ignoring 0
+  // With `copies`: if the leader failed now, no candidate could take over without force.
   bool lacks_successor = false;
-  std::optional<FailsafeStatus> failsafe{};  // set if a running candidate has that mode
+  std::optional<FailsafeStatus> failsafe{};  // set if a running candidate uses failsafe mode
 };
 
 // The leader, if any, from `revision` on.
@@ -235,7 +236,7 @@ class Observer {
   // requested; timed_out: `deadline` has passed; after both, call again, and no change is lost.
   // permission_denied and other refusals end the observer: each further call returns the same.
   Result<LeaderChange> next(std::stop_token stop = {}, std::optional<Instant> deadline = {});
-  // The same with a handler (session/handler.h). Of several waits, the oldest gets the next change.
+  // The same with a handler (session/handler.h). The oldest pending call gets the next change.
   void async_next(AsyncOptions options, Handler<LeaderChange> done);
 
  private:
@@ -275,12 +276,12 @@ class Election {
   // key is ever made if there is a leader. Waits 5 s for an answer.
   Result<Leadership> try_campaign(std::string value);
 
-  // As campaign(), but takes part in priorities and hand-overs: it passes the turn to a waiting
-  // candidate of a higher priority, queues again when the turn goes to one behind it, and may be
-  // asked to resign. Candidates from campaign(), etcdctl and Go take no part: they keep their
-  // places, and nobody gets past them. It needs the rights to "+elect/<name>/"; without them it
-  // takes no part either, or returns permission_denied if `priority` or `preempt` is set.
-  // To stand again after each term, use Candidate (candidate.h).
+  // As campaign(), but with priorities and hand-overs. This candidate gives way to a waiting
+  // candidate of a higher priority, rejoins the queue if a candidate behind it is chosen, and may
+  // be asked to resign. Candidates from campaign(), etcdctl and Go keep their places, and are never
+  // overtaken. The user needs the rights to "+elect/<name>/". Without them stand() acts like
+  // campaign(), or returns permission_denied if `priority` or `preempt` is set. To campaign again
+  // after each term, use Candidate (candidate.h).
   Result<Leadership> stand(std::string value, const StandOptions& options = {});
 
   // Campaigns, calls `while_leading` on this thread with the leadership and a token that fires when
@@ -299,34 +300,35 @@ class Election {
   // Leader and candidates in line, from one read at one revision.
   static Result<QueueState> list(Store& store, const std::string& name);
 
-  // As list(), with hosts, priorities and those that do not stand. For a user without the right to
-  // read "+elect/<name>/", no candidate seems to take part.
+  // As list(), with hosts, priorities and the candidates that are not campaigning. If the user may
+  // not read "+elect/<name>/", `takes_part` is false for every candidate.
   static Result<ElectionStatus> status(Store& store, const std::string& name);
 
-  // All elections in which a candidate of this library stands or waits, by name, each at a revision
-  // of its own, and all that are paused. It walks the names of all keys; for a user who may not,
-  // those below "+elect/".
+  // All elections that are paused or have a running candidate of this library, sorted by name. Each
+  // is read at its own revision. This scans the names of all keys, or only those below "+elect/" if
+  // the user may not read all keys.
   static Result<std::vector<ElectionStatus>> list_all(Store& store);
   // The elections that list_all() leaves out, but whose candidates the cluster remembers until
-  // forget(). An election without positions, follow callbacks or an owed demotion is not among
-  // them: its keys expire an hour after its last candidate has closed.
+  // forget(). Elections without positions, follow callbacks or an unfinished demotion are not
+  // listed, because their keys expire an hour after the last candidate has closed.
   static Result<std::vector<ElectionStatus>> list_finished(Store& store);
 
-  // Asks the leader to stop and to give the turn to the candidate whose value is `successor`.
-  // To name one of several candidates with the same value, write "VALUE@HOST", or only the host.
-  // Blocks until that one acts as leader. Errors after which nothing has changed: not_found: it is
-  // not standing; mismatch: the leader or a candidate ahead takes no part; would_block: another
-  // hand-over is under way; unavailable; the store's refusals. refused: it has failed, and the
-  // message says who has the turn. timed_out, cancelled, unknown_outcome: it may still come about.
+  // Asks the leader to hand over to the candidate whose value is `successor`, and blocks until that
+  // candidate leads. If several candidates have the value, write "VALUE@HOST", or only the host.
+  // Errors after which nothing has changed: not_found: the successor is not campaigning; mismatch:
+  // the leader or a candidate ahead of the successor does not support hand-overs; would_block:
+  // another hand-over is under way; unavailable; the store's refusals. refused: the hand-over has
+  // failed, and the message says who leads. timed_out, cancelled, unknown_outcome: the hand-over
+  // may still happen.
   static Result<HandOver> hand_over(Store& store, const std::string& name,
                                     const std::string& successor, const std::stop_token& stop = {},
                                     std::optional<Instant> deadline = {});
   // The same with options, which come first so that a `{}` in the call above stays unambiguous.
   //
-  // Under a maximum lag, a successor that could not lead is refused with not_found. After its
-  // demotion the leader waits for one TTL until the successor has reached its final position. If
-  // the successor does not, the leader is promoted again, and the error is `refused`. While the
-  // election is paused, the error is would_block.
+  // With `max_lag`, a successor that may not lead is refused with not_found. After its demotion,
+  // the leader waits up to one TTL for the successor to reach the leader's final position. If that
+  // fails, the leader is promoted again, and the error is `refused`. While the election is paused,
+  // the error is would_block.
   static Result<HandOver> hand_over(const HandOverOptions& options, Store& store,
                                     const std::string& name, const std::string& successor);
   // Hands over to the best other candidate whose machine no rollout has drained. Errors: those of
@@ -335,16 +337,16 @@ class Election {
                                     const HandOverOptions& options = {});
 
   // Pauses the election for maintenance. Nobody is promoted or demoted until resume(), and the
-  // leader keeps its key although its process or the store is restarted. Blocks until the leader
-  // has confirmed. Errors after which nothing has changed: not_found: there is no such election;
+  // leader keeps its key even if its process or the store is restarted. Blocks until the leader has
+  // confirmed. Errors after which nothing has changed: not_found: there is no such election;
   // mismatch: the leader or a candidate cannot be paused, and the message says why; would_block: a
   // hand-over is under way; unavailable; the store's refusals. After timed_out, cancelled and
-  // unknown_outcome the pause may stand.
+  // unknown_outcome, the election may be paused.
   static Result<PauseChange> pause(Store& store, const std::string& name,
                                    const PauseOptions& options = {});
   // Ends the pause, and blocks until the leader has been promoted again or has lost its term.
-  // Errors: refused: the pause stands, because the leader has no process or data would be lost, and
-  // `force` is not set; the others as for pause().
+  // Errors: refused: the election stays paused, because the leader has no process or data would be
+  // lost, and `force` is not set; the others as for pause().
   static Result<PauseChange> resume(Store& store, const std::string& name,
                                     const PauseOptions& options = {});
 
@@ -352,14 +354,14 @@ class Election {
   // terms. Errors: those of a read.
   static Result<std::vector<TermRecord>> history(Store& store, const std::string& name);
 
-  // Makes the cluster forget the absent candidates with this value, so that nobody waits for them.
-  // The value may name a host, as in hand_over().
-  // Returns their number. The history and the mark stay, unless no other candidate is running or
-  // remembered and the election is not paused. Errors: not_found: none is remembered; would_block:
-  // the candidate is running; refused: under CandidateOptions::copies, it may have acknowledged
-  // writes that too few others have; those of a transaction.
+  // Makes the cluster forget the absent candidates with this value, so that nobody waits for them,
+  // and returns their number. The value may name a host, as in hand_over(). The history and the
+  // last leader's position are deleted only if no other candidate is running or remembered and the
+  // election is not paused. Errors: not_found: no such candidate is remembered; would_block: the
+  // candidate is running; refused: with CandidateOptions::copies, the candidate may have
+  // acknowledged writes that too few others have; those of a transaction.
   static Result<int> forget(Store& store, const std::string& name, const std::string& value);
-  // The same, but it accepts the loss of those writes.
+  // As forget(), but accepts that acknowledged writes may be lost.
   static Result<int> force_forget(Store& store, const std::string& name, const std::string& value);
 
   // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with

@@ -12,7 +12,6 @@ namespace {
 
 using CandidateList = std::vector<const CandidateStatus*>;
 
-// Those of the running candidates for which `holds` is true.
 template <class Predicate>
 CandidateList running_with(const ElectionStatus& status, Predicate holds) {
   CandidateList found;
@@ -32,7 +31,6 @@ bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
   return status.leader_acts && candidate.contender.position == 1;
 }
 
-// Whether a candidate that is not running had a maximum lag.
 bool is_awaited(const ElectionStatus& status) {
   return std::ranges::any_of(status.absent,
                              [](const auto& one) { return one.max_lag || one.copies != 0; });
@@ -42,12 +40,12 @@ std::string subject_and(const CandidateList& all, const char* of_one, const char
   return summary::first_and_more(all.front()->contender.value, std::ssize(all), of_one, of_many);
 }
 
-// "b:1 (300 behind, out of sync)"
+// For example: "b:1 (300 behind, out of sync)".
 std::string described(const ElectionStatus& status, const CandidateStatus& candidate) {
   return candidate.contender.value + " (" + condition_text(status, candidate) + ")";
 }
 
-// As a hand-over names it, if candidates on other hosts have the same value.
+// Returns the leader's value, or VALUE@HOST if a candidate on another host has the same value.
 std::string leader_name(const ElectionStatus& status) {
   const Contender& leader = status.candidates.front().contender;
   const CandidateList namesakes = running_with(status, [&](const CandidateStatus& one) {
@@ -67,7 +65,7 @@ std::int64_t successor_lag(const ElectionStatus& status) {
   return least.value_or(0);
 }
 
-// What the hooks of a candidate give as the cause of their failure; empty: nothing.
+// The errors that a candidate's hooks have reported, or "" if there are none.
 std::string cause_of(const CandidateStatus& candidate) {
   if (candidate.hook_error.empty() || candidate.check_error.empty()) {
     return candidate.hook_error + candidate.check_error;
@@ -75,7 +73,7 @@ std::string cause_of(const CandidateStatus& candidate) {
   return candidate.hook_error + "; " + candidate.check_error;
 }
 
-// "; b:1: on-leader: the disk is full", for each candidate that cannot lead for a known cause.
+// Lists why each candidate cannot lead, for example "; b:1: on-leader: the disk is full".
 std::string causes_text(const ElectionStatus& status) {
   std::string text;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
@@ -102,8 +100,8 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   }
 }
 
-// A leader whose successors are not ready is one failure away from an outage. During a pause the
-// operator may well have stopped them.
+// A leader whose successors are not ready is one failure away from an outage. During a pause this
+// is only a notice, because the operator may have stopped them on purpose.
 void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   if (!status.leader_acts) return;
   const auto add = [&](bool is_problem, const char* kind, const std::string& text) {
@@ -112,7 +110,7 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   CandidateList absent;
   for (const CandidateStatus& one : status.absent) absent.push_back(&one);
   if (!absent.empty()) {
-    // A candidate without data, such as a container, is often replaced by one with another name.
+    // An absent candidate without data is no problem: containers often return under another name.
     const bool has_data = std::ranges::any_of(
         status.absent, [](const CandidateStatus& one) { return one.position || one.max_lag; });
     add(has_data, "absent",
@@ -134,7 +132,7 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   }
 }
 
-// In a pause, nothing else happens if the leader's service fails.
+// A pause disables failover, so only this finding tells the operator that the leader has failed.
 void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& status) {
   if (!status.pause || !status.pause->leader_runs || status.candidates.empty()) return;
   const CandidateStatus& leader = status.candidates.front();
@@ -147,8 +145,8 @@ void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& sta
   }
 }
 
-// The leader, and the candidates that replicate it. Right after a promotion it has none of those,
-// although they could take over from it.
+// Counts the leader and the candidates that replicate it now. Right after a promotion, no candidate
+// replicates the leader yet, even if some could take over.
 std::int64_t count_current_copies(const ElectionStatus& status) {
   return std::ssize(running_with(status, [&status](const CandidateStatus& one) {
     return is_acting(status, one) || (one.in_sync && !one.follow_runs && !one.follow_fails &&
@@ -160,7 +158,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
   const std::string flag = "--copies " + std::to_string(status.copies);
   const CandidateList others = running_with(status, [&](const CandidateStatus& one) {
-    // The key of a paused leader has no entry while its process is restarted.
+    // A paused leader's key has no entry while the leader's process is being restarted.
     const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
     return one.copies != status.copies && !is_kept;
   });
@@ -209,7 +207,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   add_hook_findings(out, status);
   if (!status.max_lag) return;
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
-    // The key of a paused leader has no entry while its process is restarted.
+    // A paused leader's key has no entry while the leader's process is being restarted.
     const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
     return !one.max_lag && !one.never_leads && !is_kept;
   });
@@ -243,7 +241,7 @@ void ElectionRecord::update(ElectionStatus newest, std::int64_t now_ms) {
   }
   vacant_since_ms = 0;
   leader_key = leader->key;
-  // A leader that campaigns with another client has not noted when its term began.
+  // A leader that uses another client, such as etcdctl, does not record when its term began.
   terms.push_back(
       {.leader = leader->value.substr(0, kValueBytesMax),
        .fence = leader->fence,
@@ -263,7 +261,7 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   std::vector<std::string> parts;
   const bool acts = is_acting(status, candidate);
   if (candidate.is_last_leader && !status.leader_acts) parts.emplace_back("the last leader");
-  // Without a maximum lag the position need not grow, so a difference may mean nothing.
+  // Without a maximum lag, positions may fall as well as grow, so a difference may mean nothing.
   if ((candidate.max_lag || candidate.copies != 0) && candidate.lag > 0 && !acts) {
     parts.push_back(std::to_string(candidate.lag.value_or(0)) + " behind");
   }
@@ -305,7 +303,7 @@ std::string vacancy_text(const ElectionStatus& status) {
     }
   }
   std::vector<std::string> parts;
-  // This comes first, because a long finding is cut short.
+  // This advice comes first, because long findings are truncated.
   if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
     const bool lags = std::ranges::any_of(held, [](const CandidateStatus* one) {
       return reason_of(*one) == election::Reason::behind;

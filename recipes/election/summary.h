@@ -14,26 +14,25 @@ struct ElectionRecord {
   ElectionStatus status{};
   // The terms that this process has seen, the oldest first. Not every election has a history.
   std::vector<TermRecord> terms{};
-  std::string leader_key{};  // of the last term
+  std::string leader_key{};  // the leader's key in the latest term
   std::int64_t vacant_since_ms = 0;
 
   bool has_leader() const { return !status.candidates.empty() && status.leader_acts; }
 
-  // Takes the newest status, and notes whether a term has begun or ended.
+  // Stores the newest status, and records whether a term has begun or ended.
   void update(ElectionStatus newest, std::int64_t now_ms);
 };
 
 summary::Summary summarize(ElectionRecord election);
 
-// Whether an election deserves to be shown. The cluster also remembers elections that were shut
-// down long ago; of those, only one with a maximum lag has data that somebody waits for.
+// Whether an election should be shown. An election that was shut down is hidden, unless it has a
+// maximum lag or --copies: then new candidates would wait for the absent candidates' data.
 bool is_in_use(const ElectionStatus& status);
 // Whether a healthy candidate may not lead: it exceeds its maximum lag, or waits for a better one.
 bool is_held(const CandidateStatus& candidate);
-// Says in words what an operator should know about a candidate: "300 behind, out of sync". The
-// text is empty if there is nothing.
+// Describes a candidate's condition for an operator: "300 behind, out of sync". May be empty.
 std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate);
-// Says why nobody leads, and who waits for whom.
+// Explains why the election has no leader, and which candidates are missing or waiting.
 std::string vacancy_text(const ElectionStatus& status);
 
 inline constexpr summary::Gauge kElectionGauges[] = {

@@ -1,4 +1,4 @@
-// Election::stand(), the hand-over and the pause: blocking calls on their machines.
+// The blocking calls Election::stand(), hand_over(), step_down(), pause() and resume().
 
 #include <algorithm>
 #include <utility>
@@ -45,12 +45,12 @@ Result<PauseChange> run_pause(Store& store, PauseConfig config, const PauseOptio
 
 }  // namespace
 
-// One candidacy on a user's session, up to the end of its first term.
+// Runs one candidate on the caller's session, until the end of its first term.
 class Campaign {
  public:
   Campaign(const std::shared_ptr<session::SessionCore>& session, CandidateConfig config)
       : name_(config.name),
-        deadline_(config.deadline),
+        deadline_(config.first_campaign.deadline),
         session_(session),
         core_(std::make_shared<CandidateCore>(session, std::move(config))) {}
   Campaign(const Campaign&) = delete;
@@ -61,18 +61,17 @@ class Campaign {
   }
 
   Result<std::shared_ptr<session::Claim>> win(const AcquireOptions& options);
-  // True: the turn was handed over.
+  // Returns true if the term ended in a hand-over.
   Result<bool> end(Duration timeout);
   Result<void> ask_for(const std::string& own_key, const std::string& successor);
   std::stop_token asked() const { return asked_.get_token(); }
 
  private:
   using Turn = std::shared_ptr<session::Claim>;
-  // What the core tells the thread that waits. The string is its new key in the queue.
+  // What the core sends to the waiting thread. A string is the candidate's new key in the queue.
   using News = std::variant<Turn, std::string, Finished>;
 
   void start();
-  // nullopt: the deadline has passed, or a stop is requested.
   std::optional<News> next(Instant deadline, const std::stop_token& stop = {}) {
     std::optional<News> news = inbox_->pop(core_->executor(), stop, deadline);
     if (news && std::holds_alternative<Finished>(*news)) finished_ = std::get<Finished>(*news);
@@ -187,15 +186,17 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
   }
   const Instant try_by =
       options.only_if_free ? executor.now() + election::kOwnRequestTimeout : Instant::max();
-  auto campaign = std::make_shared<election::Campaign>(
-      session_, election::CandidateConfig{.name = name_,
-                                          .value = std::move(value),
-                                          .process = HolderInfo::of_this_process({}),
-                                          .rank = options.priority,
-                                          .preempts = options.preempt,
-                                          .needs_entry = options.priority != 0 || options.preempt,
-                                          .only_if_free = options.only_if_free,
-                                          .deadline = wait.deadline.value_or(try_by)});
+  using enum election::OnRefusal;
+  election::CandidateConfig config{
+      .name = name_,
+      .value = std::move(value),
+      .process = HolderInfo::of_this_process({}),
+      .rank = options.priority,
+      .preempts = options.preempt,
+      .lifetime = election::Lifetime::given_session,
+      .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
+      .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by)}};
+  auto campaign = std::make_shared<election::Campaign>(session_, std::move(config));
   auto turn = campaign->win(wait);
   if (!turn) return turn.error();
   Leadership term(*std::move(turn));

@@ -30,7 +30,7 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   CandidateStatus status{.contender = std::move(contender),
                          .takes_part = true,
                          .priority = entry.rank,
-                         .preempts = entry.preempts,
+                         .preempts = entry.settings.preempts,
                          .hindrance = entry.reason_text};
   status.reason = election::code_of(entry.reason);
   status.warnings = entry.notes.warnings;
@@ -41,8 +41,8 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   const election::Term* last = memory.last_promoted();
   const election::Rank mark = memory.leader_position();
   status.remembered = true;
-  if (entry.changing) status.position = entry.position;
-  if (entry.keeps_up && entry.lease != 0 && memory.vacant_after() == 0) {
+  if (entry.settings.rank_changes) status.position = entry.position;
+  if (entry.follower.keeps_up && entry.lease != 0 && memory.vacant_after() == 0) {
     status.priority = status.position = election::likely_position(memory, entry);
   }
   if (status.position && mark && !election::is_of_other_history(*last, entry)) {
@@ -50,13 +50,13 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   }
   if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
   status.copies = entry.copies;
-  // Otherwise a number that falls is allowed, or shows as a lag.
+  // Without --copies or a pause, a falling position is either allowed or shown as lag.
   status.has_lost_data = entry.has_lost_data() && (entry.copies != 0 || memory.pause);
   status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(memory, entry);
-  status.follow_runs = entry.follow_runs;
-  status.follow_fails = entry.follow_fails;
-  status.never_leads = entry.never_leads;
+  status.follow_runs = entry.follow_runs();
+  status.follow_fails = entry.follow_fails();
+  status.never_leads = entry.settings.never_leads;
   status.is_last_leader = last != nullptr && last->candidate == entry.candidate;
   status.waits_for_better = entry.waits_for_better();
   status.held_by_max_lag = entry.is_held_by_max_lag();
@@ -75,10 +75,10 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
       static_cast<std::ptrdiff_t>(std::min(memory.terms.size(), election::Memory::kTermsMax));
   std::vector<TermRecord> history(memory.terms.end() - shown, memory.terms.end());
   for (TermRecord& term : history) {
-    // A leader notes its reason when its demotion begins.
+    // A leader records the reason when its demotion begins, before the term has ended.
     if (term.ended_ms == 0) term.reason.clear();
   }
-  // The end of a term is often noticed only after the next one has begun.
+  // A term's end is often noticed after the next term has begun, so overlaps are cut off.
   for (std::size_t i = 1; i < history.size(); ++i) {
     TermRecord& before = history[i - 1];
     before.ended_ms = std::min(before.ended_ms, std::max(before.began_ms, history[i].began_ms));
@@ -88,7 +88,7 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
 
 std::int64_t copies_in(const election::Snapshot& snapshot) {
   std::int64_t least = 0;
-  // What an absent candidate was started with counts only while none is running.
+  // The --copies of absent candidates counts only while no candidate is running.
   const bool is_idle = snapshot.running().empty();
   for (const auto& [candidate, record] : snapshot.records) {
     if (record.copies == 0 || (!is_idle && snapshot.entry_of(candidate) == nullptr)) continue;
@@ -115,7 +115,7 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
   for (auto [candidate, record] : snapshot.records) {
     if (snapshot.entry_of(candidate) != nullptr) continue;
     record.set_reason(election::Reason::not_running);
-    record.follow_runs = record.follow_fails = false;
+    record.follower.hook = election::Entry::FollowHook::idle;
     record.wait_text.clear();
     record.notes = {};
     status.absent.push_back(status_outside_queue(record, memory));
@@ -129,13 +129,13 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
   status.pause = std::move(pause);
 }
 
-// The machine and its addresses, without the boot; see MachineIdentity.
+// The parts of an encoded MachineIdentity that stay the same across reboots.
 std::string machine_of(const election::Entry& entry) {
   const std::string& text = entry.runs_on;
   return text.substr(0, text.find('/')) + text.substr(text.rfind('/') + 1);
 }
 
-// What is wrong with the leader, and shows only beside the other candidates.
+// Adds the warnings that arise only from comparing the leader with the other candidates.
 void add_leaders_warnings(std::vector<std::string>& warnings, const election::Entry& leader,
                           const election::Snapshot& snapshot) {
   const auto is_clone = [&](const election::Entry* other) {
@@ -171,7 +171,7 @@ std::string obstacle_text(const election::Roster& roster) {
 }
 
 std::optional<FailsafeStatus> failsafe_status(const election::Snapshot& snapshot) {
-  const auto lacks_mode = [](const election::Entry* one) { return one->failsafe_address.empty(); };
+  const auto lacks_mode = [](const election::Entry* one) { return one->failsafe.address.empty(); };
   if (std::ranges::all_of(snapshot.running(), lacks_mode)) return std::nullopt;
   const election::Place* leader = snapshot.acting_leader();
   if (leader == nullptr || snapshot.memory.pause) return FailsafeStatus{};
@@ -188,7 +188,7 @@ struct ElectionRead {
   election::Snapshot snapshot;
   election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
 
-  // In an election that remembers nothing, the present term alone would be no history.
+  // False if no candidate records terms. The current term alone is not shown as a history.
   bool has_history() const { return snapshot.memory_revision != 0 || !snapshot.records.empty(); }
 };
 
@@ -206,35 +206,31 @@ Result<ElectionRead> read_election(Store& store, const std::string& name, bool m
   return ElectionRead{*queue, election::Snapshot::of(keys, queue->revision, queue->kvs, own->kvs)};
 }
 
-std::optional<std::string> election_of_any(const KeyValue& kv) {
-  return election::election_of(kv.key);
-}
-
 std::optional<std::string> election_of_lasting_record(const KeyValue& kv) {
   const std::size_t end = kv.key.find('/', election::kElectionsRoot.size());
   if (kv.lease != 0 || end == std::string::npos || kv.key.compare(end, 3, "/m/") != 0) return {};
   return election::election_of(kv.key.substr(0, end) + "/s/memory");
 }
 
-Result<std::set<std::string>> elections_among(
-    Store& store, Get get,
-    std::optional<std::string> (*name_of)(const KeyValue&) = election_of_any) {
-  // A read of keys alone may leave out their leases.
-  get.keys_only = name_of == election_of_any;
+Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_lasting = false) {
+  // A keys-only read may omit the leases, which are needed to recognize lasting records.
+  get.keys_only = !only_lasting;
   get.limit = get.keys_only ? kNamesPerPage : kValuesPerPage;
   std::set<std::string> names;
   for (;;) {
     const Result<GetResult> page = session::read(store, get);
     if (!page) return page.error();
     for (const KeyValue& kv : page->kvs) {
-      if (auto name = name_of(kv)) names.insert(std::move(*name));
+      auto name = only_lasting ? election_of_lasting_record(kv) : election::election_of(kv.key);
+      if (name) names.insert(std::move(*name));
     }
     if (!page->more || page->kvs.empty()) return names;
     get.key = page->kvs.back().key + '\0';
   }
 }
 
-// Under --copies, checks that a holder is no longer needed, and notes in `memory` that it was one.
+// With --copies, checks that forgetting a candidate loses no acknowledged write. Also notes in
+// `memory` that the term had more replicas than the remaining records show.
 Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
                             election::Memory& memory) {
   const election::Snapshot& snapshot = read.snapshot;
@@ -286,12 +282,26 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   if (is_idle && count == std::ssize(snapshot.records)) {
     for (const std::string& key : keys.lasting()) txn.success.emplace_back(Delete{.key = key});
   } else {
-    // The record may have the only copy of the last leader's position.
+    // The deleted record may have held the only copy of the last leader's position, so save that.
     txn.success.emplace_back(memory.put(keys.memory));
   }
   const Result<TxnResult> done = session::commit(store, std::move(txn));
   if (!done) return done.error();
   return done->succeeded ? count : forget_candidate(store, name, value, force);
+}
+
+// Reads the status of each election, and keeps the active ones or the others.
+Result<std::vector<ElectionStatus>> statuses_of(Store& store, const std::set<std::string>& names,
+                                                bool are_active, bool skips_forbidden) {
+  std::vector<ElectionStatus> all;
+  for (const std::string& name : names) {
+    Result<ElectionStatus> one = Election::status(store, name);
+    if (!one && skips_forbidden && one.error().code == Errc::permission_denied) continue;
+    if (!one) return one.error();
+    const bool is_active = !one->candidates.empty() || !one->aside.empty() || one->pause;
+    if (is_active == are_active) all.push_back(*std::move(one));
+  }
+  return all;
 }
 
 }  // namespace
@@ -310,7 +320,7 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
     if (const election::Place* to = snapshot.find(request->to)) status.successor = to->kv.value;
   }
   status.candidates.reserve(state.contenders.size());
-  // Both have the contenders of the same read, in its order.
+  // `state.contenders` and `snapshot.queue` come from the same read, so their indexes match.
   for (std::size_t i = 0; i < state.contenders.size(); ++i) {
     const std::optional<election::Entry>& entry = snapshot.queue.at(i).entry;
     if (!entry) {
@@ -356,33 +366,15 @@ Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
     names = elections_among(store, {.key = root, .range_end = prefix_end(root)});
   }
   if (!names) return names.error();
-  std::vector<ElectionStatus> all;
-  all.reserve(names->size());
-  for (const std::string& name : *names) {
-    Result<ElectionStatus> one = status(store, name);
-    if (!one && is_limited && one.error().code == Errc::permission_denied) continue;
-    if (!one) return one.error();
-    if (!one->candidates.empty() || !one->aside.empty() || one->pause)
-      all.push_back(*std::move(one));
-  }
-  return all;
+  return statuses_of(store, *names, /*are_active=*/true, /*skips_forbidden=*/is_limited);
 }
 
 Result<std::vector<ElectionStatus>> Election::list_finished(Store& store) {
   const std::string root(election::kElectionsRoot);
-  const auto names = elections_among(store, {.key = root, .range_end = prefix_end(root)},
-                                     election_of_lasting_record);
+  const auto names =
+      elections_among(store, {.key = root, .range_end = prefix_end(root)}, /*only_lasting=*/true);
   if (!names) return names.error();
-  std::vector<ElectionStatus> finished;
-  for (const std::string& name : *names) {
-    Result<ElectionStatus> one = status(store, name);
-    if (!one && one.error().code == Errc::permission_denied) continue;
-    if (!one) return one.error();
-    if (one->candidates.empty() && one->aside.empty() && !one->pause) {
-      finished.push_back(*std::move(one));
-    }
-  }
-  return finished;
+  return statuses_of(store, *names, /*are_active=*/false, /*skips_forbidden=*/true);
 }
 
 }  // namespace conclave

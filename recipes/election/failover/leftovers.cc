@@ -17,11 +17,9 @@ constexpr Duration kLeftoversTimeout = std::chrono::seconds(1);
 bool is_disposable(const Snapshot& snapshot) {
   const Memory& memory = snapshot.memory;
   const auto has_data = [](const auto& record) {
-    return record.second.changing || record.second.must_follow;
+    return record.second.settings.rank_changes || record.second.settings.must_follow;
   };
-  const auto owes_demotion = [&](const Term& term) {
-    return !term.demoted && !term.candidate.empty() && memory.last_of(term.candidate) == &term;
-  };
+  const auto owes_demotion = [&](const Term& term) { return memory.awaits_demotion(term); };
   return snapshot.running().empty() && !memory.pause &&
          std::ranges::none_of(snapshot.records, has_data) &&
          std::ranges::none_of(memory.terms, owes_demotion);
@@ -43,7 +41,7 @@ void expire_leftovers(Store& store, const std::string& name, std::function<void(
   const Instant deadline = store.executor().now() + kLeftoversTimeout;
   const auto on_read = [&store, keys, deadline, done = std::move(done)](Result<GetResult> read) {
     if (!read || !is_disposable(Snapshot::of(keys, read->revision, {}, read->kvs))) return done();
-    // Other keys below the root are not this election's past, or have a lease already.
+    // Skip the keys that already have a lease, and those that are neither history nor records.
     std::erase_if(read->kvs, [&](const KeyValue& kv) {
       return kv.lease != 0 ||
              !(kv.key.starts_with(keys.records) || std::ranges::count(keys.lasting(), kv.key) != 0);

@@ -9,11 +9,11 @@ namespace conclave::election {
 
 // A program may run one election for each job, so a finished election must not leave keys for ever.
 //
-// If no candidate is running and nothing in the election's keys could decide who leads next, this
-// moves the keys to a lease of an hour. Until then the history can be read, and a new candidate
-// takes the keys off the lease by writing them. It makes one attempt, and calls `done` within a
-// second. Call it in a task of the store's executor, after the caller's own entry is gone: of
-// several candidates that end together, the last one then finds no entry.
+// If no candidate is running and the election's keys cannot affect who leads next, this moves them
+// to a lease of one hour. Until then the history can be read, and a new candidate takes the keys
+// off the lease by writing them. This makes one attempt, and calls `done` within a second. Call it
+// on the store's executor after deleting the caller's own entry, so that the last of several
+// exiting candidates finds no entry.
 void expire_leftovers(Store& store, const std::string& name, std::function<void()> done);
 
 }  // namespace conclave::election

@@ -28,11 +28,11 @@ CandidateProcess::CandidateProcess(ModelServer& server, ElectionChecker& checker
     });
     candidacy_.emplace(
         static_cast<runner::CandidacyPort&>(*this),
-        runner::Candidacy::Config{.stays = state_.config.stays, .has_demote_hook = true});
+        runner::Candidacy::Config{.stays = state_.config.stays(), .has_demote_hook = true});
     pass_on_renewals(extend_interval_for(ttl));
-    state_.config.has_prepare_hook = world_.chance(1, 2);
-    state_.config.inherits_demotion = world_.chance(1, 8);
-    if (state_.config.inherits_demotion) candidacy_.value().inherit_demotion();
+    state_.config.service.has_prepare_hook = world_.chance(1, 2);
+    state_.config.initial.inherits_demotion = world_.chance(1, 8);
+    if (state_.config.initial.inherits_demotion) candidacy_.value().inherit_demotion();
   }
   if (state_.awaits_rank) {
     world_.after(world_.between(0ms, 200ms), [this] { set_rank(state_.config.rank); });
@@ -65,7 +65,7 @@ void CandidateProcess::on_finished(const election::Finished& finished) {
 
 void CandidateProcess::set_healthy(bool healthy) {
   executor_.post([this, healthy] {
-    if (std::exchange(state_.config.healthy, healthy) == healthy) return;
+    if (std::exchange(state_.config.initial.healthy, healthy) == healthy) return;
     const int change = ++changes_of_health_;
     core_->set_healthy(healthy);
     if (healthy) return;
@@ -129,7 +129,7 @@ void CandidateProcess::report(Report what) {
   if (what == Report::demoted) {
     state_.term.reset();
     state_.stop.reset();
-    state_.promoted = state_.demotion_failed = state_.config.inherits_demotion = false;
+    state_.promoted = state_.demotion_failed = state_.config.initial.inherits_demotion = false;
     turn_.reset();
   }
   core_->on_report(what);

@@ -50,7 +50,7 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
     return count("hand-overs prepared");
   }
   if (order.kind == Order::Kind::stop && order.reason == election::StopReason::hand_over &&
-      service.config.has_prepare_hook && !service.is_prepared) {
+      service.config.service.has_prepare_hook && !service.is_prepared) {
     fail(who + " hands over unprepared");
   }
   if (order.kind == Order::Kind::stop) return on_stop(service, order.reason);
@@ -70,9 +70,10 @@ void ElectionChecker::on_order(const ServiceState& service, const Order& order) 
 
 void ElectionChecker::on_lead(const ServiceState& service, const Order& order) {
   const std::string& who = service.config.value;
-  if (!service.config.healthy) fail(who + " is promoted although it is not healthy");
+  if (!service.config.initial.healthy) fail(who + " is promoted although it is not healthy");
   if (service.awaits_rank) fail(who + " is promoted before its priority is known");
-  if (service.config.inherits_demotion) fail(who + " is promoted with an inherited demotion due");
+  if (service.config.initial.inherits_demotion)
+    fail(who + " is promoted with an inherited demotion due");
   if (!snapshot_.is_head(order.key) && !excused_.contains(order.key)) {
     fail(who + " is promoted without the turn");
   }
@@ -206,7 +207,7 @@ void ElectionChecker::on_revision() {
 void ElectionChecker::note_request(const ModelStore& store) {
   const KeyValue* stored = store.find(keys_.request);
   request_ = stored != nullptr ? Signal::decode(stored->value) : std::nullopt;
-  if (request_ && !request_->outcome.empty()) request_.reset();
+  if (request_ && request_->outcome() != election::RequestOutcome::pending) request_.reset();
 }
 
 // A key goes under a service that may still be the master only if nothing else is left: its lease
@@ -249,12 +250,13 @@ void ElectionChecker::on_request(const Signal& request) {
   count("preemptions");
   if (chosen_.contains(request.key)) fail("a preemption undoes an operator's hand-over");
   const Place* asker = snapshot_.find(request.to);
-  if (asker == nullptr || !asker->entry || !asker->entry->preempts) {
+  if (asker == nullptr || !asker->entry || !asker->entry->settings.preempts) {
     return fail("a candidate preempts that was not told to");
   }
   const std::optional<election::Entry>& leader = snapshot_.queue.front().entry;
   if (!leader) return fail("a stranger is asked to hand over");
-  if (!leader->changing && !asker->entry->changing && asker->entry->rank <= leader->rank) {
+  if (!leader->settings.rank_changes && !asker->entry->settings.rank_changes &&
+      asker->entry->rank <= leader->rank) {
     fail(asker->kv.value + " preempts a leader that is no worse");
   }
 }
@@ -282,7 +284,9 @@ void ElectionChecker::on_new_head(const Snapshot& before) {
   if (request->by_operator) {
     chosen_.insert(key);
   } else if (head.entry && former.entry) {
-    preemptions_in_a_row_ = in_a_row + (head.entry->changing || former.entry->changing ? 1 : 0);
+    preemptions_in_a_row_ =
+        in_a_row +
+        (head.entry->settings.rank_changes || former.entry->settings.rank_changes ? 1 : 0);
     if (preemptions_in_a_row_ > 2) fail("changing priorities pass the turn round and round");
   }
 }
@@ -331,9 +335,10 @@ void ElectionChecker::check_settled() {
     const election::CandidateConfig& config = service.config;
     const bool leads = &service == leader;
     if (!leads && service.term) fail(config.value + " is never demoted");
-    if (!leads && config.follows && service.follows != key) fail(config.value + " does not follow");
+    if (!leads && config.follows() && service.follows != key)
+      fail(config.value + " does not follow");
     if (is_announced(config.as_leader) != leads ||
-        is_announced(config.as_follower) != (!leads && config.follows)) {
+        is_announced(config.as_follower) != (!leads && config.follows())) {
       fail("the registry is wrong about " + config.value);
     }
   }
@@ -344,11 +349,11 @@ void ElectionChecker::check_settled() {
 
 void ElectionChecker::check_preemptors(const ServiceState& leader) {
   if (!snapshot_.ready) return fail("the leader does not say that it is ready");
-  if (snapshot_.ready->by_operator || snapshot_.request || leader.config.changing) return;
+  if (snapshot_.ready->by_operator || snapshot_.request || leader.config.rank_changes) return;
   for (const ServiceState& service : services_) {
     const election::CandidateConfig& config = service.config;
     // One that has led may be waiting out a penalty.
-    if (service.gone || !config.preempts || config.changing || service.terms > 0) continue;
+    if (service.gone || !config.preempts || config.rank_changes || service.terms > 0) continue;
     if (config.rank > leader.config.rank) fail(config.value + " does not preempt");
   }
 }

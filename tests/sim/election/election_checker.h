@@ -34,7 +34,7 @@ struct ServiceFaults {
 // The true state of one candidate's service.
 struct ServiceState {
   election::CandidateConfig config;  // with the present health and rank
-  bool awaits_rank = config.changing;
+  bool awaits_rank = config.rank_changes;
   bool gone = false;   // crashed or finished
   Instant awake_at{};  // the end of its last pause; Instant::max() during one
   // From the order to lead until the demotion has succeeded.

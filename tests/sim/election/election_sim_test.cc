@@ -74,21 +74,24 @@ class ElectionSimulation final : public Simulation {
     const std::uint64_t changing = below(3);
     const std::uint64_t preempting = below(3);
     candidates_.resize(2 + below(4));
+    using election::FollowMode;
+    using election::Lifetime;
     for (std::size_t i = 0; i < candidates_.size(); ++i) {
       const std::string host = "host-" + std::to_string(i);
-      configs_.push_back({.name = kElectionName,
-                          .value = host,
-                          .process = {.label = "", .host = host},
-                          .rank = draw_rank(),
-                          .changing = world.chance(changing, 2),
-                          .preempts = world.chance(preempting, 2),
-                          .patience = world.between(100ms, 2s),
-                          .stays = !world.chance(1, 8),
-                          .follows = !world.chance(1, 5),
-                          .needs_entry = true,
-                          .requeue_delay = i % 2 == 0 ? 1s : 0s,
-                          .as_leader = {kMaster, host},
-                          .as_follower = {kReplicas + host, host}});
+      configs_.push_back(
+          {.name = kElectionName,
+           .value = host,
+           .process = {.label = "", .host = host},
+           .rank = draw_rank(),
+           .rank_changes = world.chance(changing, 2),
+           .preempts = world.chance(preempting, 2),
+           .patience = world.between(100ms, 2s),
+           .lifetime = world.chance(1, 8) ? Lifetime::one_term : Lifetime::many_terms,
+           .on_refusal = election::OnRefusal::end,
+           .service = {.follow_mode = world.chance(1, 5) ? FollowMode::none : FollowMode::informed},
+           .requeue_delay = i % 2 == 0 ? 1s : 0s,
+           .as_leader = {kMaster, host},
+           .as_follower = {kReplicas + host, host}});
     }
   }
 
@@ -117,7 +120,7 @@ class ElectionSimulation final : public Simulation {
     for (std::size_t i = 0; i < candidates_.size(); ++i) {
       CandidateProcess*& candidate = candidates_[i];
       if (candidate != nullptr && !candidate->state().gone) {
-        if (configs_[i].changing && !ending && world.chance(1, 4)) {
+        if (configs_[i].rank_changes && !ending && world.chance(1, 4)) {
           candidate->set_rank(world.chance(1, 10) ? std::nullopt : draw_rank());
         }
       } else if (ending || world.chance(1, 2)) {

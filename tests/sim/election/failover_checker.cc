@@ -97,8 +97,8 @@ void FailoverChecker::check_preference(const Replica& replica, const Signal& giv
         election::candidate_id(other.config.value, other.config.process.host));
     if (record == snapshot_.records.end()) continue;
     // A follower that withholds its readings must not be passed over for that.
-    const election::Rank known =
-        record->second.keeps_up ? std::min(other.position, mark_) : record->second.position;
+    const election::Rank known = record->second.follower.keeps_up ? std::min(other.position, mark_)
+                                                                  : record->second.position;
     if (known <= replica.position) continue;
     const bool is_absent =
         snapshot_.entry_of(record->first) == nullptr && last_queued_[&other] + 500ms < now();
@@ -175,9 +175,11 @@ void FailoverChecker::check() {
   }
   if (snapshot_.request_revision == before.request_revision || !snapshot_.request) return;
   const Signal& request = *snapshot_.request;
-  if (request.outcome == election::kRequestBehind)
+  if (request.outcome() == election::RequestOutcome::behind)
     simulation_.count("hand-overs cancelled for lag");
-  if (request.by_operator || !request.outcome.empty() || request.key != leader_key_) return;
+  if (request.by_operator || request.outcome() != election::RequestOutcome::pending ||
+      request.key != leader_key_)
+    return;
   simulation_.count("preemptions");
   for (const Replica& replica : replicas_) {
     const Place* place = place_of(replica);
@@ -205,9 +207,9 @@ void FailoverChecker::note_leader() {
     was_restored_ = false;
     mark_ = 0;
   }
-  if (head->kv.key == leader_key_ && head->entry && head->entry->led_term == head->term() &&
+  if (head->kv.key == leader_key_ && head->entry && head->entry->led.term == head->term() &&
       !was_restored_) {
-    mark_ = std::max(mark_, head->entry->led_position.value_or(0));
+    mark_ = std::max(mark_, head->entry->led.position.value_or(0));
   }
 }
 

@@ -26,7 +26,7 @@ SeedRun calm_run(election::Rank max_lag, const std::function<void(FailoverSimula
 }
 
 DrainKind drain_verdict(const FailoverSimulation& simulation) {
-  return election::judge_drain(simulation.snapshot(), simulation.snapshot().memory).kind;
+  return election::decide_drain(simulation.snapshot(), simulation.snapshot().memory).kind;
 }
 
 TEST(FailoverSimulation, ADrainedLeaderHandsOverOnceACandidateIsInService) {
@@ -54,15 +54,18 @@ TEST(FailoverSimulation, ADrainedLeaderWaitsUntilItsSuccessorIsReady) {
     const auto expect = [&](DrainKind kind, const std::function<void(election::Entry&)>& change) {
       election::Snapshot snapshot = drained;
       change(snapshot.queue.at(1).entry.value());
-      const DrainKind found = election::judge_drain(snapshot, snapshot.memory).kind;
+      const DrainKind found = election::decide_drain(snapshot, snapshot.memory).kind;
       if (found != kind) simulation.fail("the wrong verdict about a successor");
     };
     expect(DrainKind::hand_over, [](election::Entry&) {});
-    expect(DrainKind::wait, [](election::Entry& entry) { entry.follow_runs = true; });
-    expect(DrainKind::wait, [](election::Entry& entry) { entry.is_outdated = true; });
+    expect(DrainKind::wait, [](election::Entry& entry) {
+      entry.follower.hook = election::Entry::FollowHook::running;
+    });
+    expect(DrainKind::wait, [](election::Entry& entry) { entry.reading.is_outdated = true; });
     expect(DrainKind::wait, [](election::Entry& entry) { entry.synced = 0; });
-    expect(DrainKind::stay,
-           [](election::Entry& entry) { entry.follow_runs = entry.follow_fails = true; });
+    expect(DrainKind::stay, [](election::Entry& entry) {
+      entry.follower.hook = election::Entry::FollowHook::retrying;
+    });
   });
   expect_rule_holds(run, {{PLANTED_BUG(election, drain_picks_anybody), "the wrong verdict"}});
 }

@@ -392,8 +392,9 @@ TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
   memory.terms.front().position = 1000;
   memory.trim();
   EXPECT_EQ(memory.leader_position(), 1000);
-  election::Entry entry{
-      .process = {.label = "a", .host = "host-a"}, .candidate = "1", .must_follow = true};
+  election::Entry entry{.process = {.label = "a", .host = "host-a"},
+                        .settings = {.must_follow = true},
+                        .candidate = "1"};
   EXPECT_TRUE(election::is_in_sync(memory, entry));
   entry.process.host = "host-b";
   EXPECT_FALSE(election::is_in_sync(memory, entry));

@@ -30,7 +30,7 @@ class RandomFailsafeRun final : public FailsafeSite {
     if (world.chance(1, 3)) promotion_time = 2s;
     for (FailsafeHost& host : hosts) {
       if (ttls_differ) host.config.ttl = world.between(2s, 5s);
-      host.config.changing = has_max_lag;
+      host.config.rank_changes = has_max_lag;
       if (has_max_lag) host.config.max_lag = 10;
       if (has_copies) host.config.copies = 2;
     }
@@ -190,8 +190,8 @@ class CalmFailsafeSite final : public FailsafeSite {
       : FailsafeSite(seed, 3, kTtl) {
     hosts[1].starts_at = hosts[2].starts_at = world.now() + 1s;
     for (FailsafeHost& host : hosts) {
-      host.config.changing = seed % 2 == 0 || copies != 0;
-      if (host.config.changing) host.config.max_lag = 0;
+      host.config.rank_changes = seed % 2 == 0 || copies != 0;
+      if (host.config.rank_changes) host.config.max_lag = 0;
       host.config.copies = copies;
     }
     tend_hosts();
@@ -545,11 +545,11 @@ TEST(FailsafeCase, TheRosterChangesOnlyWhileTheLeaseOutlastsThePromises) {
     const Instant now{1h};
     election::PromiseSeeker seeker({.term = 7, .secret = "secret", .ttl = 10s}, 1s, false);
     election::Snapshot snapshot;
-    snapshot.ineligible.push_back({.failsafe_address = "b:1", .failsafe_run = 1});
+    snapshot.ineligible.push_back({.failsafe = {.address = "b:1", .run = 1}});
     seeker.observe(now, snapshot);
     snapshot.roster = seeker.take_roster_to_write(now + 8s);
     snapshot.roster_revision = 1;
-    snapshot.ineligible.push_back({.failsafe_address = "c:1", .failsafe_run = 2});
+    snapshot.ineligible.push_back({.failsafe = {.address = "c:1", .run = 2}});
     seeker.observe(now, snapshot);
     const election::FailsafeMessage promise{election::FailsafeMessage::Kind::promise, 1, now};
     seeker.on_answer(now, promise.seal("secret"));

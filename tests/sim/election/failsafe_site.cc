@@ -27,9 +27,11 @@ FailsafeSite::FailsafeSite(std::uint64_t seed, int size, Duration ttl) : Simulat
     config.name = kElectionName;
     hosts.back().address = config.value = config.process.host = name;
     config.ttl = ttl;
-    config.stays = config.follows = config.needs_entry = config.outlasts_refusals = true;
-    config.remembers = config.has_follow_hook = config.cleans_up = true;
-    config.has_guardian = config.may_pause = true;
+    config.lifetime = election::Lifetime::many_terms;
+    config.on_refusal = election::OnRefusal::retry;
+    config.service.follow_mode = election::FollowMode::hook;
+    config.is_remembered = config.service.cleans_up = true;
+    config.service.has_guardian = config.service.may_pause = true;
   }
 }
 
@@ -167,11 +169,11 @@ FailsafeProcess::FailsafeProcess(FailsafeSite& site, FailsafeHost& host)
     executor_.run_at(executor_.now() + 10ms,
                      [this, serial] { core_->set_rank(host_.position, asked_serial_ = serial); });
   };
-  listener.vouched = [this](Instant until) {
+  listener.deadline_extended = [this](Instant until) {
     executor_.post([this, until] { promised_until_ = until; });
   };
   core_->start(std::move(listener));
-  if (config.changing) read_position();
+  if (config.rank_changes) read_position();
   pass_on_renewals();
 }
 

@@ -20,7 +20,8 @@ ReplicaProcess::ReplicaProcess(ModelServer& server, Weather weather, Replica& re
   const Duration ttl = replica.config.ttl;
   const session::SessionConfig sessions{
       .ttl = ttl, .margin = session::default_margin(ttl), .open_timeout = 5s, .close_timeout = 2s};
-  if (replica.timeout > 0s) replica.config.deadline = executor_.now() + replica.timeout;
+  if (replica.timeout > 0s)
+    replica.config.first_campaign.deadline = executor_.now() + replica.timeout;
   core_ = std::make_shared<election::CandidateCore>(client_, replica.config, sessions,
                                                     world_.random().next());
   election::CandidateListener listener;

@@ -486,7 +486,8 @@ TEST_F(CandidateTest, ANewProcessDoesNotWaitForTheLeaseOfOneThatIsGone) {
 // The backup has the cluster's id and the session's lease, so only the watch can tell.
 TEST(CandidateMachine, ClosesItsSessionWhenAWatchFindsTheStoreRestored) {
   for (const ErrorReason reason : {ErrorReason::store_replaced, ErrorReason::none}) {
-    election::CandidateMachine candidate({.name = "db", .value = "a", .follows = true});
+    election::CandidateMachine candidate(
+        {.name = "db", .value = "a", .service = {.follow_mode = election::FollowMode::informed}});
     candidate.on_timer({});
     candidate.on_opened({}, election::CandidateMachine::Link{.lease = 7, .id = 1});
     candidate.on_watch(

@@ -18,8 +18,8 @@ std::optional<PauseChange> pause_with(Reason leaders_reason) {
   const Keys keys("db");
   const KeyValue turn{.key = session::contender_key("db", 1, "elect", 2), .value = "a", .lease = 9};
   Entry entry;
-  entry.may_pause = entry.is_paused = true;
-  entry.holds = turn.key;
+  entry.settings.may_pause = entry.pause.is_confirmed = true;
+  entry.pause.kept_key = turn.key;
   entry.set_reason(leaders_reason);
   Memory memory;
   memory.pause = Pause{.since_ms = 1, .key = turn.key, .lease = turn.lease};

@@ -303,22 +303,23 @@ const std::vector<Row>& rows() {
 }
 
 Entry entry_of(const Machine& machine, const Row& row) {
-  Entry entry{
-      .process = {.label = machine.name, .host = ""}, .changing = true, .candidate = machine.name};
+  Entry entry{.process = {.label = machine.name, .host = ""},
+              .settings = {.rank_changes = true},
+              .candidate = machine.name};
   entry.key = machine.name;
-  entry.must_follow = true;
-  entry.never_leads = machine.never_leads;
+  entry.settings.must_follow = true;
+  entry.settings.never_leads = machine.never_leads;
   entry.notes.cannot_demote = machine.cannot_demote;
   entry.max_lag = row.max_lag;
   entry.position = machine.position;
-  entry.is_unread = machine.reading_fails;
+  entry.reading.is_missing = machine.reading_fails;
   entry.rank = machine.reading_fails ? Rank() : machine.position;
-  entry.is_new = machine.has_just_started;
+  entry.in_first_ttl = machine.has_just_started;
   entry.synced = machine.in_sync ? kLastTerm : 0;
-  entry.read_after = machine.is_fresh && machine.is != Is::absent ? kLastTerm : 0;
+  entry.reading.after_term = machine.is_fresh && machine.is != Is::absent ? kLastTerm : 0;
   entry.copies = row.copies;
   entry.upstreams = {machine.follows_a ? "a" : "another"};
-  entry.is_detached = machine.is_detached && machine.is != Is::absent;
+  entry.follower.is_detached = machine.is_detached && machine.is != Is::absent;
   entry.highest_position = machine.had;
   if (machine.is == Is::unhealthy) entry.set_reason(Reason::unhealthy);
   return entry;
@@ -407,6 +408,79 @@ TEST(Reasons, AReasonOfALaterReleaseKeepsItsCandidateOut) {
   EXPECT_EQ(entry.reason, Reason::unknown);
   EXPECT_EQ(entry.reason_text, "it is new");
   EXPECT_FALSE(entry.is_fit());
+}
+
+TEST(StoredValues, AnEntryIsWrittenBackAsItWasRead) {
+  const std::string process = HolderInfo().encode();
+  for (const char* fields : {"across_terms=1\n",
+                             "awaits_successor=1\n",
+                             "carries_term=1\n",
+                             "changing=1\n",
+                             "detached=1\n",
+                             "follow_fails=1\n",
+                             "follow_fails=1\nfollow_runs=1\n",
+                             "follow_runs=1\n",
+                             "has_let_go=1\n",
+                             "keeps_up=1\n",
+                             "knows_pauses=1\n",
+                             "may_pause=1\n",
+                             "must_follow=1\n",
+                             "never_leads=1\n",
+                             "new=1\n",
+                             "outdated=1\n",
+                             "pacing=1\n",
+                             "preempts=1\n",
+                             "renumbered=1\n",
+                             "restored=1\n",
+                             "unread=1\n",
+                             "yields_to_drain=1\n"}) {
+    EXPECT_EQ(Entry::decode(process + fields).value().encode(), process + fields);
+  }
+}
+
+TEST(StoredValues, TheEndOfATermKeepsItsWord) {
+  using enum TermEnd;
+  const std::vector<std::pair<TermEnd, std::string>> words{{none, ""},
+                                                           {hand_over, "hand-over"},
+                                                           {preempted, "preempted"},
+                                                           {quit, "quit"},
+                                                           {unhealthy, "unhealthy"},
+                                                           {promotion_failed, "promotion-failed"},
+                                                           {cut_off, "cut-off"},
+                                                           {lost, "lost"},
+                                                           {withdrawn, "withdrawn"},
+                                                           {re_elected, "re-elected"},
+                                                           {unrecorded, "unknown"}};
+  Memory known;
+  Term& term = known.terms.emplace_back();
+  for (const auto& [end, word] : words) {
+    term.set_why_ended(end);
+    EXPECT_EQ(term.reason, word);
+    EXPECT_EQ(term.why_ended(), end);
+  }
+  term.ended_ms = 1;
+  term.set_why_ended(lost);
+  Memory merged = known;
+  term.reason = "of-a-later-release";
+  merged.merge(known);
+  const Term read = Memory::decode(merged.put("key").value).terms.at(0);
+  EXPECT_EQ(read.why_ended(), other);
+  EXPECT_EQ(read.reason, "of-a-later-release");
+}
+
+TEST(StoredValues, TheOutcomeOfARequestKeepsItsWord) {
+  using enum RequestOutcome;
+  const std::vector<std::pair<RequestOutcome, std::string>> words{
+      {pending, ""},
+      {refused, "outcome=refused\n"},
+      {cancelled, "outcome=cancelled\n"},
+      {behind, "outcome=behind\n"},
+      {other, "outcome=of-a-later-release\n"}};
+  for (const auto& [outcome, field] : words) {
+    const Signal request = Signal::decode("key=a\n" + field).value();
+    EXPECT_EQ(request.outcome(), outcome);
+    EXPECT_EQ(request.encode(), "key=a\n" + field);
+  }
 }
 
 TEST(Reasons, EachHasItsOwnCode) {

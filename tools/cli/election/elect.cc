@@ -125,7 +125,6 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                                 .value = arguments.operands.at(1),
                                                 .rank = arguments.number("priority"),
                                                 .preempts = arguments.is_set("preempt"),
-                                                .stays = arguments.is_set("stay"),
                                                 .never_leads = arguments.is_set("never-lead")},
                                   .hooks = {.on_leader = lines["on-leader"],
                                             .on_follower = lines["on-follower"],
@@ -144,7 +143,8 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                .gives_position = folder.has("priority-from")});
   }
   if (const auto limits = read_data_limits(arguments, request); !limits) return limits.error();
-  request.candidate.insists_on_clean_up = has_folder || request.candidate.max_lag;
+  if (arguments.is_set("stay")) request.candidate.lifetime = election::Lifetime::many_terms;
+  request.candidate.service.insists_on_clean_up = has_folder || request.candidate.max_lag;
   if (arguments.has("failsafe")) request.failsafe_address = arguments.text("failsafe");
   if (arguments.has("register")) request.service = arguments.text("register");
   for (const auto& [flag, timeout] : {std::pair("hook-timeout", &request.hook_timeout),

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/election/failover/stored/notes.h"
+#include "conclave/election/failover/candidate/role.h"
 #include "conclave/runner/health/hook_report.h"
 #include "conclave/runner/hooks/hook_machine.h"
 

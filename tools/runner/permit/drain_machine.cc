@@ -318,8 +318,8 @@ void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& answer) 
       election::Snapshot::of(keys, answer.revision, std::get<GetResult>(answer.results.at(0)).kvs,
                              std::get<GetResult>(answer.results.at(1)).kvs);
   const election::DrainVerdict verdict =
-      election::judge_drain_of(target.key.substr(keys.drains.size()), snapshot,
-                               snapshot.observe(snapshot.memory, clocks.wall_ms));
+      election::decide_drain_of(target.key.substr(keys.drains.size()), snapshot,
+                                snapshot.observe(snapshot.memory, clocks.wall_ms));
   const std::string leads = "this machine leads " + target.election;
   if (verdict.kind == Kind::failed)
     return end(Error{Errc::refused, leads + ", and " + verdict.why});

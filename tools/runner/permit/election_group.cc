@@ -18,8 +18,9 @@ bool is_dependable(const election::Entry& entry, const election::Memory& memory)
   using election::Reason;
   const bool is_fit = entry.reason == Reason::none || entry.reason == Reason::never_leads ||
                       entry.reason == Reason::paused;
-  return is_fit && !entry.follow_runs && !entry.follow_fails && !entry.notes.cannot_reach_leader &&
-         entry.notes.check_error.empty() && has_followed_last_term(memory, entry);
+  return is_fit && !entry.follow_runs() && !entry.follow_fails() &&
+         !entry.notes.cannot_reach_leader && entry.notes.check_error.empty() &&
+         has_followed_last_term(memory, entry);
 }
 
 // A VALUE that is a HOST:PORT names the machine, unless candidates share it, as they share a
@@ -71,8 +72,8 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
         !member->leads && (!running.contains(key) || entry->reason == election::Reason::unhealthy);
     member->is_healthy = running.contains(key) && is_dependable(*entry, snapshot.memory);
     member->is_drained = !member->leads && snapshot.drain_of(*entry) != nullptr;
-    member->may_lead = !entry->never_leads;
-    group.has_positions = group.has_positions || (entry->changing && entry->position);
+    member->may_lead = !entry->settings.never_leads;
+    group.has_positions = group.has_positions || (entry->settings.rank_changes && entry->position);
     group.needed = std::max(group.needed, entry->copies);
     ++member;
   }

@@ -158,7 +158,7 @@ class ElectionPolicy final : CandidacyPort {
         name_(request.candidate.name),
         what_("the leadership " + name_text(name_)),
         candidacy_(*this, {.what = what_,
-                           .stays = request.candidate.stays,
+                           .stays = request.candidate.stays(),
                            .has_command = !options_.command.empty(),
                            .has_demote_hook = !request.hooks.on_demote.empty(),
                            .rise = request.check.pace.rise,
@@ -179,17 +179,17 @@ class ElectionPolicy final : CandidacyPort {
     if (!link) return link.error();
     if (!request_.hooks.on_demote.empty()) {
       const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-        config.inherits_demotion =
+        config.initial.inherits_demotion =
             take_over_demotion(request_.hooks.identity, StopEvent(stop).fd());
       });
-      if (config.inherits_demotion) candidacy_.inherit_demotion();
+      if (config.initial.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
     const auto mark = std::make_shared<const election::RunningMark>(name_, config.value);
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
     election::recognize_predecessors(config, mark);
     on_flaws(flaws_of(request_));
-    config.notes = notes_;
+    config.initial.notes = notes_;
     core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
                                             random_seed(), *std::move(link));
     core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });
@@ -255,7 +255,7 @@ class ElectionPolicy final : CandidacyPort {
             .trouble = on_main_thread(&ElectionPolicy::on_trouble),
             .read_position = on_main_thread(&ElectionPolicy::on_read_position),
             .remark = on_main_thread(&ElectionPolicy::on_remark),
-            .vouched = on_main_thread(&ElectionPolicy::on_vouched)};
+            .deadline_extended = on_main_thread(&ElectionPolicy::on_deadline_extended)};
   }
   void on_waiting(const std::string& key) {
     if (wait_) return wait_->on_waiting(key);
@@ -272,7 +272,7 @@ class ElectionPolicy final : CandidacyPort {
     checks_.value().expect(candidacy_.health().expectation());
     checks_.value().read_rank_now(serial);
   }
-  void on_vouched(Instant until) { promised_until_ = until; }
+  void on_deadline_extended(Instant until) { promised_until_ = until; }
   // Promises may outlast the session.
   Instant term_deadline() const { return std::max(turn_->valid_until(), promised_until_); }
   void on_remark(const std::string& text) { tell(printable(text)); }

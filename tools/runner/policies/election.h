@@ -25,8 +25,8 @@ struct FolderWatch {
 
 // The flags of `conclave elect NAME VALUE`.
 struct ElectionRequest {
-  // The caller sets name, value, rank, preempts, stays, never_leads, max_lag, copies and
-  // insists_on_clean_up. The rest follows from the other fields.
+  // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies and
+  // service.insists_on_clean_up. The rest follows from the other fields.
   election::CandidateConfig candidate{};
   // The caller sets the shell lines, `hooks_leave_running` and the identity.
   HookSetting hooks{};

@@ -22,7 +22,7 @@ bool is_remembered(const ElectionRequest& request) {
 }
 
 bool needs_hook_guardian(const ElectionRequest& request) {
-  return is_remembered(request) || request.candidate.stays || request.has_check() ||
+  return is_remembered(request) || request.candidate.stays() || request.has_check() ||
          !request.hooks.before_hand_over.empty() || !request.hooks.on_detach.empty() ||
          request.hook_timeout || request.follow_timeout || request.service;
 }
@@ -79,20 +79,21 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   election::CandidateConfig config = request.candidate;
   const bool has_hook_guardian = needs_hook_guardian(request);
   config.process = HolderInfo::of_this_process({});
-  config.changing = !request.priority_from.empty();
-  if (config.changing) config.rank.reset();
-  config.healthy = !request.has_check();
+  config.rank_changes = !request.priority_from.empty();
+  if (config.rank_changes) config.rank.reset();
+  config.initial.healthy = !request.has_check();
   // The check and --priority-from are told who leads, too.
-  config.follows = !request.hooks.on_follower.empty() || request.service || request.has_check() ||
-                   config.changing;
-  config.needs_entry = has_hook_guardian || config.rank != 0 || config.preempts;
-  config.remembers = is_remembered(request);
-  config.has_follow_hook = !request.hooks.on_follower.empty();
-  config.has_prepare_hook = !request.hooks.before_hand_over.empty();
-  config.cleans_up = !request.hooks.on_demote.empty();
-  config.has_guardian = has_hook_guardian;
-  config.may_pause = config.remembers && options.command.empty();
-  config.has_command = !options.command.empty();
+  if (request.service || request.has_check() || config.rank_changes)
+    config.service.follow_mode = election::FollowMode::informed;
+  if (!request.hooks.on_follower.empty()) config.service.follow_mode = election::FollowMode::hook;
+  if (has_hook_guardian || config.rank != 0 || config.preempts)
+    config.on_refusal = election::OnRefusal::end;
+  config.is_remembered = is_remembered(request);
+  config.service.has_prepare_hook = !request.hooks.before_hand_over.empty();
+  config.service.cleans_up = !request.hooks.on_demote.empty();
+  config.service.has_guardian = has_hook_guardian;
+  config.service.may_pause = config.is_remembered && options.command.empty();
+  config.service.has_command = !options.command.empty();
   config.ttl = options.ttl;
   config.requeue_delay = requeue_delay(options.ttl);
   if (has_hook_guardian || !options.command.empty()) {
@@ -115,13 +116,15 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
 void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
                   const SupervisorOptions& options, bool has_hook_guardian, Instant now) {
   if (!options.timeout) return;
-  config.only_if_free = options.timeout->count() <= 0;
-  const auto timeout = config.only_if_free ? options.request_timeout : *options.timeout;
-  config.deadline = now + timeout;
+  config.first_campaign.only_if_free = options.timeout->count() <= 0;
+  const auto timeout =
+      config.first_campaign.only_if_free ? options.request_timeout : *options.timeout;
+  config.first_campaign.deadline = now + timeout;
   if (has_hook_guardian) return;
   // Opening the session fails before the deadline, so that the error names the cause.
   sessions.open_timeout = std::min(sessions.open_timeout, timeout);
-  config.deadline += std::chrono::milliseconds(config.only_if_free ? 5000 : 50);
+  config.first_campaign.deadline +=
+      std::chrono::milliseconds(config.first_campaign.only_if_free ? 5000 : 50);
 }
 
 Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,

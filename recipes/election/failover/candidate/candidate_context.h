@@ -21,123 +21,148 @@
 
 namespace conclave::election {
 
-// A key that a candidate has for as long as it is in some role, such as an instance of a service.
-// That of the leader is the same for all candidates, so that it cannot name two.
+// A key that exists while the candidate has a certain role, such as an instance in the registry.
+// All candidates use the same key for the leader, so the registry can never list two leaders.
 struct Announcement {
-  std::string key{};  // empty: none
+  std::string key{};  // empty: no key is written
   std::string value{};
 };
 
-// See failsafe/README.md.
 struct FailsafeConfig {
-  std::string address{};  // both as in FailsafeLink
+  std::string address{};  // `address` and `seed` come from FailsafeLink
   std::string seed{};
-  Duration margin{};  // the session's
+  Duration margin{};  // the session's allowance for clock drift
+};
+
+enum class Lifetime : std::uint8_t {
+  given_session,  // the candidate uses the caller's session, and ends with it or after one term
+  one_term,       // the candidate opens sessions as needed, and ends after one term
+  many_terms,     // the candidate also campaigns again after each term
+};
+
+// What a candidate does if the store refuses a request before it has ever joined the queue.
+enum class OnRefusal : std::uint8_t {
+  omit_entry,  // without the right to write its entry, it campaigns like etcdctl; else as `end`
+  end,
+  retry,
+};
+
+enum class FollowMode : std::uint8_t {
+  none,
+  informed,  // the service is told who leads, and always counts as in sync
+  hook,      // the service is in sync only once its follow hook has succeeded
+};
+
+// Which orders (role.h) the service understands, and how it runs.
+struct ServiceConfig {
+  FollowMode follow_mode = FollowMode::none;
+  bool cleans_up = false;           // the service understands Order::Kind::clean_up
+  bool insists_on_clean_up = true;  // false for hooks that may fail on a demoted service
+  bool has_guardian = false;        // the service understands Order::Kind::guard
+  bool may_pause = false;           // the service understands Order::Kind::pause
+  bool has_prepare_hook = false;    // the service understands Order::Kind::prepare
+  bool has_command = false;         // the leader runs a program that was given the term's fence
+};
+
+struct InitialState {
+  bool healthy = true;
+  bool inherits_demotion = false;  // an earlier process left a demotion, which must finish first
+  ServiceNotes notes{};
+};
+
+// Limits on the wait for the candidate's first term.
+struct FirstCampaign {
+  bool only_if_free = false;
+  Instant deadline = Instant::max();
 };
 
 struct CandidateConfig {
+  bool stays() const { return lifetime == Lifetime::many_terms; }
+  bool opens_sessions() const { return lifetime != Lifetime::given_session; }
+  bool follows() const { return service.follow_mode != FollowMode::none; }
+  bool has_follow_hook() const { return service.follow_mode == FollowMode::hook; }
+
   std::string name{};
   std::string value{};
   HolderInfo process{};
   Rank rank = 0;
-  bool changing = false;  // the rank is not fixed; it campaigns only after the first set_rank()
+  bool rank_changes = false;  // if set, the candidate campaigns only after the first set_rank()
   bool preempts = false;
   Duration patience = std::chrono::seconds(2);  // see Preemption
-  bool healthy = true;
-  // An earlier process has left a demotion undone; it campaigns only after Report::demoted.
-  bool inherits_demotion = false;
-  bool opens_sessions = true;  // otherwise it has one, and ends with it
-  bool stays = false;          // it campaigns again after a term
-  bool follows = false;        // it is told who leads
-  bool needs_entry = false;    // otherwise it campaigns without its entry if the store refuses that
-  bool outlasts_refusals = false;  // otherwise one before its first place in the queue ends it
-  // The term ends this long before the session's validity does.
-  Duration stop_margin{};
-  // After it has lost a session, it waits this long in the next one before it campaigns. The store
-  // may have been wiped, and the former leader needs time to notice that and stop.
+  Lifetime lifetime = Lifetime::one_term;
+  OnRefusal on_refusal = OnRefusal::omit_entry;
+  InitialState initial{};
+  FirstCampaign first_campaign{};
+  ServiceConfig service{};
+  Duration stop_margin{};  // the leader is demoted this long before its session's validity ends
+  // After losing a session, the candidate waits this long before it campaigns again. The store may
+  // have been wiped, and the former leader needs time to notice that and stop.
   Duration requeue_delay{};
-  // Both are about the first term.
-  bool only_if_free = false;
-  Instant deadline = Instant::max();
   Announcement as_leader{};
   Announcement as_follower{};
 
-  // The cluster remembers this candidate and the terms (memory.h). The rest needs this. Together
-  // with `changing` it makes the rank a position, and the service must then answer ReadPosition.
-  bool remembers = false;
-  bool has_follow_hook = false;  // otherwise it is always in sync
-  bool cleans_up = false;        // the service takes Order::Kind::clean_up
-  // Tells whether this machine has no other process of this candidate with that process id. It
-  // must not block. Without it, a leftover demotion waits until the earlier process's key is gone,
-  // or `is_gone` says that the process is.
+  // The cluster keeps this candidate's record and terms (memory.h), which all fields below need.
+  // With `rank_changes`, the rank is then a position, and the service must answer ReadPosition.
+  bool is_remembered = false;
+  // Whether no other process of this candidate has `pid` on this machine; must not block. Without
+  // it, a dead process's service is demoted only once its key is gone or `is_gone` returns true.
   std::function<bool(std::int64_t pid)> is_absent_here{};
-  // See Order::insists. A hook that was written for release 0.2.0 may fail on a demoted service.
-  bool insists_on_clean_up = true;
-  bool has_guardian = false;  // the service takes Order::Kind::guard
-  bool may_pause = false;     // the service takes Order::Kind::pause
   bool never_leads = false;
-  bool has_command = false;                  // the leader runs a program that has the term's fence
-  std::optional<FailsafeConfig> failsafe{};  // CandidateCore sets it
-  // With this the rank is a position that only grows.
-  std::optional<std::int64_t> max_lag{};
-  // The service acknowledges a write only when this many candidates have it; 0: that is not known.
-  // It needs `max_lag`, which may be kAnyLag, and the service must take Order::Kind::detach.
+  std::optional<FailsafeConfig> failsafe{};  // set by CandidateCore
+  std::optional<std::int64_t> max_lag{};     // if set, the rank must be a position that only grows
+  // The service acknowledges a write only when this many candidates have it; 0: unknown. This needs
+  // `max_lag`, which may be kAnyLag, and a service that understands Order::Kind::detach.
   std::int64_t copies = 0;
-  // Names this machine for later processes. `is_gone` tells whether the process of this candidate
-  // with that name and process id has surely ended. It must not block. Without it, the lease of an
-  // earlier process has to expire.
+  // `runs_on` identifies this machine. `is_gone` says whether an earlier process of this candidate
+  // has certainly ended, and must not block. Without it, that process's lease has to expire.
   std::string runs_on{};
   std::function<bool(const std::string& runs_on, std::int64_t pid)> is_gone{};
-  // The session's TTL. It bounds each wait for another candidate.
-  Duration ttl = std::chrono::seconds(10);
-  bool has_prepare_hook = false;  // the service takes Order::Kind::prepare
-  ServiceNotes notes{};           // until the first set_notes()
+  Duration ttl = std::chrono::seconds(10);  // the session's TTL, which also limits waits for others
 };
 
-// What the machine asks of its host, each with the function that takes the result.
-struct OpenSession {};  // on_opened(), and later on_session_lost()
-struct CloseSession {   // on_session_lost()
+// The actions that CandidateMachine asks its driver to carry out.
+struct OpenSession {};  // answered by on_opened(), and later by on_session_lost()
+struct CloseSession {   // answered by on_session_lost()
   Error reason;
 };
-struct Enter {  // on_waiting(), on_turn(), and later on_turn_lost()
+struct Enter {  // joins the queue; answered by on_waiting(), on_turn() and on_turn_lost()
   session::TurnConfig turn;
 };
-struct Leave {};  // on_left(); nothing else of that turn is told any more
-// The service is to read its position now. It passes the result, also a failure, to set_rank(),
-// together with the serial of the latest request that had come when that reading began.
+struct Leave {};  // leaves the queue; answered only by on_left()
+// Asks the service for its position. The service passes the result, even a failure, to set_rank(),
+// with the serial of the latest request that it had received when the reading began.
 struct ReadPosition {
   std::uint64_t serial = 0;
 };
-// Something that an operator would like to read in the log, such as why the candidate waits.
+// A line for the operator's log, such as why the candidate waits.
 struct Remark {
   std::string text;
 };
-// Promises keep this leader in office until then, so its session is to stay open. It replaces the
-// last one.
-struct Vouch {
+// In failsafe mode, keeps the leader's session open until `until`, replacing any earlier deadline.
+struct ExtendDeadline {
   Instant until{};
 };
-// A fault that the candidate waits out.
+// An error that the candidate reports and then retries.
 struct Trouble {
   Error error;
 };
 // The candidate has left the queue for good.
 struct Finished {
-  std::optional<Error> error{};           // why it has not led, or could not leave
-  std::optional<StopReason> last_term{};  // how its only term has ended, or its last
+  std::optional<Error> error{};  // why the candidate never led, or failed to leave the queue
+  std::optional<StopReason> last_term{};  // why the candidate's last term ended
   bool demotion_due = false;
-  std::string entry_key{};  // for the host to remove
+  std::string entry_key{};  // the driver must delete this key
 };
 using CandidateAction =
     std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch, machine::StopWatch,
                  machine::SendGrant, machine::SendRevoke, OpenSession, CloseSession, Enter, Leave,
-                 Order, ReadPosition, Remark, Trouble, Finished, Datagram, Vouch>;
+                 Order, ReadPosition, Remark, Trouble, Finished, Datagram, ExtendDeadline>;
 
-// The pauses between two attempts at a session or a place in the queue.
+// The delays before the next attempt to open a session or to join the queue.
 inline constexpr Duration kPauseAfterLoss = std::chrono::milliseconds(100);
 inline constexpr Duration kPauseAfterRefusal = std::chrono::seconds(1);
 
-// What the parts of a CandidateMachine share: its settings, what it has read, and its output.
+// The state that all parts of a CandidateMachine share: the settings, the snapshot and the actions.
 struct CandidateContext {
   explicit CandidateContext(CandidateConfig settings)
       : config(std::move(settings)),
@@ -145,14 +170,14 @@ struct CandidateContext {
         candidate(candidate_id(config.value, config.process.host)),
         reader(config.name) {}
 
-  // The machine's advance() runs again at that time, at the latest.
+  // Makes the machine's advance() run again no later than `when`.
   void wake_at(Instant when) { timer = std::min(timer, when); }
-  // Returns whether `when` has come. If it has not, the machine wakes then.
+  // Returns whether `when` has come. If not, the machine is woken at that time.
   bool is_due_else_wake(Instant now, Instant when) {
     if (now < when) wake_at(when);
     return now >= when;
   }
-  // Whether the session is lost, or so close to its end that a term has to stop.
+  // Whether the session is lost, or so close to expiring that a leader must be demoted.
   bool is_out_of_time(session::Moment moment) {
     return !moment.session_valid() ||
            is_due_else_wake(moment.now, moment.valid_until - config.stop_margin);
@@ -163,7 +188,7 @@ struct CandidateContext {
         machine::SendTxn{++last_request, std::move(txn), now + machine::kRequestTimeout});
     return last_request;
   }
-  // Nobody repeats a revocation that fails.
+  // A failed revocation is not retried, because the lease expires anyway.
   void revoke(Instant now, LeaseId lease) {
     actions.emplace_back(machine::SendRevoke{lease, now + machine::kRequestTimeout});
   }
@@ -171,13 +196,13 @@ struct CandidateContext {
     if (std::exchange(last_warning, trouble.message) == trouble.message) return;
     actions.emplace_back(Trouble{trouble});
   }
-  // A candidate that is at work waits for whatever the store refuses; a new one ends.
+  // Once a candidate has been in the queue, it retries what the store refuses instead of ending.
   void on_refused(const Error& refusal) {
-    const bool waits = was_queued || config.outlasts_refusals ||
-                       (machine::is_store_full(refusal) && config.opens_sessions);
+    const bool waits = was_queued || config.on_refusal == OnRefusal::retry ||
+                       (machine::is_store_full(refusal) && config.opens_sessions());
     waits ? warn(refusal) : end(refusal);
   }
-  // The candidate is to demote its service, leave the queue and finish. The first reason counts.
+  // Makes the candidate demote its service, leave the queue and finish. The first reason is kept.
   void end(std::optional<Error> reason) {
     if (!std::exchange(ending, true)) error = std::move(reason);
   }
@@ -188,11 +213,11 @@ struct CandidateContext {
   SnapshotReader reader;
   std::vector<CandidateAction> actions;
   Instant timer = Instant::max();  // the earliest wake_at() of the last advance()
-  std::uint64_t last_request = 0;  // of all transactions, so no two have the same id
-  std::string last_warning;        // empty again once the candidate is in the queue
-  bool was_queued = false;         // never reset
-  bool ending = false;             // never reset
-  std::optional<Error> error;      // set only while `ending`
+  std::uint64_t last_request = 0;  // the id of the latest transaction of any part
+  std::string last_warning;  // suppresses repeated warnings until the candidate joins the queue
+  bool was_queued = false;
+  bool ending = false;
+  std::optional<Error> error;  // set only while `ending`
 };
 
 }  // namespace conclave::election

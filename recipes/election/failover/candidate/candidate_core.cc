@@ -8,13 +8,8 @@
 namespace conclave::election {
 namespace {
 
-// How long a candidate waits for the store to confirm that it has left; its session goes on trying.
+// How long a candidate waits for its key's deletion. The session keeps trying after that.
 constexpr Duration kLeavingTimeout = std::chrono::seconds(1);
-
-CandidateConfig with_sessions(CandidateConfig config, bool opens_sessions) {
-  config.opens_sessions = opens_sessions;
-  return config;
-}
 
 CandidateConfig with_link(CandidateConfig config, const FailsafeLink* link, Duration margin) {
   if (link != nullptr) config.failsafe = FailsafeConfig{link->address(), link->seed(), margin};
@@ -26,15 +21,16 @@ CandidateConfig with_link(CandidateConfig config, const FailsafeLink* link, Dura
 CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                              std::uint64_t seed, std::unique_ptr<FailsafeLink> link)
     : Driver(store),
-      name_to_tidy_(config.remembers && !config.changing && !config.has_follow_hook ? config.name
-                                                                                    : ""),
-      machine_(with_sessions(with_link(std::move(config), link.get(), sessions.margin), true)),
+      name_to_expire_(config.is_remembered && !config.rank_changes && !config.has_follow_hook()
+                          ? config.name
+                          : ""),
+      machine_(with_link(std::move(config), link.get(), sessions.margin)),
       sessions_(sessions),
       random_(seed),
       link_(std::move(link)) {
-  // The machine revokes it, once the service is demoted.
+  // The machine revokes a lost lease itself, but only after the service has been demoted.
   sessions_->leave_lost_lease = true;
-  // A candidate has to notice an outage well before the leader's deadline.
+  // In failsafe mode, followers must notice an outage well before the leader's lease runs out.
   if (link_ &&
       (sessions.renew_interval == Duration() || sessions.renew_interval > sessions.ttl / 10)) {
     sessions_->renew_interval = sessions.ttl / 10;
@@ -43,12 +39,12 @@ CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::Sess
 
 CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config)
     : Driver(session->store()),
-      machine_(with_sessions(std::move(config), false)),
+      machine_(std::move(config)),
       random_(0),
       session_(std::move(session)) {}
 
-// Sessions and turns call back from within the calls that this class makes on them, while the
-// machine's earlier actions are still being carried out.
+// Sessions and claims may call back synchronously, while the machine's earlier actions are still
+// being carried out. Posting the callback as a new task avoids that reentrancy.
 template <class Then>
 auto CandidateCore::later(const std::uint64_t& serial, Then then) {
   return [weak = weak_from_this(), &executor = executor(), current = &serial, expected = serial,
@@ -198,9 +194,9 @@ void CandidateCore::report(const Order& order) {
   listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
 }
 
-void CandidateCore::report(Vouch vouch) {
-  if (session_) session_->vouch(vouch.until);
-  listener_.vouched(vouch.until);
+void CandidateCore::report(ExtendDeadline deadline) {
+  if (session_) session_->vouch(deadline.until);
+  listener_.deadline_extended(deadline.until);
 }
 
 void CandidateCore::report(const Finished& finished) {
@@ -214,7 +210,7 @@ void CandidateCore::report(const Finished& finished) {
   session->dismiss(shared_from_this());
   if (sessions_) {
     return session->close({Errc::session_lost, "the candidate has ended"},
-                          [session, tell, name = name_to_tidy_](const Result<void>& closed) {
+                          [session, tell, name = name_to_expire_](const Result<void>& closed) {
                             if (!closed || name.empty()) return tell();
                             expire_leftovers(session->store(), name, tell);
                           });

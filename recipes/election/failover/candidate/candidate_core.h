@@ -15,44 +15,43 @@
 
 namespace conclave::election {
 
-// What a candidate tells its user, in the executor's tasks. None may block.
+// The callbacks of a CandidateCore. They run on the executor, and must not block.
 struct CandidateListener {
-  // `turn` is set with Order::Kind::lead.
+  // `turn` is the claim on the leadership. It is set only with Order::Kind::lead.
   std::function<void(const Order&, const std::shared_ptr<session::Claim>& turn)> order{};
-  std::function<void(const Finished&)> finished{};  // the last call
-  // The rest is optional. `waiting` tells that another candidate is ahead of `key`.
+  std::function<void(const Finished&)> finished{};  // no callback follows this one
+  // The remaining callbacks are optional. `waiting` reports that another candidate is ahead.
   std::function<void(const std::string& key)> waiting = [](const std::string&) {};
   std::function<void(const Error&)> trouble = [](const Error&) {};
   std::function<void(std::uint64_t serial)> read_position = [](std::uint64_t) {};
   std::function<void(const std::string& text)> remark = [](const std::string&) {};
-  std::function<void(Instant until)> vouched = [](Instant) {};  // see Vouch
+  std::function<void(Instant until)> deadline_extended = [](Instant) {};
 };
 
-// Runs a CandidateMachine with its sessions and turns. No call blocks.
+// Runs a CandidateMachine against a store, and owns its sessions and queue keys. No call blocks.
 //
-// Threads: the executor's tasks, except for post(). Lifetime: it keeps itself alive from start()
-// until it has finished, so call quit() and answer each Order::Kind::lead with Report::demoted.
+// Threads: call every method except post() on the executor. Lifetime: the core keeps itself alive
+// from start() until it finishes, so call quit() and answer each order to lead with `demoted`.
 class CandidateCore final : public machine::Driver<CandidateCore>, public session::SessionMember {
  public:
-  // Opens one session after the other. `seed` must never be the same for two candidates. A `link`
-  // turns the failsafe mode on, which needs CandidateConfig::remembers.
+  // Opens a new session whenever one is lost. No two candidates may have the same `seed`. A `link`
+  // turns on failsafe mode, which needs CandidateConfig::is_remembered.
   CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                 std::uint64_t seed, std::unique_ptr<FailsafeLink> link = nullptr);
-  // Ends with that session.
+  // Uses the caller's session. The lifetime in `config` must be Lifetime::given_session.
   CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config);
 
-  // Makes `call` in a task of the executor.
   void post(std::function<void(CandidateCore&)> call);
   void start(CandidateListener listener);
   void set_healthy(bool healthy);
-  // `serial`: see ReadPosition.
+  // ReadPosition explains `serial`.
   void set_rank(Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
   void set_notes(ServiceNotes notes);
-  // A report on following names the fence of its order, because it may cross a newer order. Without
-  // a fence it is about the latest order.
+  // `followed` is the fence of the order to follow that the report answers, because a newer order
+  // may already be on its way. An empty fence means the latest order.
   void on_report(Report report, Fence followed = {});
   void quit();
-  // quit(), for a service that has stopped already.
+  // As quit(), for a service that has already stopped leading.
   void resign();
 
  private:
@@ -70,23 +69,23 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void report(const Remark& remark) { listener_.remark(remark.text); }
   void report(const Trouble& trouble) { listener_.trouble(trouble.error); }
   void report(const Datagram& datagram) { link_->send(datagram); }
-  void report(Vouch vouch);
+  void report(ExtendDeadline deadline);
   void report(const Finished& finished);
 
   void on_opened(const Result<void>& opened);
   void on_session_lost(const Error& reason) override;
   void drop_session(const Error& reason);
   void on_turn(const Result<void>& granted);
-  // Makes a callback that calls `then(core, arguments…)` in a task of its own and runs the machine,
-  // unless the candidate has gone on to another session or turn by then.
+  // Returns a callback that posts `then(core, arguments…)` to the executor and runs the machine.
+  // The call is dropped if `serial` has changed, which means a newer session or queue key.
   template <class Then>
   auto later(const std::uint64_t& serial, Then then);
 
-  // Of an election whose keys this candidate may leave behind as useless; otherwise empty.
-  std::string name_to_tidy_;
+  // The election's name, if expire_leftovers() should run when this candidate ends.
+  std::string name_to_expire_;
   CandidateMachine machine_;
   CandidateListener listener_;
-  std::optional<session::SessionConfig> sessions_;  // nullopt: it opens none
+  std::optional<session::SessionConfig> sessions_;  // nullopt: the caller has given the session
   Random random_;
   std::unique_ptr<FailsafeLink> link_;  // null: no failsafe mode
   std::shared_ptr<session::SessionCore> session_;
@@ -94,7 +93,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   std::shared_ptr<session::Claim> turn_;
   std::unique_ptr<std::stop_callback<std::function<void()>>> on_turn_lost_;
   std::uint64_t turn_serial_ = 0;
-  bool waits_ = false;  // the turn has not told its outcome yet
+  bool waits_ = false;  // `turn_` has neither been granted nor failed yet
   bool leaving_ = false;
 };
 

@@ -12,31 +12,30 @@ namespace conclave::election {
 
 namespace {
 
-// How long a candidate that ends waits until the store has noted its demotion and its final
-// position. Under a maximum lag the next choice depends on that position, so it waits longer.
+// How long an exiting candidate waits for its demotion and its final position to be stored. With a
+// maximum lag, the next election depends on that position, so the wait is longer.
 constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
 constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
 
-// A shorter wait with the turn is ordinary, and not worth a write or a line in the log.
-constexpr Duration kRemarkableWait = std::chrono::seconds(1);
+// The first candidate in the queue logs and publishes why it waits only after this long.
+constexpr Duration kLoggedWaitMin = std::chrono::seconds(1);
 
-// See TermRecord::reason.
-const char* recorded_reason(StopReason reason, bool is_preempted) {
+TermEnd term_end_of(StopReason reason, bool is_preempted) {
   switch (reason) {
     case StopReason::hand_over:
-      return is_preempted ? "preempted" : "hand-over";
+      return is_preempted ? TermEnd::preempted : TermEnd::hand_over;
     case StopReason::quit:
-      return "quit";
+      return TermEnd::quit;
     case StopReason::unhealthy:
-      return "unhealthy";
+      return TermEnd::unhealthy;
     case StopReason::promotion_failed:
-      return "promotion-failed";
+      return TermEnd::promotion_failed;
     case StopReason::out_of_time:
-      return "cut-off";
+      return TermEnd::cut_off;
     case StopReason::lost:
       break;
   }
-  return "lost";
+  return TermEnd::lost;
 }
 
 }  // namespace
@@ -50,7 +49,7 @@ CandidateMachine::CandidateMachine(CandidateConfig config) : context_(std::move(
   }
 }
 
-// The order of the steps matters, and each comment says why its step comes where it does.
+// The order of these steps matters, for the reasons that their comments give.
 void CandidateMachine::advance(Moment moment) {
   if (finished_) return;
   const Instant now = moment.now;
@@ -58,25 +57,23 @@ void CandidateMachine::advance(Moment moment) {
   role_.advance(now);
   end_at_deadline(now);
   if (!context_.ending) session_.open_if_due(now);
-  take_stock(moment);
+  update_from_snapshot(moment);
 
-  // The pause comes before the demotion: once a pause keeps the leader's key, the service stays
-  // promoted, whatever else has happened to it meanwhile.
-  pause_.advance(moment, goes_on());
+  // The pause is handled before any demotion, because a paused leader must stay promoted even if
+  // its service is unhealthy or its session is lost.
+  pause_.advance(moment, is_active());
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
   prepare_hand_over();
   note_stop();
-  place_.set_carrying(carries_term());
-  // The key of a lost session keeps the others back until the service has been demoted, unless
-  // their promises do.
+  place_.set_leads_without_key(leads_without_key());
+  // The key of a lost session stops others from leading, so its lease is revoked only after the
+  // demotion. In failsafe mode, the other candidates' promises stop them instead.
   bool may_revoke = role_.has_stopped() || failsafe_.needs_no_lease();
   if (CONCLAVE_PLANTED(revokes_undemoted)) may_revoke = true;
-  if (may_revoke) {
-    session_.end_former_sessions(now);
-  }
+  if (may_revoke) session_.end_former_sessions(now);
   shorten_outage(now);
 
-  // Wanting more of the election discards the snapshot, so no verdict rests on one that lacks it.
+  // This may discard the snapshot, so it comes first: the verdict must not use an outdated one.
   context_.reader.want(now, interest());
   const Verdict present = verdict(now);
   if (present.kind == Verdict::Kind::stay_out && present.until > now) {
@@ -90,26 +87,24 @@ void CandidateMachine::advance(Moment moment) {
     role_.promote(place_.key(), place_.fence());
   }
 
-  // A term may just have begun. A candidate follows only if it has not been promoted instead.
-  take_stock(moment);
+  // The step above may have promoted this candidate, which then must not follow anybody.
+  update_from_snapshot(moment);
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot != nullptr && goes_on()) follow_or_detach(now, *snapshot);
+  if (snapshot != nullptr && is_active()) follow_or_detach(now, *snapshot);
 
   // The writes come last, so that they describe the outcome of all steps above.
   write_to_store(now);
   finish_if_due(moment);
 }
 
-// After an outage or a cold start, nobody need wait for what is known to be over.
+// After an outage or a cold start, avoids waiting for leaders that are known to be gone.
 void CandidateMachine::shorten_outage(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!context_.config.remembers || snapshot == nullptr || !memory_.is_current()) return;
+  if (!context_.config.is_remembered || snapshot == nullptr || !memory_.is_current()) return;
   bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
                     role_.reason() != Reason::demotion_fails;
   if (CONCLAVE_PLANTED(revokes_predecessor_undemoted)) is_demoted = true;
-  if (is_demoted) {
-    session_.end_sessions_of_predecessors(now, *snapshot);
-  }
+  if (is_demoted) session_.end_sessions_of_predecessors(now, *snapshot);
   if (CONCLAVE_PLANTED(waits_although_all_report)) return;
   if (now < place_.may_enter_at() &&
       has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
@@ -124,20 +119,20 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
                                                                                  : nullptr);
 
-  // Under --copies, the former leader must get no further write acknowledged, even if it is frozen.
+  // With --copies, replicas stop replicating so that a frozen leader gets no write acknowledged.
   if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
   if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
   const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
-  const bool awaits_demotion = memory_.owes_demotion() && config.cleans_up;
-  if (is_handed_over || awaits_demotion || position_.entry().is_detached) return;
-  // A leader that is in office on promises needs its replicas, and may get the next term.
+  const bool awaits_demotion = memory_.owes_demotion() && config.service.cleans_up;
+  if (is_handed_over || awaits_demotion || position_.entry().follower.is_detached) return;
+  // A leader in failsafe mode still needs its replicas, and may win the next term.
   if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
   role_.detach(view.terms.back().fence);
 }
 
 void CandidateMachine::write_to_store(Instant now) {
-  session_.publish(now, entry(), context_.config.remembers && memory_.has_read(), published_role(),
-                   place_.key_in_queue());
+  session_.publish(now, entry(), context_.config.is_remembered && memory_.has_read(),
+                   published_role(), place_.key_in_queue());
   memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
@@ -157,7 +152,7 @@ void CandidateMachine::finish_if_due(Moment moment) {
                .entry_key = session_.entry_key()});
 }
 
-void CandidateMachine::take_stock(Moment moment) {
+void CandidateMachine::update_from_snapshot(Moment moment) {
   memory_.update(moment);
   failsafe_.advance(moment);
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
@@ -201,7 +196,7 @@ void CandidateMachine::note_objection(Instant now) {
   if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
   std::optional<Verdict> objection = verdict(now);
   if (objection->kind != Verdict::Kind::stay_out) objection.reset();
-  // Every failover under --copies begins with the detaching.
+  // Every failover with --copies begins with Reason::detaching, so that reason is not logged.
   if (objection && objection != objection_ && objection->reason != Reason::detaching &&
       role_.state() == RoleState::idle && is_vacant_) {
     context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
@@ -211,16 +206,17 @@ void CandidateMachine::note_objection(Instant now) {
 
 void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   const bool waits = verdict.kind == Verdict::Kind::wait && verdict.reason != Reason::not_first &&
-                     context_.is_due_else_wake(now, place_.has_turn_since() + kRemarkableWait);
+                     context_.is_due_else_wake(now, place_.has_turn_since() + kLoggedWaitMin);
   const std::string before = std::exchange(wait_text_, waits ? verdict.sentence() : "");
   if (waits && wait_text_ != before) {
     context_.actions.emplace_back(Remark{"not leading yet: " + wait_text_});
   }
 }
 
-// A candidate that the cluster remembers reads that memory before it campaigns in a session.
+// A remembered candidate must read the election's history in each new session before it campaigns.
 bool CandidateMachine::may_campaign() const {
-  return goes_on() && (place_.resumes() || !context_.config.remembers || memory_.is_current());
+  return is_active() &&
+         (place_.resumes() || !context_.config.is_remembered || memory_.is_current());
 }
 
 Entry CandidateMachine::entry() const {
@@ -228,22 +224,23 @@ Entry CandidateMachine::entry() const {
   const PlaceState state = place_.state();
   failsafe_.add_to(entry);
   entry.awaits_successor = state == PlaceState::catching_up;
-  entry.holds = pause_.kept_key();
-  entry.is_restored = !entry.holds.empty() && position_.is_restored();
+  entry.pause.kept_key = pause_.kept_key();
+  entry.pause.is_restored = !entry.pause.kept_key.empty() && position_.is_restored();
   entry.wait_text = wait_text_;
-  entry.is_paused = !entry.holds.empty() && role_.has_stopped() && !role_.is_pausing() &&
-                    !role_.has_guard_order();
+  entry.pause.is_confirmed = !entry.pause.kept_key.empty() && role_.has_stopped() &&
+                             !role_.is_pausing() && !role_.has_guard_order();
   if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
-    entry.holds = place_.key();
+    entry.pause.kept_key = place_.key();
   }
-  const bool has_term = state == PlaceState::holding || place_.resumes() || !entry.holds.empty();
+  const bool has_term =
+      state == PlaceState::holding || place_.resumes() || !entry.pause.kept_key.empty();
   if (entry.reason == Reason::none && !has_term && objection_) {
     entry.set_reason(objection_->reason, objection_->other);
   }
   return entry;
 }
 
-// The service goes on leading while it prepares, so a refusal interrupts nothing.
+// The service keeps leading while it prepares a hand-over, so a refusal causes no interruption.
 void CandidateMachine::prepare_hand_over() {
   if (role_.state() != RoleState::leading || !place_.is_asked() || !awaits_preparation()) return;
   const Snapshot& snapshot = *context_.reader.snapshot();
@@ -253,11 +250,11 @@ void CandidateMachine::prepare_hand_over() {
   role_.prepare(snapshot.request_revision, snapshot.find(snapshot.pending_request()->to)->kv.value);
 }
 
-// Only while a hand-over is requested.
+// Call this only while a hand-over is requested.
 bool CandidateMachine::awaits_preparation() const {
   const Snapshot& snapshot = *context_.reader.snapshot();
   if (CONCLAVE_PLANTED(hands_over_unprepared)) return false;
-  return context_.config.has_prepare_hook && !snapshot.pending_request()->force &&
+  return context_.config.service.has_prepare_hook && !snapshot.pending_request()->force &&
          !role_.preparation().has_succeeded(snapshot.request_revision);
 }
 
@@ -266,27 +263,26 @@ void CandidateMachine::note_stop() {
   const Snapshot* snapshot = context_.reader.snapshot();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   memory_.on_stopping(
-      recorded_reason(role_.stop_reason(), request != nullptr && !request->by_operator));
+      term_end_of(role_.stop_reason(), request != nullptr && !request->by_operator));
 }
 
-// A demotion that the store does not know of would be repeated by the candidate's next process.
+// The candidate waits until its demotion is stored, or its next process would demote again.
 bool CandidateMachine::may_finish(Moment moment) {
   const CandidateConfig& config = context_.config;
   if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
-  const bool owes_position = config.changing &&
+  const bool owes_position = config.rank_changes &&
                              memory_.view().vacant_after() == memory_.own_term() &&
                              (position_.is_outdated() || !session_.is_written() ||
                               !has_fresh_position(memory_.view(), position_.entry()));
   if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
-  const Instant since = finishing_since_.value_or(moment.now);
-  finishing_since_ = since;
+  if (!finishing_since_) finishing_since_ = moment.now;
   const Duration patience =
       owes_position && config.max_lag ? kFinalReadingTimeout : kRecordingTimeout;
-  return context_.is_due_else_wake(moment.now, since + patience);
+  return context_.is_due_else_wake(moment.now, finishing_since_.value() + patience);
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
-  // A turn that waits has the deadline itself, and knows whether the store has answered.
+  // While the candidate is queued, TurnMachine enforces the deadline and reports the better error.
   if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, place_.deadline()))
     return;
   const std::string& warning = context_.last_warning;
@@ -296,16 +292,16 @@ void CandidateMachine::end_at_deadline(Instant now) {
           : Error{Errc::unavailable, warning.empty() ? "no answer from the cluster" : warning});
 }
 
-// The most urgent one.
+// Returns the most urgent reason to demote the service, if there is any.
 std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (role_.state() == RoleState::idle) return std::nullopt;
-  const bool holds = place_.state() == PlaceState::holding || carries_term();
-  // A candidate that has given its key up has not lost it.
+  const bool holds = place_.state() == PlaceState::holding || leads_without_key();
+  // A candidate that left the queue after a failed demotion has not lost its key.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
   if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
-  // It was promoted in a wiped store, before the pause had been written back.
+  // This candidate was promoted in a wiped store, before another leader's pause was written back.
   const Term* paused = memory_.view().awaited_term();
-  if (context_.config.remembers && paused != nullptr && paused->id != memory_.own_term()) {
+  if (context_.config.is_remembered && paused != nullptr && paused->id != memory_.own_term()) {
     return StopReason::lost;
   }
   const Term* own = memory_.view().find(memory_.own_term());
@@ -315,7 +311,7 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (CONCLAVE_PLANTED(unhealthy_leader_stays)) is_unhealthy = false;
   if (is_unhealthy) return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
-  if (role_.state() == RoleState::leading && !carries_term() && place_.is_asked() &&
+  if (role_.state() == RoleState::leading && !leads_without_key() && place_.is_asked() &&
       !awaits_preparation()) {
     return StopReason::hand_over;
   }
@@ -325,15 +321,15 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
 SnapshotReader::Interest CandidateMachine::interest() const {
   using Interest = SnapshotReader::Interest;
   const CandidateConfig& config = context_.config;
-  // Following needs no session, and a store that is slow or full grants none.
-  if (!session_.is_connected() && !(context_.was_queued && config.follows)) return Interest::none;
+  // A follower keeps watching without a session, because a slow or full store may grant no lease.
+  if (!session_.is_connected() && !(context_.was_queued && config.follows())) return Interest::none;
   if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
-  // A follower compares its position with the leader's.
-  if (config.changing && config.has_follow_hook) return Interest::entries;
-  // A leader that has to hand over must see when a successor is ready.
-  if (is_drained_ && config.stays && place_.has_turn()) return Interest::entries;
-  if (config.remembers && config.changing && is_vacant_) return Interest::entries;
-  if (config.follows || config.remembers || memory_.view().pause) return Interest::queue;
+  // A follower watches all entries, because it compares its position with the leader's.
+  if (config.rank_changes && config.has_follow_hook()) return Interest::entries;
+  // A drained leader must notice when a successor becomes ready.
+  if (is_drained_ && config.stays() && place_.has_turn()) return Interest::entries;
+  if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
+  if (config.follows() || config.is_remembered || memory_.view().pause) return Interest::queue;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
 }
 
@@ -343,17 +339,17 @@ PublishedRole CandidateMachine::published_role() const {
   if (leads && place_.state() == PlaceState::holding) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
   }
-  // The registry names a paused leader without a gap until it has been promoted again.
+  // A paused leader stays in the registry while it is promoted again, so that clients see no gap.
   if (place_.takes_back() && role_.state() <= RoleState::promoting) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
   }
-  // No hook runs in a pause, so a follower that was restarted serves on the word of its record.
+  // No hook runs during a pause, so a restarted follower is in sync if its record says so.
   const Memory& view = memory_.view();
-  const bool has_followed_before = context_.config.remembers && view.paused_term() != nullptr &&
+  const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&
                                    has_followed_last_term(view, position_.entry());
   const bool serves =
-      (role_.is_following() || has_followed_before) && role_.may_lead() && goes_on();
+      (role_.is_following() || has_followed_before) && role_.may_lead() && is_active();
   if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};
   return {};
 }
@@ -459,6 +455,7 @@ void CandidateMachine::on_get(Moment moment, std::uint64_t request,
 
 void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
                               const Result<TxnResult>& answer) {
+  // Each part ignores the answers to the other parts' requests.
   session_.on_txn(moment.now, request, answer);
   place_.on_txn(moment.now, request, answer);
   memory_.on_txn(moment.now, request, answer);

@@ -16,11 +16,9 @@
 
 namespace conclave::election {
 
-// The machine of a candidate. It joins seven parts: the session, the role of the service, the
-// memory of past terms, the position of the service's data, the place in the queue, the pause, and
-// the failsafe mode.
-// Each input goes to the part that it concerns. advance() then asks for the verdict
-// (rules/verdict.h), and lets all parts do whatever has become due.
+// The state machine of a candidate. It has seven parts, which ../README.md lists. Each input goes
+// to the part that it concerns. advance() then calls decide() (rules/verdict.h), and lets every
+// part do the work that has become due.
 class CandidateMachine {
  public:
   using Moment = session::Moment;
@@ -48,9 +46,9 @@ class CandidateMachine {
   void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
   void on_grant(Moment moment, const Result<Grant>& answer);
   void on_datagram(Moment moment, std::string_view bytes);
-  // A lease that was not revoked expires.
+  // A failed revocation needs no handling, because the lease expires anyway.
   void on_revoke(Moment, const Result<void>&) {}
-  // Also starts it.
+  // The first call starts the machine.
   void on_timer(Moment moment);
 
   std::vector<CandidateAction> take_actions();
@@ -58,8 +56,10 @@ class CandidateMachine {
 
  private:
   void advance(Moment moment);
-  void take_stock(Moment moment);
-  bool carries_term() const { return failsafe_.carries_term() && pause_.kept_key().empty(); }
+  void update_from_snapshot(Moment moment);
+  bool leads_without_key() const {
+    return failsafe_.leads_without_key() && pause_.kept_key().empty();
+  }
   Verdict verdict(Instant now) const;
   void note_objection(Instant now);
   void note_wait(Instant now, const Verdict& verdict);
@@ -76,8 +76,8 @@ class CandidateMachine {
   void end_at_deadline(Instant now);
   std::optional<StopReason> reason_to_stop(Moment moment);
   SnapshotReader::Interest interest() const;
-  // Whether it neither ends nor has to close its session.
-  bool goes_on() const { return !context_.ending && !session_.is_rolled_back(); }
+  // False if the candidate is exiting, or must close its session because the store was restored.
+  bool is_active() const { return !context_.ending && !session_.is_rolled_back(); }
   PublishedRole published_role() const;
 
   CandidateContext context_;
@@ -88,14 +88,14 @@ class CandidateMachine {
   CandidatePlace place_{context_, session_, memory_, position_, role_};
   CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
   CandidateFailsafe failsafe_{context_, memory_, role_, place_};
-  // Why the latest snapshot keeps a service out of the queue that could lead.
+  // Why the latest snapshot keeps this candidate out of the queue, although its service could lead.
   std::optional<Verdict> objection_;
-  bool is_vacant_ = true;    // nobody acted as leader in the latest snapshot
-  bool is_drained_ = false;  // this candidate's machine, in the same
+  bool is_vacant_ = true;    // the latest snapshot had no promoted leader
+  bool is_drained_ = false;  // the latest snapshot showed this candidate's machine as drained
   std::string wait_text_;    // see Entry::wait_text
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
-  bool finished_ = false;  // Finished was the last action
+  bool finished_ = false;
 };
 
 }  // namespace conclave::election

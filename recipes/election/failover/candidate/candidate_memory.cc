@@ -11,9 +11,9 @@
 namespace conclave::election {
 namespace {
 
-// A follower leaves a write to the leaders for this long, so that it does not get in their way.
+// A follower waits this long before it writes the history, to avoid conflicts with the leader.
 constexpr Duration kFollowersWriteAfter = std::chrono::milliseconds(500);
-// Both keep a transaction below the 128 operations that a store takes.
+// These limits keep a transaction below the 128 operations that a store allows by default.
 constexpr std::size_t kRecordsMax = 50;
 constexpr std::size_t kOperationsMax = 100;
 
@@ -28,20 +28,18 @@ void CandidateMemory::update(session::Moment moment) {
   version_ = snapshot->version();
   has_changed_ = false;
   Memory view = snapshot->memory;
-  went_back_ = context_.config.remembers && view.merge(view_);
+  went_back_ = context_.config.is_remembered && view.merge(view_);
   if (const Rank& max_lag = context_.config.max_lag) {
     find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
   }
-  // A short term may reach the store only after the next has begun, and must not count as later.
-  // Under a maximum lag, a head that has yet to be promoted chooses again instead.
+  // A short term may be stored only after the next term has begun, and must not count as the later.
+  // With a maximum lag, a candidate that is not promoted yet repeats its decision instead.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
   bool is_head_latest = head != nullptr && !head->has_ended() &&
                         snapshot->memory.find(head->id) == nullptr &&
                         (head->promoted || !context_.config.max_lag);
   if (CONCLAVE_PLANTED(late_term_comes_last)) is_head_latest = false;
-  if (is_head_latest) {
-    view.make_latest(*head);
-  }
+  if (is_head_latest) view.make_latest(*head);
   std::map<std::string, Entry> records = snapshot->records;
   if (went_back_) {
     for (auto& [candidate, record] : records_) records[candidate] = std::move(record);
@@ -53,19 +51,19 @@ void CandidateMemory::update(session::Moment moment) {
   }
   records_ = std::move(records);
   view_ = snapshot->observe(std::move(view), moment.wall_clock_ms);
-  add_told_position();
+  add_reported_position();
   inherit_term(moment.wall_clock_ms);
   if (Term* own = view_.find(own_term_)) {
     // Memory::merge() prefers any other reason to "lost". If this process insisted on "lost", the
     // candidates would overwrite each other for ever.
-    const bool is_vague = reason_.empty() || reason_ == kTermLost;
-    if (!is_inherited_ && (!is_vague || !own->has_ended())) own->reason = reason_;
+    const bool is_vague = term_end_ == TermEnd::none || term_end_ == TermEnd::lost;
+    if (!is_inherited_ && (!is_vague || !own->has_ended())) own->set_why_ended(term_end_);
     if (own->has_ended() && demotion_ == Demotion::done && !is_term_of_clone(*snapshot)) {
       own->demoted = true;
-      // After an outage, the store hears of the end long after the service has stopped.
+      // After an outage, the term's end is noticed late, so the time of the demotion is used.
       own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
     }
-    // The process that led may have been alive after all.
+    // The earlier process was still alive, and has demoted the service itself.
     if (own->demoted && is_inherited_) waive_demotion();
   }
   view_.trim();
@@ -75,22 +73,22 @@ void CandidateMemory::update(session::Moment moment) {
 
 void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
   if (CONCLAVE_PLANTED(trusts_stored_position)) return;
-  if (std::exchange(told_term_, term) != term) told_position_.reset();
-  told_position_ = std::max(told_position_, Rank(position));
+  if (std::exchange(reported_term_, term) != term) reported_position_.reset();
+  reported_position_ = std::max(reported_position_, Rank(position));
   has_changed_ = true;
 }
 
-void CandidateMemory::add_told_position() {
-  // The service may count anew at the end of a pause.
-  if (view_.pause) told_term_ = 0;
-  auto term = std::ranges::find(view_.terms, told_term_, &Term::id);
+void CandidateMemory::add_reported_position() {
+  // A service may restart its numbering after a pause, so the reported position no longer applies.
+  if (view_.pause) reported_term_ = 0;
+  auto term = std::ranges::find(view_.terms, reported_term_, &Term::id);
   for (; term != view_.terms.end() && term->has_ended(); ++term) {
-    term->position = std::max(term->position, told_position_);
-    if (term->reason != kTermReElected) break;
+    term->position = std::max(term->position, reported_position_);
+    if (term->why_ended() != TermEnd::re_elected) break;
   }
 }
 
-// Clones of a machine have the same id, but only one of them can listen on the leader's address.
+// Cloned machines have the same candidate id, but only one can listen on the leader's address.
 bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
   if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
   const std::optional<Roster>& roster = snapshot.roster;
@@ -107,30 +105,28 @@ void CandidateMemory::on_session_changed() {
 void CandidateMemory::inherit_term(std::int64_t now_ms) {
   const bool is_first_read = !first_read_ms_;
   if (is_first_read) first_read_ms_ = now_ms;
-  if (!context_.config.remembers || (own_term_ != 0 && !is_inherited_)) return;
+  if (!context_.config.is_remembered || (own_term_ != 0 && !is_inherited_)) return;
   const Term* last = view_.last_of(context_.candidate);
   if (last == nullptr || last->demoted || last->id == own_term_) return;
   if (!is_first_read) {
-    // A predecessor's term can come late, when it is written back to a wiped or restored store.
+    // An earlier process's term can appear late, when it is written back to a wiped store.
     if (last->began_ms >= first_read_ms_) return;
     demotion_ = Demotion::not_owed;
   }
   own_term_ = last->id;
   is_inherited_ = true;
   if (CONCLAVE_PLANTED(forgets_predecessors_term)) return;
-  if (demotion_ != Demotion::done) {
-    demotion_ = Demotion::owed;
-  }
+  if (demotion_ != Demotion::done) demotion_ = Demotion::owed;
 }
 
 void CandidateMemory::begin_term(session::Moment moment, const std::string& key, Fence fence,
                                  Rank position, bool is_forced) {
   const CandidateConfig& config = context_.config;
-  if (!config.remembers) return;
+  if (!config.is_remembered) return;
   const TermId id = term_id(key, fence);
   if (id == own_term_ && !is_inherited_ && demotion_ == Demotion::not_owed) return;
   own_term_ = id;
-  reason_.clear();
+  term_end_ = TermEnd::none;
   is_inherited_ = false;
   demotion_ = Demotion::not_owed;
   has_changed_ = true;
@@ -151,12 +147,12 @@ void CandidateMemory::on_promoted() {
 }
 
 void CandidateMemory::on_re_elected() {
-  if (Term* own = view_.find(own_term_)) own->reason = kTermReElected;
+  if (Term* own = view_.find(own_term_)) own->set_why_ended(TermEnd::re_elected);
 }
 
-void CandidateMemory::on_stopping(std::string reason) {
-  if (own_term_ == 0 || !reason_.empty()) return;
-  reason_ = std::move(reason);
+void CandidateMemory::on_stopping(TermEnd end) {
+  if (own_term_ == 0 || term_end_ != TermEnd::none) return;
+  term_end_ = end;
   has_changed_ = true;
 }
 
@@ -181,17 +177,16 @@ bool CandidateMemory::has_unrecorded_demotion() const {
 
 void CandidateMemory::write_if_due(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!context_.config.remembers || snapshot == nullptr || version_ != snapshot->version()) return;
-  if (is_stored_ || request_ != 0) return;
-  const Instant since = differs_since_.value_or(now);
-  differs_since_ = since;
-  const auto recent = view_.terms.end() - std::min<std::ptrdiff_t>(2, std::ssize(view_.terms));
-  const bool is_own = std::find_if(recent, view_.terms.end(), [this](const Term& term) {
-                        return term.id == own_term_;
-                      }) != view_.terms.end();
-  if (!is_own && !went_back_ && !context_.is_due_else_wake(now, since + kFollowersWriteAfter))
+  if (!context_.config.is_remembered || snapshot == nullptr || version_ != snapshot->version())
     return;
-  // Whoever has won the last write, a watch brings a snapshot with it.
+  if (is_stored_ || request_ != 0) return;
+  if (!differs_since_) differs_since_ = now;
+  const auto recent = view_.terms.end() - std::min<std::ptrdiff_t>(2, std::ssize(view_.terms));
+  const bool is_own = std::ranges::count(recent, view_.terms.end(), own_term_, &Term::id) != 0;
+  if (!is_own && !went_back_ &&
+      !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
+    return;
+  // Any candidate's successful write brings a new snapshot, so there is no hurry to retry this one.
   if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
     return;
   written_over_ = snapshot->memory_revision;
@@ -203,7 +198,7 @@ void CandidateMemory::write_if_due(Instant now) {
 }
 
 void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
-  // A backup may bring back a pause that is long over, whose lease would last for years.
+  // A restored backup may bring back an old pause, whose lease would keep its key for years.
   const std::optional<Pause>& restored = snapshot.memory.pause;
   if (restored && restored->lease != 0 && (!view_.pause || view_.pause->lease != restored->lease)) {
     txn.success.emplace_back(Delete{.key = restored->key});
@@ -211,7 +206,7 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
   for (const auto& [candidate, record] : records_) {
     if (txn.success.size() == kOperationsMax) break;
-    // A running candidate writes its own record, but a backup has entries of ended processes, too.
+    // Records of running candidates are rewritten too: a backup can show dead processes as alive.
     const auto stored = snapshot.records.find(candidate);
     if (stored != snapshot.records.end() && stored->second.seen == record.seen) continue;
     txn.success.emplace_back(
@@ -219,7 +214,7 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
 }
 
-// Forgets candidates that have been absent during all remembered terms, or are too many.
+// Deletes the records of candidates that were absent in all stored terms, or exceed kRecordsMax.
 void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
@@ -230,7 +225,7 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
-    // The service of an absent holder may still acknowledge writes, so only an operator forgets it.
+    // With --copies, an absent candidate may still acknowledge writes, so only --forget removes it.
     const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
     bool is_surplus = i >= kRecordsMax;
@@ -245,7 +240,7 @@ void CandidateMemory::on_txn(Instant now, std::uint64_t request, const Result<Tx
   if (answer) backoff_.reset();
   retry_at_ = now + (answer ? kPauseAfterRefusal : backoff_.next());
   if (answer || machine::is_transient(answer.error().code)) return;
-  // Only under a maximum lag does a promotion wait for this write.
+  // A full store is worth a warning only with a maximum lag, where promotions wait for this write.
   if (context_.config.max_lag || !machine::is_store_full(answer.error())) {
     context_.warn(answer.error());
   }

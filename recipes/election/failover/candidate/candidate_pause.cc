@@ -11,9 +11,9 @@ namespace conclave::election {
 namespace {
 
 constexpr Duration kPauseTtl = std::chrono::hours(24 * 365 * 10);
-// An operator may resume a moment before the check has noticed that the service is back.
+// How long --resume waits for the health check to notice that the service has recovered.
 constexpr Duration kRecoveryTime = std::chrono::seconds(5);
-// The session does not tell of its renewals, so they are looked up this often for the guardian.
+// The session does not report its renewals, so they are polled to extend the guardian's deadline.
 constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 
 }  // namespace
@@ -21,18 +21,18 @@ constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 std::string CandidatePause::kept_key() const {
   const Memory& view = memory_.view();
   const Term* term = view.paused_term();
-  // Only a live process on another machine can have paused a disowned term.
+  // If this process has demoted the service in that term, another machine's process paused it.
   const bool is_own =
       term != nullptr && term->id == memory_.own_term() && term->id != disowned_term_;
   return view.pause && is_own ? view.pause->key : "";
 }
 
-void CandidatePause::advance(session::Moment moment, bool goes_on) {
-  if (!context_.config.remembers) return;
-  attend_guard(moment, follow_pause(moment, goes_on));
+void CandidatePause::advance(session::Moment moment, bool is_active) {
+  if (!context_.config.is_remembered) return;
+  update_guard(moment, advance_pause(moment, is_active));
 }
 
-void CandidatePause::attend_guard(session::Moment moment, bool needs_guard) {
+void CandidatePause::update_guard(session::Moment moment, bool needs_guard) {
   if (!needs_guard && !role_.has_guard_order()) return;
   if (!needs_guard && !take_back_) return role_.pause();
   context_.wake_at(moment.now + kGuardInterval);
@@ -42,16 +42,16 @@ void CandidatePause::attend_guard(session::Moment moment, bool needs_guard) {
 }
 
 CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Pause& pause,
-                                            bool goes_on) const {
+                                            bool is_active) const {
   const bool leads = role_.state() == CandidateRole::State::leading &&
                      place_.state() == CandidatePlace::State::holding;
-  if (leads && context_.config.may_pause && snapshot.is_head(place_.key())) {
+  if (leads && context_.config.service.may_pause && snapshot.is_head(place_.key())) {
     const bool names_it = pause.key == place_.key();
     if (names_it && snapshot.queue.front().kv.lease == pause.lease) return Phase::confirmed;
     const bool confirms = !pause.resuming && (pause.key.empty() || names_it);
     return confirms && session_.is_written() ? Phase::confirming : Phase::bystander;
   }
-  if (kept_key().empty() || !role_.has_stopped() || role_.is_pausing() || !goes_on ||
+  if (kept_key().empty() || !role_.has_stopped() || role_.is_pausing() || !is_active ||
       !session_.is_connected()) {
     return Phase::bystander;
   }
@@ -66,13 +66,13 @@ CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Paus
   return is_foreign ? Phase::displaced : Phase::kept;
 }
 
-bool CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
+bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Instant now = moment.now;
-  // Once the key may be on the session's lease, the service needs a deadline again.
+  // Once the key may be back on the session's lease, it can expire, so the demotion must be timely.
   if (take_back_ && memory_.owes_demotion()) {
     const bool is_in_time =
         session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
-    if (!is_in_time || !goes_on || !role_.may_lead() || position_.is_behind()) clean_up();
+    if (!is_in_time || !is_active || !role_.may_lead() || position_.is_behind()) clean_up();
   }
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot == nullptr || !memory_.is_current()) return false;
@@ -89,15 +89,15 @@ bool CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
   }
   if (!is_taken_back) forget_failed_take_back(*snapshot);
 
-  const Phase present = phase(*snapshot, *pause, goes_on);
-  // Without the key, the registry must not name this leader either.
+  const Phase present = phase(*snapshot, *pause, is_active);
+  // If the paused term has ended, revoking its lease also removes the leader from the registry.
   if (present >= Phase::kept && memory_.view().paused_term()->has_ended()) revoke_long_lease(now);
   switch (present) {
     case Phase::bystander:
     case Phase::kept:
       break;
     case Phase::confirming:
-      keep(now, *snapshot, {pause->since_ms, place_.key(), pause->lease});
+      move_to_long_lease(now, *snapshot, {pause->since_ms, place_.key(), pause->lease});
       break;
     case Phase::confirmed:
       role_.pause();
@@ -106,7 +106,7 @@ bool CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
       take_back_.reset();
       break;
     case Phase::key_lost:
-      keep(now, *snapshot, *pause);
+      move_to_long_lease(now, *snapshot, *pause);
       break;
     case Phase::displaced:
       yield(now, *snapshot, *pause);
@@ -117,20 +117,20 @@ bool CandidatePause::follow_pause(session::Moment moment, bool goes_on) {
   return false;
 }
 
-// Once the memory has changed, a transaction that compares its old revision cannot arrive any more.
+// The transaction compares the memory key's revision, so it cannot succeed after that has changed.
 void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
   if (take_back_ && snapshot.memory_revision != take_back_->memory_revision) take_back_.reset();
 }
 
-// There must not be two leaders, so the paused one is demoted.
+// Another client has been elected. There must not be two leaders, so the paused leader is demoted.
 void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& pause) {
   clean_up();
   if (!role_.has_stopped() || !may_send(now)) return;
   request_ = context_.send(now, replacing(snapshot, Pause{.since_ms = pause.since_ms}));
 }
 
-// Puts the leader's keys on the long lease.
-void CandidatePause::keep(Instant now, const Snapshot& snapshot, const Pause& pause) {
+// Moves the leader's keys to a lease of ten years, so that they cannot expire during the pause.
+void CandidatePause::move_to_long_lease(Instant now, const Snapshot& snapshot, const Pause& pause) {
   if (!may_send(now)) return;
   // Each pause has a lease of its own, so that a late revocation cannot hit the next pause.
   const std::uint64_t digest = digest_of(pause.key + std::to_string(pause.since_ms));
@@ -157,35 +157,35 @@ void CandidatePause::keep(Instant now, const Snapshot& snapshot, const Pause& pa
 
 bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& pause) {
   const CandidateConfig& config = context_.config;
-  const Instant since = resuming_since_.value_or(now);
-  resuming_since_ = since;
+  if (!resuming_since_) resuming_since_ = now;
   if (pause.lease != 0) long_lease_ = pause.lease;
   const bool has_key = snapshot.is_head(pause.key);
   const bool may_recover = has_key && !config.never_leads;
-  // The service may have come back without its data, or another one may have taken writes.
+  // The service may have restarted without its data, or another service may have accepted writes.
   const bool lacks_data = position_.lacks_data();
   const bool is_read =
       config.max_lag ? position_.final_position().has_value() : position_.is_read_after_own_term();
   const bool has_data = is_read && !lacks_data;
   const bool takes_back = may_recover && role_.may_lead() && has_data;
-  // The operator's command sees that in the entry, and withdraws its request.
+  // `--resume` reads from this leader's entry that it was restored, and withdraws the request.
   if (pause.spares_restore && position_.is_restored()) return false;
   if (!takes_back) {
     const bool may_be_restored = position_.has_own_history() && !is_read;
     const Duration patience = (role_.is_unhealthy() || lacks_data) && !may_be_restored
                                   ? std::min(kRecoveryTime, config.ttl)
                                   : config.ttl;
-    if (may_recover && !context_.is_due_else_wake(now, since + patience)) return false;
+    if (may_recover && !context_.is_due_else_wake(now, resuming_since_.value() + patience))
+      return false;
     clean_up();
     if (!role_.has_stopped()) return false;
   }
-  bool needs_guard = takes_back && config.has_guardian && config.cleans_up &&
+  bool needs_guard = takes_back && config.service.has_guardian && config.service.cleans_up &&
                      memory_.owes_demotion() && role_.state() == CandidateRole::State::idle;
   if (CONCLAVE_PLANTED(resumes_unguarded)) needs_guard = false;
   if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
-  // An older release may have asked for a hand-over meanwhile, which nobody expects any more.
+  // An older release may have requested a hand-over during the pause. Drop that stale request.
   txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
     take_back_ = TakeBack{session_.link().lease, snapshot.memory_revision};
@@ -198,7 +198,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   return needs_guard;
 }
 
-// Returns whether the term is being resumed on a key that is on the session's lease again.
+// Returns true if the leader's key is back on the session's lease, and the term is being resumed.
 bool CandidatePause::take_back(const Snapshot& snapshot) {
   if (!take_back_ || snapshot.queue.empty()) return false;
   const Place& head = snapshot.queue.front();
@@ -226,17 +226,17 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     other_entry_ = head->entry->key;
     return clean_up_if_absent(*head->entry);
   }
-  // A process that has ended its term itself, and has outlived its key, sees to its own demotion.
+  // The other process is alive and has ended its term itself, so it also handles the demotion.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;
   const Term* last = memory_.view().last_of(context_.candidate);
-  if (lives && last != nullptr && last->reason != kTermLost &&
-      !context_.config.insists_on_clean_up) {
+  if (lives && last != nullptr && last->why_ended() != TermEnd::lost &&
+      !context_.config.service.insists_on_clean_up) {
     return memory_.waive_demotion();
   }
   clean_up();
 }
 
-// It asks once for each term. If that process ends later, its guardian demotes the service.
+// This checks once per term. If the other process dies later, its guardian demotes the service.
 void CandidatePause::clean_up_if_absent(const Entry& holder) {
   const TermId term = memory_.own_term();
   if (std::exchange(examined_term_, term) == term) return;
@@ -258,7 +258,7 @@ void CandidatePause::revoke_long_lease(Instant now) {
 void CandidatePause::clean_up() {
   if (!memory_.owes_demotion() || role_.state() != CandidateRole::State::idle) return;
   const Term* term = memory_.view().find(memory_.own_term());
-  if (context_.config.cleans_up) role_.clean_up(term != nullptr ? term->fence : Fence{});
+  if (context_.config.service.cleans_up) role_.clean_up(term != nullptr ? term->fence : Fence{});
 }
 
 Txn CandidatePause::replacing(const Snapshot& snapshot, std::optional<Pause> pause) const {
@@ -286,21 +286,19 @@ bool CandidatePause::may_send(Instant now) {
 void CandidatePause::on_grant(Instant now, const Result<Grant>& answer) {
   const bool is_granted = answer || machine::is_lease_taken(answer.error());
   grant_ = is_granted ? LongLease::granted : LongLease::unknown;
-  if (is_granted) return;
-  send_at_ = now + backoff_.next();
-  if (!machine::is_transient(answer.error().code)) context_.warn(answer.error());
+  if (!is_granted) back_off(now, answer.error());
 }
 
-// Whatever has come of the transaction, the next step follows from a new snapshot.
+void CandidatePause::back_off(Instant now, const Error& error) {
+  send_at_ = now + backoff_.next();
+  if (!machine::is_transient(error.code)) context_.warn(error);
+}
+
+// The election is read again after any outcome, and the new snapshot decides the next step.
 void CandidatePause::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_) return;
   request_ = 0;
-  if (answer) {
-    backoff_.reset();
-  } else {
-    send_at_ = now + backoff_.next();
-    if (!machine::is_transient(answer.error().code)) context_.warn(answer.error());
-  }
+  answer ? backoff_.reset() : back_off(now, answer.error());
   context_.reader.refresh(now);
 }
 

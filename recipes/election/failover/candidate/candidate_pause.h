@@ -14,19 +14,18 @@
 
 namespace conclave::election {
 
-// Looks after a service that is promoted while its candidate holds no turn. That happens in a
-// pause, and after the candidate's process was killed.
+// Handles a service that is still promoted while its candidate has no running term. That happens
+// during a pause, and after the candidate's previous process was killed.
 //
-// At a pause the leader moves its key to a long lease, and then gives up its turn. From then on
-// it is in the same state as a new process of that candidate. At the end of the pause, whichever
-// process runs moves the key to its session, and has the service promoted again. In every other
-// case the service is demoted. The guardian has its deadline back before the key is moved, so the
-// process may die at any step.
+// When a pause begins, the leader moves its key to a lease of ten years and stops tracking the key.
+// From then on, it is in the same state as a restarted process. When the pause ends, the running
+// process moves the key to its own session and promotes the service again, or else demotes it. The
+// guardian gets a deadline before the key is moved, so the process may die at any step.
 //
-// Two live processes may have the same value and host name, and then look like one candidate. While
-// another process's key of this candidate leads, the service is therefore demoted only if that
-// process does not run on this machine. It may be alive on another one, so its key and its term are
-// left alone, and the history learns of the demotion once the key is gone.
+// Two live processes with the same value and host name look like one candidate. So while another
+// process of this candidate leads, the service is demoted only if that process is not running on
+// this machine. It may be alive on another machine, so its key and its term are left alone. The
+// demotion is recorded once that key is gone.
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
@@ -38,41 +37,40 @@ class CandidatePause {
         role_(role),
         place_(place) {}
 
-  // `goes_on`: the candidate neither ends nor has to close its session.
-  void advance(session::Moment moment, bool goes_on);
-  // Both ignore the answers to requests of others.
+  // `is_active` is false if the candidate is exiting or must close its session.
+  void advance(session::Moment moment, bool is_active);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_grant(Instant now, const Result<Grant>& answer);
 
-  // The key that a pause keeps for this candidate; empty: none.
+  // The queue key that a pause keeps for this candidate, or "" if there is none.
   std::string kept_key() const;
 
  private:
-  // This candidate's part in a pause. It follows from the store, so a new process finds it again.
+  // This candidate's phase in a pause. It is derived from the store, so it survives a restart.
   enum class Phase : std::uint8_t {
-    bystander,   // it has nothing to do: another candidate is kept, or a hook has yet to end
-    confirming,  // it leads, and moves its keys to the long lease
-    confirmed,   // its keys are on the long lease, so its term can end without a demotion
-    kept,        // its service is promoted, and has no deadline
-    key_lost,    // the store has lost the leader's keys, and nobody has taken its place
-    displaced,   // a client that knows no pauses has been elected in a wiped store
+    bystander,   // another candidate is the paused leader, or a hook is still running
+    confirming,  // the leader is moving its keys to the long lease
+    confirmed,   // the keys are on the long lease, so the leader can pause without a demotion
+    kept,        // the service stays promoted, without a deadline
+    key_lost,    // the store has lost the leader's keys, and no other candidate leads
+    displaced,   // a client that ignores pauses has been elected in a wiped store
     resuming,    // an operator has ended the pause
   };
   enum class LongLease : std::uint8_t { unknown, requested, granted };
-  // A transaction that moves the key back to a session, and may have been carried out.
+  // A transaction, possibly already applied, that moves the leader's key back to a session's lease.
   struct TakeBack {
     LeaseId lease = 0;
-    std::int64_t memory_revision = 0;  // that the transaction has compared
-    bool has_entered = false;          // the place in the queue has been told
+    std::int64_t memory_revision = 0;  // the revision that the transaction compares
+    bool has_entered = false;          // CandidatePlace::take_back() has been called
   };
 
-  // These two return whether the key is about to be moved back, so the guardian needs a deadline.
-  bool follow_pause(session::Moment moment, bool goes_on);
+  // Both return true if the guardian needs a deadline, because the paused term is about to resume.
+  bool advance_pause(session::Moment moment, bool is_active);
   bool resume(Instant now, const Snapshot& snapshot, const Pause& pause);
-  Phase phase(const Snapshot& snapshot, const Pause& pause, bool goes_on) const;
-  void attend_guard(session::Moment moment, bool needs_guard);
+  Phase phase(const Snapshot& snapshot, const Pause& pause, bool is_active) const;
+  void update_guard(session::Moment moment, bool needs_guard);
   void forget_failed_take_back(const Snapshot& snapshot);
-  void keep(Instant now, const Snapshot& snapshot, const Pause& pause);
+  void move_to_long_lease(Instant now, const Snapshot& snapshot, const Pause& pause);
   void yield(Instant now, const Snapshot& snapshot, const Pause& pause);
   bool take_back(const Snapshot& snapshot);
   void after_pause(Instant now, const Snapshot& snapshot);
@@ -83,6 +81,7 @@ class CandidatePause {
   Txn replacing(const Snapshot& snapshot, std::optional<Pause> pause) const;
   void add_leaders_keys(Txn& txn, const std::string& key, LeaseId lease) const;
   bool may_send(Instant now);
+  void back_off(Instant now, const Error& error);
 
   CandidateContext& context_;
   CandidateSession& session_;
@@ -92,15 +91,15 @@ class CandidatePause {
   CandidatePlace& place_;
 
   bool was_paused_ = false;
-  LeaseId long_lease_ = 0;  // to be revoked after the pause; 0: none
+  LeaseId long_lease_ = 0;  // the lease to revoke after the pause; 0: none
   LongLease grant_ = LongLease::unknown;
   std::optional<TakeBack> take_back_;
-  std::string other_entry_;   // of the other process of this candidate that was last seen leading
-  TermId examined_term_ = 0;  // the last one whose process it has looked for
-  TermId disowned_term_ = 0;  // its service was demoted while another process's key led
+  std::string other_entry_;  // the entry of another process of this candidate that was seen leading
+  TermId examined_term_ = 0;  // the last term that clean_up_if_absent() has checked
+  TermId disowned_term_ = 0;  // another process's term, during which this one demoted the service
   std::optional<Instant> resuming_since_;
 
-  std::uint64_t request_ = 0;  // the unanswered one; 0: none
+  std::uint64_t request_ = 0;  // the id of the unanswered transaction; 0: none
   Instant send_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
 };

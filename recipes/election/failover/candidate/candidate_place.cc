@@ -15,7 +15,7 @@
 namespace conclave::election {
 namespace {
 
-// How long a candidate that stops for its own reasons tries to give the turn to a successor.
+// How long a leader that is stopping anyway keeps trying to complete a requested hand-over.
 constexpr Duration kGivingTimeout = std::chrono::seconds(1);
 
 session::TurnConfig turn_of(const CandidateConfig& config) {
@@ -32,15 +32,15 @@ const Snapshot* CandidatePlace::snapshot_as_head() const {
 bool CandidatePlace::is_asked() const {
   const Snapshot* snapshot = snapshot_as_head();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
-  return request != nullptr && snapshot->request_revision != cancelled_request_ &&
+  return request != nullptr && snapshot->request_revision != cancelled_.revision &&
          !memory_.view().pause && request->to != key_ && snapshot->find(request->to) != nullptr &&
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
-// A service that a pause has left promoted has to be demoted in a term before it hands over.
+// A service that is still promoted, as after a pause, must be demoted before it can hand over.
 bool CandidatePlace::is_asked_to_pass() const {
-  return is_asked() && !takes_back_ && !carries_ &&
-         !(state_ == State::resuming && is_lag_guarded());
+  return is_asked() && !takes_back_ && !leads_without_key_ &&
+         !(state_ == State::resuming && needs_catch_up());
 }
 
 Situation::Stage CandidatePlace::stage() const {
@@ -58,15 +58,16 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
   }
   if (is_recording_ && state_ != State::deciding) {
     is_recording_ = false;
-    memory_.on_stopping("withdrawn");
+    memory_.on_stopping(TermEnd::withdrawn);
     memory_.on_demoted();
   }
-  // While a service that was left promoted is being demoted, its key keeps the others back.
+  // The candidate keeps its key until the service is demoted, so that no other candidate leads.
   const bool must_leave = !is_eligible && role_.has_stopped() && !keeps_place_for_now(verdict);
   switch (state_) {
     case State::out:
-      if (is_eligible && (role_.has_stopped() || carries_) && session_.may_enqueue() &&
-          context_.is_due_else_wake(moment.now, std::max(may_enter_at(), role_.rests_until()))) {
+      if (is_eligible && (role_.has_stopped() || leads_without_key_) && session_.may_enqueue() &&
+          context_.is_due_else_wake(moment.now,
+                                    std::max(may_enter_at(), role_.may_campaign_at()))) {
         enter();
       }
       break;
@@ -98,8 +99,8 @@ bool CandidatePlace::is_forced_out() const {
   return is_asked() && snapshot_as_head()->pending_request()->force;
 }
 
-// After an ordinary hand-over that has failed it keeps the turn, since its service may still be the
-// master.
+// If the demotion for a hand-over fails, the leader keeps its key unless the hand-over is forced,
+// because its service may still accept writes.
 void CandidatePlace::give_up_undemoted(Instant now) {
   if (is_forced_out()) {
     state_ = State::handing_over;
@@ -110,15 +111,15 @@ void CandidatePlace::give_up_undemoted(Instant now) {
   }
 }
 
-void CandidatePlace::set_carrying(bool carries) {
-  // The service is being demoted now, so it must not get the turn that this key waits for.
-  const bool has_ended = std::exchange(carries_, carries) && !carries;
+void CandidatePlace::set_leads_without_key(bool is_keyless) {
+  // The leader in failsafe mode is being demoted, so its new key must not win the election.
+  const bool has_ended = std::exchange(leads_without_key_, is_keyless) && !is_keyless;
   if (has_ended && (state_ == State::waiting || state_ == State::deciding)) leave();
 }
 
 void CandidatePlace::on_session_opened(Instant now) {
-  if (carries_) return;
-  // Half of the time until the deadline is left for the campaign.
+  if (leads_without_key_) return;
+  // The delay takes at most half of the time until the deadline, to leave time for the campaign.
   requeue_at_ = now + std::min(requeue_delay_, (deadline() - now) / 2);
 }
 
@@ -134,14 +135,14 @@ void CandidatePlace::enter() {
   session::TurnConfig turn = turn_of(config);
   turn.lease = session_.link().lease;
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
-  turn.only_if_free = config.only_if_free && !has_led_;
+  turn.only_if_free = config.first_campaign.only_if_free && !has_led_;
   turn.deadline = deadline();
-  // A late grant can bring back the lease of an ended session, and a late request then the key.
-  // Without its entry that would pass for a foreign candidate's, whom others follow at once.
+  // Delayed requests can recreate an ended session's lease, and then this key. Without its entry,
+  // the key would look like etcdctl's, and others would follow it at once. So the entry must exist.
   turn.enters_with = session_.entry_key();
   const std::string former_key =
       std::exchange(key_, session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce));
-  // The last key may have gone by a restore; a write finds that out.
+  // A restore may have removed the previous key together with the entry, so rewrite the entry.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
   takes_back_ = false;
@@ -157,8 +158,8 @@ void CandidatePlace::on_paused() {
 void CandidatePlace::take_back(const std::string& key, Fence fence) {
   CONCLAVE_CHECK(state_ == State::out, "a candidate has one key in the queue at a time");
   session::TurnConfig turn = turn_of(context_.config);
-  // These two only spell the key. A turn that needs its own key to exist adopts it and creates
-  // none.
+  // The lease and the nonce only reproduce the key's name. With `enters_with` set to that same key,
+  // TurnMachine adopts the existing key and never creates one.
   turn.lease = static_cast<LeaseId>(
       leading_integer<std::uint64_t>(key.substr(context_.keys.queue.size()), 16));
   turn.nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);
@@ -168,7 +169,7 @@ void CandidatePlace::take_back(const std::string& key, Fence fence) {
   if (ready_.key != key) ready_ = {.key = key};
   state_ = State::waiting;
   takes_back_ = true;
-  // The registry's key is on the session's lease now, so the writer answers for it again.
+  // The registry's key is back on the session's lease, so EntryWriter must maintain it again.
   session_.invalidate();
   context_.actions.emplace_back(Enter{std::move(turn)});
 }
@@ -190,8 +191,8 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   }
   state_ = State::out;
   const Error& error = turn.error();
-  const bool stays = context_.config.stays;
-  // mismatch: the entry is gone. not_held: the turn has gone to somebody behind it.
+  const bool stays = context_.config.stays();
+  // mismatch means that the entry is gone, not_held that a hand-over has deleted this key.
   if (error.code == Errc::mismatch) session_.invalidate();
   if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
     enter_at_ = now + kPauseAfterLoss;
@@ -202,11 +203,11 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
 }
 
 bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
-  // A candidate without an entry leads in its turn, as etcdctl does.
+  // A candidate without an entry leads as soon as it is first in the queue, as etcdctl does.
   if (session_.is_foreign()) return begin_term(moment, {});
   if (context_.reader.snapshot() == nullptr) return false;
   const Snapshot* snapshot = snapshot_as_head();
-  // If later terms have been written back to the store, the choice has to be made again.
+  // If later terms have been written back to the store, this candidate's decision is outdated.
   if (snapshot == nullptr ||
       (is_recording_ && memory_.view().terms.back().id != memory_.own_term())) {
     leave();
@@ -230,22 +231,22 @@ bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
 
 bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   const bool resumes = state_ == State::resuming;
-  // The store has just answered, so a renewal that is overdue comes soon.
+  // The lease is about to expire. The store has just answered, so a renewal should arrive soon.
   if (context_.is_out_of_time(moment)) {
     context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
   }
-  // The promotion for the term before this one has to end first.
-  if (carries_ && role_.state() != CandidateRole::State::leading) return false;
-  const bool carried = std::exchange(carries_, false);
-  if (carried) memory_.on_re_elected();
+  // In failsafe mode, the promotion for the previous term must finish before the next begins.
+  if (leads_without_key_ && role_.state() != CandidateRole::State::leading) return false;
+  const bool was_keyless = std::exchange(leads_without_key_, false);
+  if (was_keyless) memory_.on_re_elected();
   memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
                      given.force);
-  // Under a maximum lag the next choice depends on this term, so it is stored before it begins.
-  is_recording_ = !resumes && !carried && context_.config.max_lag && !memory_.is_stored();
+  // With a maximum lag, the next election depends on this term, so it is stored before it begins.
+  is_recording_ = !resumes && !was_keyless && context_.config.max_lag && !memory_.is_stored();
   if (is_recording_) return false;
   if (std::exchange(ends_unless_resumed_, false) || resumes) last_term_.reset();
-  if (carried) {
+  if (was_keyless) {
     ready_.key = key_;
   } else if (!resumes) {
     was_last_resort_ = role_.notes().is_last_resort;
@@ -260,8 +261,8 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   return true;
 }
 
-// A candidate that only waits for a better one keeps its place until the store has taken its
-// reason. A full store would not let it enter again when the wait is over.
+// A candidate that waits for a better one leaves the queue only after that reason has been stored.
+// If the store is full, the write fails and the candidate stays, because it could not rejoin.
 bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
   if (!is_wait_for_absent(verdict.reason) || context_.ending) return false;
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -269,8 +270,7 @@ bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
   return own == nullptr || !own->entry || !own->entry->waits_for_better();
 }
 
-// Whether the pending hand-over has to wait until the successor has caught up.
-bool CandidatePlace::is_lag_guarded() const {
+bool CandidatePlace::needs_catch_up() const {
   const Snapshot* snapshot = snapshot_as_head();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   if (CONCLAVE_PLANTED(hands_over_at_once)) return false;
@@ -287,7 +287,7 @@ void CandidatePlace::catch_up(Instant now) {
   if (snapshot == nullptr) return leave();
   if (is_asked()) {
     const std::optional<Entry>& successor = snapshot->find(snapshot->pending_request()->to)->entry;
-    if (!is_lag_guarded() || has_caught_up(memory_.view(), successor, position_.final_position())) {
+    if (!needs_catch_up() || has_caught_up(memory_.view(), successor, position_.final_position())) {
       state_ = State::handing_over;
       caught_up_request_ = snapshot->request_revision;
       give_by_ = context_.ending ? now + kGivingTimeout : Instant::max();
@@ -295,17 +295,15 @@ void CandidatePlace::catch_up(Instant now) {
     }
     if (!is_late) return;
   }
-  cancelled_request_ = snapshot->request_revision;
-  cancelled_as_ = kRequestBehind;
-  refusal_.clear();
+  cancelled_ = {snapshot->request_revision, RequestOutcome::behind};
   state_ = State::resuming;
   context_.actions.emplace_back(
       Remark{"the hand-over is cancelled: the successor has not caught up"});
   context_.reader.refresh(now);
 }
 
-// Once a transaction that gives the turn away may be under way, the candidate never leads on this
-// key: the transaction could arrive in the middle of its term.
+// Once the transaction that deletes its key may have been sent, the candidate never leads with that
+// key, because the transaction could arrive in the middle of its term.
 void CandidatePlace::give(Instant now) {
   CONCLAVE_CHECK(is_giving(), "a candidate that may still lead does not give the turn away");
   if (context_.is_due_else_wake(now, give_by_)) return leave();
@@ -317,12 +315,12 @@ void CandidatePlace::give(Instant now) {
                            : state_ == State::passing
                                ? better_in_queue(*snapshot, memory_.view(), position_.entry())
                                : nullptr;
-  const bool is_unchecked = state_ == State::handing_over && is_lag_guarded() &&
+  const bool is_unchecked = state_ == State::handing_over && needs_catch_up() &&
                             snapshot->request_revision != caught_up_request_;
   if (successor == nullptr || is_unchecked) return leave();
   std::optional<Signal> signal;
   if (!is_store_full_) signal = request != nullptr ? *request : Signal{};
-  if (signal) signal->has_caught_up = state_ == State::handing_over && is_lag_guarded();
+  if (signal) signal->has_caught_up = state_ == State::handing_over && needs_catch_up();
   request_ =
       context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(signal)));
 }
@@ -335,13 +333,13 @@ void CandidatePlace::leave() {
 void CandidatePlace::on_left(const Result<void>& left) {
   if (state_ != State::leaving) return;
   state_ = State::out;
-  // After a hand-over the key is gone already.
+  // After a hand-over the key is already gone, so a failure to delete it is not an error.
   if (!left && context_.ending && !context_.error && last_term_ != StopReason::hand_over) {
     context_.error = left.error();
   }
 }
 
-// A candidate must not keep a turn of which it cannot tell whether it is to lead.
+// A candidate that cannot read the election cannot decide to lead, and must not block the queue.
 void CandidatePlace::on_read_refused(Instant now) {
   if (!has_turn() || state_ == State::holding) return;
   enter_at_ = now + kPauseAfterRefusal;
@@ -364,15 +362,15 @@ void CandidatePlace::on_demoted(Instant now, bool had_failed) {
     return;
   }
   last_term_ = reason;
-  if (state_ == State::holding && reason == StopReason::hand_over && is_lag_guarded()) {
+  if (state_ == State::holding && reason == StopReason::hand_over && needs_catch_up()) {
     state_ = State::catching_up;
     give_by_ = now + (context_.ending ? kGivingTimeout : context_.config.ttl);
-    ends_unless_resumed_ = !context_.config.stays;
+    ends_unless_resumed_ = !context_.config.stays();
     return;
   }
-  if (!context_.config.stays) context_.end(std::nullopt);
+  if (!context_.config.stays()) context_.end(std::nullopt);
   if (state_ != State::holding) return;
-  if (reason != StopReason::hand_over && (!is_asked() || is_lag_guarded())) return leave();
+  if (reason != StopReason::hand_over && (!is_asked() || needs_catch_up())) return leave();
   if (reason == StopReason::quit) last_term_ = StopReason::hand_over;
   state_ = State::handing_over;
   give_by_ = reason == StopReason::hand_over ? Instant::max() : now + kGivingTimeout;
@@ -385,25 +383,24 @@ void CandidatePlace::on_quit(Instant now) {
 
 void CandidatePlace::refuse_request(const std::string& why) {
   const Snapshot& snapshot = *snapshot_as_head();
-  cancelled_request_ = snapshot.request_revision;
-  // A candidate that preempts would repeat a request that was merely refused, at once and for ever.
-  cancelled_as_ = snapshot.pending_request()->by_operator ? kRequestRefused : kRequestCancelled;
-  refusal_ = why.empty() ? "it has failed" : why;
+  // A preempting candidate would repeat a `refused` request at once, so it gets `cancelled`.
+  using enum RequestOutcome;
+  cancelled_ = {snapshot.request_revision,
+                snapshot.pending_request()->by_operator ? refused : cancelled,
+                why.empty() ? "it has failed" : why};
 }
 
-// Tells the asker why nothing comes of a request, and clears away those to earlier leaders.
+// Writes the outcome into a request that will not be met, and deletes requests to earlier leaders.
 void CandidatePlace::answer_request(Instant now) {
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr || state_ != State::holding || snapshot->request_revision == 0) return;
   const Signal* request = snapshot->pending_request();
   if (request != nullptr && !request->force &&
       role_.state() == CandidateRole::State::demotion_failed) {
-    cancelled_request_ = snapshot->request_revision;
-    cancelled_as_ = kRequestCancelled;
-    refusal_.clear();
+    cancelled_ = {snapshot->request_revision, RequestOutcome::cancelled};
   }
   const bool is_entering = request != nullptr && snapshot->may_enter(request->entry);
-  const bool is_cancelled = snapshot->request_revision == cancelled_request_;
+  const bool is_cancelled = snapshot->request_revision == cancelled_.revision;
   const bool is_refused =
       role_.state() == CandidateRole::State::leading && !is_asked() && !is_entering;
   const bool is_due = !snapshot->request || (request != nullptr && (is_cancelled || is_refused));
@@ -415,8 +412,8 @@ void CandidatePlace::answer_request(Instant now) {
     txn.success.emplace_back(Delete{.key = key});
   } else {
     Signal answer = *request;
-    answer.outcome = is_cancelled ? cancelled_as_ : kRequestRefused;
-    if (is_cancelled) answer.refusal = refusal_;
+    answer.set_outcome(is_cancelled ? cancelled_.outcome : RequestOutcome::refused);
+    if (is_cancelled) answer.refusal = cancelled_.refusal;
     txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
   }
   request_ = context_.send(now, std::move(txn));
@@ -428,15 +425,15 @@ void CandidatePlace::yield_to_drain(Instant now) {
       role_.state() != CandidateRole::State::leading)
     return;
   const Place* relief =
-      was_last_resort_ ? relief_for_last_resort(*snapshot, memory_.view()) : nullptr;
+      was_last_resort_ ? successor_of_last_resort(*snapshot, memory_.view()) : nullptr;
   if (relief != nullptr && may_send(now)) {
     request_ = context_.send(now, request_txn(context_.keys, *snapshot, *relief, {}));
   }
-  const DrainVerdict verdict = judge_drain(*snapshot, memory_.view());
+  const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
   if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
   const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
   Txn txn = request_txn(context_.keys, *snapshot, *verdict.successor, request);
-  // Neither a pause nor a drain of the successor may have come since the snapshot.
+  // The request must fail if a pause has begun, or the successor was drained, since the snapshot.
   txn.compares.push_back(modified_at(context_.keys.memory, snapshot->memory_revision));
   txn.compares.push_back(absent(context_.keys.drain(verdict.successor->entry.value())));
   request_ = context_.send(now, std::move(txn));
@@ -446,7 +443,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
   const Memory& view = memory_.view();
-  // The stored entry counts, because its rank is the one that is compared.
+  // This uses the stored entry, because the comparison with the leader uses the stored rank.
   const Place* own = snapshot->find(key_);
   const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
   bool may_ask = waits && has_followed_last_term(view, own->entry.value());
@@ -458,7 +455,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   request_ = context_.send(now, request_txn(context_.keys, *snapshot, *own, *request));
 }
 
-// Whatever has come of the transaction, the next step follows from a new snapshot.
+// The election is read again after any outcome, and the new snapshot decides the next step.
 void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_) return;
   request_ = 0;
@@ -470,7 +467,7 @@ void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<Txn
     if (was_full || !is_store_full_) send_at_ = now + backoff_.next();
     if (!machine::is_transient(answer.error().code)) {
       context_.warn(answer.error());
-      // The ordinary order is better than no leader.
+      // If the store refuses the hand-over, leave the queue, so that the next candidate can lead.
       if (is_giving() && !is_store_full_) leave();
     }
     if (CONCLAVE_PLANTED(leads_after_unanswered_pass) && state_ == State::passing) {

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "conclave/base/backoff.h"
 #include "conclave/election/failover/candidate/candidate_context.h"
@@ -17,21 +16,21 @@
 
 namespace conclave::election {
 
-// A candidate's place in the queue. It carries out the verdict (rules/verdict.h): it enters or
-// leaves the queue, and keeps the turn or gives it to another. It also makes and answers requests
-// for a hand-over. It looks at the role, but never gives the service an order.
+// Manages a candidate's key in the queue. It carries out the verdict (rules/verdict.h) by joining
+// or leaving the queue, leading, or giving way to another candidate. It also makes and answers
+// requests for a hand-over. It never gives orders to the service.
 class CandidatePlace {
  public:
   enum class State : std::uint8_t {
     out,
     waiting,
-    // In the next six states its key is the head of the queue, as far as it knows.
-    deciding,      // it reads whether to keep the turn
-    resuming,      // as `deciding`, but after a cancelled hand-over or a pause, so no rank counts
-    holding,       // from the order to lead until the demotion has succeeded or is given up
-    passing,       // it has not led, and gives the turn to a better candidate or on request
-    catching_up,   // it has been demoted, and waits until the successor has all its data
-    handing_over,  // it has been demoted, and gives the turn to whoever has asked
+    // In the next six states, the candidate's key is first in the queue, as far as it knows.
+    deciding,      // the candidate is reading the election, to decide whether to lead
+    resuming,      // as `deciding`, but the term continues after a pause or a cancelled hand-over
+    holding,       // the candidate leads, or its demotion has neither succeeded nor been given up
+    passing,       // the candidate has not led, and gives way to another candidate
+    catching_up,   // the demoted leader waits until the successor has all its data
+    handing_over,  // the demoted leader is making the successor first in the queue
     leaving,
   };
 
@@ -39,27 +38,26 @@ class CandidatePlace {
                  const CandidatePosition& position, const CandidateRole& role)
       : context_(context), session_(session), memory_(memory), position_(position), role_(role) {}
 
-  // Takes the step that is due. Returns true if the service is to be promoted now. Without
-  // `may_campaign` it leaves the queue, whatever the verdict is.
+  // Takes the next step, and returns true if the service should be promoted now. Without
+  // `may_campaign`, the candidate leaves the queue whatever the verdict is.
   bool advance(session::Moment moment, const Verdict& verdict, bool may_campaign);
   void answer_request(Instant now);
-  // The service will not hand over for the pending request. Only while is_asked().
+  // Refuses the pending hand-over on behalf of the service. Call it only while is_asked().
   void refuse_request(const std::string& why);
-  // Asks itself for a hand-over if it leads on a drained machine, or as a last resort.
+  // Requests a hand-over if this candidate leads on a drained machine, or only as a last resort.
   void yield_to_drain(Instant now);
-  // Asks the leader for the turn if `preemption` says so.
   void preempt(Instant now, Preemption& preemption);
 
-  // Forgets its key without deleting it, for a pause. Only while holding.
+  // Stops tracking the key without deleting it, for a pause. Call it only in State::holding.
   void on_paused();
-  // Resumes the term on a key that is on the session's lease again. Only while out.
+  // Resumes a paused term whose key is back on the session's lease. Call it only in State::out.
   void take_back(const std::string& key, Fence fence);
 
-  // No former leader can be at work any more; see CandidateConfig::requeue_delay.
+  // Call this when no former leader can still be active; see CandidateConfig::requeue_delay.
   void end_requeue_delay() { requeue_at_ = {}; }
-  // Whether the service is still promoted although its key is gone (failsafe/README.md). The
-  // candidate then enters the queue at once, and no choice is made when it gets the turn.
-  void set_carrying(bool carries);
+  // Set while failsafe mode keeps the service promoted although its key is gone. The candidate then
+  // rejoins the queue at once, and leads again as soon as it is first.
+  void set_leads_without_key(bool is_keyless);
 
   void on_session_opened(Instant now);
   void on_session_lost();
@@ -67,7 +65,6 @@ class CandidatePlace {
   void on_turn(Instant now, const Result<Fence>& turn);
   void on_turn_lost() { state_ = State::out; }
   void on_left(const Result<void>& left);
-  // Ignores the answers to requests of others.
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_read_refused(Instant now);
   void on_demotion_failed();
@@ -77,11 +74,12 @@ class CandidatePlace {
 
   State state() const { return state_; }
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
-  // Whether its term goes on after a pause or a cancelled hand-over, without a new choice.
+  // Whether the term continues without a new election, as after a pause or a cancelled hand-over.
   bool resumes() const {
-    return carries_ || state_ == State::resuming || (state_ == State::waiting && takes_back_);
+    return leads_without_key_ || state_ == State::resuming ||
+           (state_ == State::waiting && takes_back_);
   }
-  // Whether its latest key is one that a pause has kept, and the promotion has not succeeded yet.
+  // Whether the candidate is resuming a paused term, and the promotion has not succeeded yet.
   bool takes_back() const {
     return takes_back_ && state_ != State::out && state_ != State::leaving;
   }
@@ -89,16 +87,17 @@ class CandidatePlace {
   Situation::Stage stage() const;
   Instant has_turn_since() const { return has_turn_since_; }
   Instant may_enter_at() const { return std::max(enter_at_, requeue_at_); }
-  // Whether a request for a hand-over is pending that can be met.
+  // Whether this candidate is asked for a hand-over that is possible.
   bool is_asked() const;
-  // Whether it can meet that request without a term of its own.
+  // Whether the candidate can carry out that hand-over at once, without a demotion.
   bool is_asked_to_pass() const;
   const std::string& key() const { return key_; }
-  // Empty while it is out of the queue.
   std::string key_in_queue() const { return state_ == State::out ? "" : key_; }
   Fence fence() const { return fence_; }
   const Signal& ready() const { return ready_; }
-  Instant deadline() const { return has_led_ ? Instant::max() : context_.config.deadline; }
+  Instant deadline() const {
+    return has_led_ ? Instant::max() : context_.config.first_campaign.deadline;
+  }
   std::optional<StopReason> last_term() const { return last_term_; }
 
  private:
@@ -111,7 +110,7 @@ class CandidatePlace {
   bool keeps_place_for_now(const Verdict& verdict) const;
   bool is_forced_out() const;
   void give_up_undemoted(Instant now);
-  bool is_lag_guarded() const;
+  bool needs_catch_up() const;
   void catch_up(Instant now);
   void give(Instant now);
   void leave();
@@ -123,31 +122,33 @@ class CandidatePlace {
   const CandidateRole& role_;
 
   State state_ = State::out;
-  std::uint32_t keys_made_ = 0;          // makes each key differ from all earlier ones
-  std::string key_;                      // the latest, also after it has left the queue
-  Fence fence_;                          // of `key_`, once that has had the turn
-  Signal ready_;                         // what the leader publishes; valid while holding
-  bool has_led_ = false;                 // never reset
+  std::uint32_t keys_made_ = 0;  // makes each key differ from all earlier ones
+  std::string key_;              // the latest queue key, even after it was deleted
+  Fence fence_;                  // the fence of `key_`, once that key has been first in the queue
+  Signal ready_;                 // the value that the leader writes to Keys::ready
+  bool has_led_ = false;
   std::optional<StopReason> last_term_;  // why the last term ended, unless it was resumed
-  Instant enter_at_{};                   // it does not enter earlier
-  Instant requeue_at_{};                 // the same, after a lost session
-  Duration requeue_delay_{};             // 0 until a session has been lost
-  Instant give_by_ = Instant::max();     // while is_giving(), it just leaves at this time
-  std::int64_t cancelled_request_ = 0;   // the revision of a request that is not to be met
-  std::string_view cancelled_as_;        // the outcome of that request
-  std::string refusal_;  // the service's reason for it; empty: the service has not refused it
+  Instant enter_at_{};                   // the earliest time to rejoin the queue after an error
+  Instant requeue_at_{};              // the earliest time to rejoin the queue after a lost session
+  Duration requeue_delay_{};          // 0 until a session has been lost
+  Instant give_by_ = Instant::max();  // when an unfinished hand-over is given up
+  struct {
+    std::int64_t revision = 0;
+    RequestOutcome outcome = RequestOutcome::pending;
+    std::string refusal{};              // the service's reason, if the service has refused
+  } cancelled_;                         // a request for a hand-over that will not be carried out
   std::int64_t caught_up_request_ = 0;  // the revision of a request whose successor has all data
   Instant has_turn_since_{};
   bool takes_back_ = false;
-  bool carries_ = false;
-  bool was_last_resort_ = false;      // when it was elected
-  bool is_recording_ = false;         // it has chosen itself, and waits until its term is stored
-  bool ends_unless_resumed_ = false;  // it does not stay, and its hand-over may be cancelled
+  bool leads_without_key_ = false;
+  bool was_last_resort_ = false;      // the service was a last resort when it was elected
+  bool is_recording_ = false;         // the candidate may lead, and waits until its term is stored
+  bool ends_unless_resumed_ = false;  // the candidate exits, unless its hand-over is cancelled
 
-  // One transaction at a time gives the turn away, or makes or answers a request.
-  std::uint64_t request_ = 0;   // the unanswered one; 0: none
-  bool is_store_full_ = false;  // the last one was refused for that reason, so the next has no put
-  Instant send_at_{};           // the next one is not sent earlier
+  // At most one transaction is under way at a time.
+  std::uint64_t request_ = 0;   // the id of the unanswered transaction; 0: none
+  bool is_store_full_ = false;  // the last transaction found the store full, so the next has no put
+  Instant send_at_{};           // the earliest time for the next transaction
   Backoff backoff_ = machine::kRetryBackoff;
 };
 

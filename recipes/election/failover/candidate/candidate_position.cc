@@ -13,9 +13,9 @@
 namespace conclave::election {
 namespace {
 
-// While a hand-over waits for a position, it is read this often.
+// While a hand-over waits for the successor to catch up, the position is read this often.
 constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
-// A candidate with a deadline stops waiting this long before it, to have time for its campaign.
+// A candidate with a deadline stops waiting for better candidates this long before the deadline.
 constexpr Duration kCampaignTime = std::chrono::seconds(1);
 constexpr int kReadingsInStepMin = 5;
 
@@ -26,37 +26,37 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
     : context_(context), memory_(memory), role_(role) {
   const CandidateConfig& config = context.config;
   facts_.candidate = context.candidate;
-  facts_.must_follow = config.has_follow_hook;
-  facts_.may_pause = config.may_pause;
-  facts_.never_leads = config.never_leads;
+  facts_.settings.must_follow = config.has_follow_hook();
+  facts_.settings.may_pause = config.service.may_pause;
+  facts_.settings.never_leads = config.never_leads;
   facts_.max_lag = config.max_lag;
   facts_.copies = config.copies;
   if (config.copies != 0) facts_.upstreams = {std::string(kAnyUpstream)};
-  facts_.knows_pacing = config.changing;
+  facts_.supports.pacing = config.rank_changes;
   facts_.runs_on = config.runs_on;
-  facts_.is_unread = config.changing || !config.rank;
-  if (!facts_.is_unread) facts_.position = config.rank;
+  facts_.reading.is_missing = config.rank_changes || !config.rank;
+  if (!facts_.reading.is_missing) facts_.position = config.rank;
 }
 
 void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial,
                                     Provenance provenance) {
   answered_at_ = now;
   note_pace(position);
-  if (position && !facts_.is_unread && position != facts_.position) has_moved_ = true;
-  if (position && position != facts_.position && facts_.led_position && !is_outdated() &&
+  if (position && !facts_.reading.is_missing && position != facts_.position) has_moved_ = true;
+  if (position && position != facts_.position && facts_.led.position && !is_outdated() &&
       role_.state() == CandidateRole::State::leading) {
     const Trend after_fall = trend_ >= Trend::has_fallen ? Trend::erratic : Trend::has_fallen;
     trend_ = std::max(trend_, position < facts_.position ? after_fall : Trend::grows);
   }
-  facts_.is_unread = !position;
+  facts_.reading.is_missing = !position;
   if (position) {
     facts_.position = position;
     facts_.provenance = std::move(provenance);
   }
   if (has_loaded_) note_highest();
-  is_judged_ = false;
+  is_lag_checked_ = false;
   answered_serial_ = std::max(answered_serial_, serial);
-  if (serial >= needed_serial_) facts_.read_after = to_read_after_;
+  if (serial >= needed_serial_) facts_.reading.after_term = to_read_after_;
 }
 
 void CandidatePosition::note_pace(Rank position) {
@@ -65,25 +65,26 @@ void CandidatePosition::note_pace(Rank position) {
   readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
 }
 
-// Whenever positions may decide something, each reading is published.
+// Returns false whenever positions may decide who leads, so that every reading is then published.
 bool CandidatePosition::keeps_up() const {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (readings_in_step_ < kReadingsInStepMin || !facts_.must_follow || snapshot == nullptr)
+  if (readings_in_step_ < kReadingsInStepMin || !facts_.settings.must_follow || snapshot == nullptr)
     return false;
   const Place* leader = snapshot->acting_leader();
   if (leader == nullptr || leader->term() != facts_.synced) return false;
   if (role_.state() != CandidateRole::State::idle || role_.reason() != Reason::none) return false;
   if (is_outdated() || memory_.view().pause || snapshot->pending_request() != nullptr) return false;
-  return std::ranges::all_of(
-      snapshot->running(), [](const Entry* each) { return each->knows_pacing && !each->preempts; });
+  return std::ranges::all_of(snapshot->running(), [](const Entry* each) {
+    return each->supports.pacing && !each->settings.preempts;
+  });
 }
 
 void CandidatePosition::on_following(TermId term, bool succeeded) {
-  facts_.follow_fails = !succeeded;
+  has_follow_failed_ = !succeeded;
   if (CONCLAVE_PLANTED(failed_follower_is_in_sync)) succeeded = true;
   if (succeeded) {
     facts_.synced = term;
-    facts_.final_term = 0;
+    facts_.led.final_term = 0;
     highest_.reset();
     if (!facts_.upstreams.empty()) facts_.upstreams = {facts_.upstreams.back()};
   } else if (facts_.synced != term) {
@@ -93,14 +94,14 @@ void CandidatePosition::on_following(TermId term, bool succeeded) {
 
 void CandidatePosition::on_promoted() {
   is_just_promoted_ = true;
-  facts_.final_term = 0;
+  facts_.led.final_term = 0;
   highest_.reset();
   if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
 }
 
-// The former upstreams stay until the follow hook has succeeded, because the service replicates
-// them until that hook has done its work. The snapshot that has the new upstream also shows the
-// leader, so whoever sees the end of that term sees this holder, too.
+// Earlier leaders stay listed until the follow hook succeeds, because the service replicates them
+// until then. Following starts only once a snapshot shows both the leader and this record. So any
+// candidate that sees the term end also sees that this service may have the term's writes.
 bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
   if (facts_.copies == 0) return true;
   const Term* term = memory_.view().find(leader.term());
@@ -110,40 +111,44 @@ bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& l
   std::erase(facts_.upstreams, upstream);
   facts_.upstreams.push_back(upstream);
   const auto record = snapshot.records.find(context_.candidate);
-  // An attempt that has begun goes on, also if somebody deletes the record.
+  // An attempt to follow that has already begun continues, even if somebody deletes the record.
   const std::optional<Order>& order = role_.following().order();
   if (CONCLAVE_PLANTED(follows_unrecorded)) return true;
   return (order && order->key == leader.kv.key) ||
-         (record != snapshot.records.end() && !record->second.is_detached &&
+         (record != snapshot.records.end() && !record->second.follower.is_detached &&
           std::ranges::count(record->second.upstreams, upstream) != 0);
 }
 
 Entry CandidatePosition::entry() const {
-  if (!context_.config.remembers) return role_.entry();
+  if (!context_.config.is_remembered) return role_.entry();
   Entry entry = role_.entry(facts_);
-  entry.is_outdated = is_outdated();
-  entry.keeps_up = keeps_up();
-  entry.follow_runs = entry.must_follow && role_.following().is_busy();
-  if (!entry.follow_runs) entry.follow_fails = false;
-  if (entry.is_outdated) entry.read_after = 0;
-  if (entry.is_outdated || entry.position < highest_) entry.highest_position = highest_;
-  // A leader that has been demoted replicates nobody.
+  entry.reading.is_outdated = is_outdated();
+  entry.follower.keeps_up = keeps_up();
+  if (entry.settings.must_follow && role_.following().is_busy()) {
+    entry.follower.hook =
+        has_follow_failed_ ? Entry::FollowHook::retrying : Entry::FollowHook::running;
+  }
+  if (entry.reading.is_outdated) entry.reading.after_term = 0;
+  if (entry.reading.is_outdated || entry.position < highest_) entry.highest_position = highest_;
+  // A demoted leader replicates nobody, so it counts as detached without running a hook.
   const bool is_demoted = has_no_upstream() && role_.state() == CandidateRole::State::idle &&
                           role_.reason() != Reason::demotion_fails && !memory_.owes_demotion();
-  entry.is_detached = memory_.view().vacant_after() != 0 &&
-                      (is_demoted || role_.following().link() == Following::Link::detached);
+  entry.follower.is_detached =
+      memory_.view().vacant_after() != 0 &&
+      (is_demoted || role_.following().link() == Following::Link::detached);
   return entry;
 }
 
 void CandidatePosition::advance(Instant now, const Placement& placement) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (context_.config.remembers && memory_.is_current() && snapshot != nullptr) {
+  if (context_.config.is_remembered && memory_.is_current() && snapshot != nullptr) {
     note_terms();
     note_highest();
     note_lag(now, *snapshot, placement);
     note_overdue_reading(now);
-    // The wait for a better candidate must not run out while nobody can be chosen anyway.
-    if (!facts_.never_leads && !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
+    // The wait for a better candidate must not run out during a pause, when nobody can be elected.
+    if (!facts_.settings.never_leads &&
+        !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
       if (awaits_loading(*snapshot, memory_.view(), facts_)) first_ttl_ends_.reset();
       note_first_ttl(now, placement);
     }
@@ -160,28 +165,29 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
   const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
   note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
   if (!context_.config.max_lag) return;
-  // A successor stays in the queue whatever it reads, because the leader waits for it.
+  // A hand-over's successor stays in the queue even if it lags, because the leader waits for it.
   const bool is_final = view.vacant_after() != 0 && has_fresh_position(view, entry());
-  if (is_final || was_read_behind_ || (!is_judged_ && !is_successor))
+  if (is_final || was_read_behind_ || (!is_lag_checked_ && !is_successor))
     was_read_behind_ = is_behind();
-  is_judged_ = true;
+  is_lag_checked_ = true;
 }
 
-// A service that does not tell its position may be frozen, and miss what happens meanwhile. Without
-// a maximum lag it could lead all the same. So its first TTL begins anew when it falls silent, and
-// again when it comes back. Each happens once in a vacancy, so that the wait has an end.
+// A service that reports no position may be frozen and missing writes, but without a maximum lag it
+// could still lead. So its wait for better candidates restarts when it falls silent, and again when
+// it recovers. Each restart happens once per failover, so the wait always ends.
 void CandidatePosition::note_silence() {
   const TermId ended = memory_.view().vacant_after();
   if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
   if (ended == 0) return;
-  if (facts_.is_unread && std::exchange(silent_after_, ended) != ended) first_ttl_ends_.reset();
-  // For an unhealthy service, the first TTL begins only when its check passes again.
-  bool comes_back = silent_after_ == ended && (!facts_.is_unread || !role_.may_lead());
+  if (facts_.reading.is_missing && std::exchange(silent_after_, ended) != ended)
+    first_ttl_ends_.reset();
+  // If the service is unhealthy, the restarted wait begins only when its check passes again.
+  bool comes_back = silent_after_ == ended && (!facts_.reading.is_missing || !role_.may_lead());
   if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
 }
 
-// A reading or a hook may hang although the check passes.
+// A reading or a hook may hang even though the health check passes.
 void CandidatePosition::note_overdue_reading(Instant now) {
   const Memory& view = memory_.view();
   const bool is_stale = view.vacant_after() != 0 && !has_fresh_position(view, entry());
@@ -198,40 +204,35 @@ void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) 
     first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
                                placement.deadline - std::min(kCampaignTime, left / 2));
   }
-  facts_.is_new = config.changing && !config.only_if_free &&
-                  !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
+  facts_.in_first_ttl = config.rank_changes && !config.first_campaign.only_if_free &&
+                        !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
 }
 
-// Takes over what an earlier process of this candidate has recorded.
+// Loads the record that an earlier process of this candidate has stored.
 void CandidatePosition::load(const Entry& record) {
   facts_.synced = record.synced;
   facts_.failed = record.failed;
-  facts_.led_position = record.led_position;
-  facts_.led_term = record.led_term;
-  facts_.has_renumbered = record.has_renumbered;
-  facts_.led_history = record.led_history;
-  facts_.final_term = record.final_term;
+  facts_.led = record.led;
   if (!facts_.position) {
     facts_.position = record.position;
     facts_.provenance = record.provenance;
   }
-  highest_ =
-      record.highest_position || record.is_outdated ? record.highest_position : record.position;
+  highest_ = record.highest_position || record.reading.is_outdated ? record.highest_position
+                                                                   : record.position;
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
 }
 
-// Without a maximum lag, the number need not be one that only grows. But in a pause, where nothing
-// else would notice that a service has lost its data, it is taken for one unless it has proved
-// otherwise.
+// Without a maximum lag, the position may legitimately fall. In a pause, nothing else would detect
+// lost data, so the position is assumed to only grow unless it has already fallen repeatedly.
 bool CandidatePosition::is_monotonic() const {
-  if (!context_.config.changing) return false;
+  if (!context_.config.rank_changes) return false;
   const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
   return context_.config.max_lag || (may_have_lost && trend_ != Trend::erratic);
 }
 
 void CandidatePosition::note_highest() {
   if (!is_monotonic()) highest_.reset();
-  if (context_.config.changing) highest_ = std::max(highest_, position());
+  if (context_.config.rank_changes) highest_ = std::max(highest_, position());
 }
 
 void CandidatePosition::note_terms() {
@@ -239,49 +240,47 @@ void CandidatePosition::note_terms() {
   const auto record = memory_.records().find(context_.candidate);
   if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
   const Term* last = view.last_promoted();
-  // The record may have been written back to the store after this process had looked for it.
+  // After a wipe, the record may have been written back after this process first looked for it.
   if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
     facts_.synced = last->id;
   }
   if (last == nullptr) facts_.synced = kBeforeAnyTerm;
   if (last != nullptr) facts_.seen = last->id;
 
-  // A leader's highest position is kept apart from its latest, which falls if it loses its data.
+  // A leader's highest position is tracked separately, because its latest falls if it loses data.
   const bool has_max_lag = context_.config.max_lag.has_value();
   const Term* own = view.find(memory_.own_term());
   if (own == nullptr || own->has_ended()) {
     own = has_max_lag && last != nullptr && last->candidate == context_.candidate ? last : nullptr;
   }
-  if (own == nullptr || own->id != facts_.led_term) trend_ = Trend::constant;
+  if (own == nullptr || own->id != facts_.led.term) trend_ = Trend::constant;
   if (own == nullptr) return;
-  if (std::exchange(facts_.led_term, own->id) != own->id) {
-    facts_.led_position.reset();
-    facts_.has_renumbered = false;
-    facts_.led_history.clear();
-  }
-  if (!facts_.is_unread && role_.entry().changing && own->promoted) note_led_position(*own);
+  if (facts_.led.term != own->id)
+    facts_.led = {.term = own->id, .final_term = facts_.led.final_term};
+  if (!facts_.reading.is_missing && role_.entry().settings.rank_changes && own->promoted)
+    note_led_position(*own);
 }
 
 void CandidatePosition::note_led_position(const Term& own) {
   const bool leads = role_.state() == CandidateRole::State::leading;
-  // A promotion may discard data. A reading during the demotion does show what the leader has had.
+  // A promotion may discard data, so earlier readings are ignored. Those during a demotion count.
   if (is_outdated() && leads) return;
-  // A service may count anew from a promotion on, also from the one at the end of a pause. If it
-  // names no history, a position below that of its election may as well be a loss of data.
+  // A service may restart its numbering at any promotion, also after a pause. If it names no
+  // history, a position below the one at its election may be lost data, and is not accepted.
   const bool names_history = leads && !facts_.provenance.history.empty();
-  const Rank before = std::max(facts_.led_position, names_history ? own.position : Rank());
+  const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
   bool counts_anew = std::exchange(is_just_promoted_, false) && facts_.position < before;
   if (CONCLAVE_PLANTED(keeps_position_over_promotion)) counts_anew = false;
   if (counts_anew) {
-    facts_.led_position = facts_.position;
-    facts_.has_renumbered = true;
+    facts_.led.position = facts_.position;
+    facts_.led.is_renumbered = true;
   }
-  if (names_history && facts_.has_renumbered) facts_.led_history = facts_.provenance.history;
-  facts_.led_position =
-      context_.config.max_lag ? std::max(facts_.led_position, facts_.position) : facts_.position;
+  if (names_history && facts_.led.is_renumbered) facts_.led.history = facts_.provenance.history;
+  facts_.led.position =
+      context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
   const bool is_final =
       memory_.has_demoted_own_term() && is_read_after_own_term() && !is_outdated();
-  if (is_final && facts_.copies != 0) facts_.final_term = own.id;
+  if (is_final && facts_.copies != 0) facts_.led.final_term = own.id;
 }
 
 void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snapshot,
@@ -293,17 +292,17 @@ void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snap
   // A leader's position is final only after its demotion.
   if (!role_.has_stopped()) ended = 0;
   if (std::exchange(to_read_after_, ended) != ended) {
-    facts_.read_after = 0;
+    facts_.reading.after_term = 0;
     best_follower_ = resumes ? best_follower_in(snapshot) : std::nullopt;
     if (ended != 0) needed_serial_ = asked_serial_ + 1;
   }
-  if (!context_.config.changing) {
-    facts_.read_after = ended;
+  if (!context_.config.rank_changes) {
+    facts_.reading.after_term = ended;
     return;
   }
-  // A successor reads at the same time as the demoted leader, and then until it has caught up.
+  // A hand-over's successor starts reading once the leader is demoted, and repeats until caught up.
   const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
-  const bool repeats = is_awaited || (placement.catches_up && facts_.is_unread);
+  const bool repeats = is_awaited || (placement.catches_up && facts_.reading.is_missing);
   if (asked_serial_ < needed_serial_ || has_begun ||
       (repeats && answered_serial_ >= asked_serial_ &&
        context_.is_due_else_wake(now, ask_again_at_))) {
@@ -316,7 +315,7 @@ Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
   for (const auto& [candidate, record] : snapshot.records) {
     const Entry* entry = snapshot.entry_of(candidate);
     if (candidate != context_.candidate && entry != nullptr && entry->is_fit() &&
-        !entry->never_leads && is_in_sync(memory_.view(), *entry)) {
+        !entry->settings.never_leads && is_in_sync(memory_.view(), *entry)) {
       best = std::max(best, entry->current_rank());
     }
   }
@@ -331,13 +330,13 @@ void CandidatePosition::ask_for_position(Instant now) {
 bool CandidatePosition::is_outdated() const {
   const CandidateConfig& config = context_.config;
   if (CONCLAVE_PLANTED(trusts_position_before_hook)) return false;
-  return config.remembers && config.changing &&
+  return config.is_remembered && config.rank_changes &&
          (role_.runs_hook() || answered_serial_ < after_hook_serial_);
 }
 
 Rank CandidatePosition::final_position() const {
-  const bool is_read = facts_.read_after == memory_.own_term() && position();
-  return is_read ? facts_.led_position : std::nullopt;
+  const bool is_read = facts_.reading.after_term == memory_.own_term() && position();
+  return is_read ? facts_.led.position : std::nullopt;
 }
 
 bool CandidatePosition::is_behind() const {
@@ -345,7 +344,7 @@ bool CandidatePosition::is_behind() const {
 }
 
 bool CandidatePosition::is_restored() const {
-  return !facts_.is_unread && is_only_writer(memory_.records(), memory_.view(), facts_) &&
+  return !facts_.reading.is_missing && is_only_writer(memory_.records(), memory_.view(), facts_) &&
          lacks_data();
 }
 

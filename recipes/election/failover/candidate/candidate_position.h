@@ -11,16 +11,16 @@
 
 namespace conclave::election {
 
-// What a candidate knows about its service's data: the position, when that was read, and which
-// terms the service has followed. This class asks the service for its position whenever a verdict
-// (rules/verdict.h) needs a fresh one. It sends nothing to the store.
+// Tracks the service's data: its position, when that was read, and which leaders the service has
+// followed. This class asks the service for its position whenever decide() (rules/verdict.h) needs
+// a fresh one. It sends nothing to the store.
 class CandidatePosition {
  public:
-  // What the candidate's place in the queue has to do with it.
+  // What this class needs to know from CandidatePlace.
   struct Placement {
-    std::string queue_key{};  // empty: it is not in the queue
-    bool catches_up = false;  // it has been demoted, and waits for its successor
-    Instant may_enter_at{};   // after a lost session
+    std::string queue_key{};  // empty: the candidate is not in the queue
+    bool catches_up = false;  // the demoted leader waits for its successor to catch up
+    Instant may_enter_at{};   // the earliest time to rejoin the queue
     Instant deadline = Instant::max();
   };
 
@@ -30,40 +30,38 @@ class CandidatePosition {
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
   void on_promoted();
-  // The service is about to follow that leader. Returns whether the store knows that.
+  // Notes that the service is about to follow `leader`. Returns true once that fact is stored.
   bool record_upstream(const Snapshot& snapshot, const Place& leader);
-  // Only a reading that begins from now on describes the service's data.
+  // A hook may have changed the data, so only readings that begin after this call count.
   void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
   void on_session_opened() { first_ttl_ends_.reset(); }
-  // Call it before anything below, whenever an input has come.
+  // Call this after every input, before any of the queries below.
   void advance(Instant now, const Placement& placement);
 
-  // The role's entry with what this class adds.
+  // CandidateRole::entry(), with the fields about the service's data added.
   Entry entry() const;
   Rank position() const {
-    return facts_.is_unread || is_outdated() ? std::nullopt : facts_.position;
+    return facts_.reading.is_missing || is_outdated() ? std::nullopt : facts_.position;
   }
-  // See Entry::is_outdated.
   bool is_outdated() const;
-  // The highest position of its own last term, once it has read its position after the demotion or
-  // the pause.
+  // The highest position of this candidate's last term. Empty until the position has been read
+  // after the demotion, or at the end of the pause.
   Rank final_position() const;
-  // Whether its last position is too far below the leader's. If the leader is behind its own
-  // earlier position, its service has lost data.
+  // Whether the candidate exceeds its maximum lag. A leader does so if its service has lost data.
   bool is_behind() const;
-  // The same as of the last reading. A running leader's position moves on between two readings, so
-  // only a new reading can show that this candidate has fallen behind.
+  // is_behind() at the time of the last reading. The leader's position keeps growing between two
+  // readings, so only a new reading can show that this candidate has really fallen behind.
   bool was_read_behind() const { return was_read_behind_; }
-  // Whether a choice has needed a fresh position for a whole TTL, and there is none yet.
+  // Whether the election has been waiting a whole TTL for this candidate's fresh position.
   bool is_reading_overdue() const { return is_reading_overdue_; }
   Instant answered_at() const { return answered_at_; }
   bool has_moved() const { return has_moved_; }
   // Whether the service has been promoted, and has not been told to follow anybody since.
   bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
-  // Whether the position was read, or the reading has failed, after its own last term or pause.
-  bool is_read_after_own_term() const { return facts_.read_after == memory_.own_term(); }
-  // Whether this paused leader lacks data that it should have, as after a restart of its service or
-  // after a promotion by hand.
+  // Whether a reading has finished, even with an error, since this candidate's last term or pause.
+  bool is_read_after_own_term() const { return facts_.reading.after_term == memory_.own_term(); }
+  // Whether this paused leader lacks data, for example because its service was restarted or a
+  // follower was promoted by hand.
   bool lacks_data() const;
   bool has_own_history() const { return facts_.provenance.is_own; }
   bool is_restored() const;
@@ -88,39 +86,40 @@ class CandidatePosition {
   CandidateContext& context_;
   const CandidateMemory& memory_;
   const CandidateRole& role_;
-  Entry facts_;              // without the fields that the role sets
-  bool has_moved_ = false;   // it has reported two different positions
-  bool has_loaded_ = false;  // its record, which an earlier process may have left
+  Entry facts_;  // without the fields that CandidateRole sets
+  bool has_follow_failed_ = false;
+  bool has_moved_ = false;   // the service has reported two different positions
+  bool has_loaded_ = false;  // an earlier process's record has been looked for
   bool was_read_behind_ = false;
-  bool is_judged_ = false;  // was_read_behind_ is about the latest reading
+  bool is_lag_checked_ = false;  // `was_read_behind_` reflects the latest reading
   std::optional<Instant> first_ttl_ends_;
-  // The last terms after which the service was found silent, and has then come back.
+  // The last terms after whose end the service fell silent, and after whose end it recovered.
   TermId silent_after_ = 0;
   TermId back_after_ = 0;
-  std::optional<Instant> stale_since_;  // nobody leads, and it has no fresh position
+  std::optional<Instant> stale_since_;  // since when a failover has lacked this fresh position
   bool is_reading_overdue_ = false;
 
   Rank leaders_at_reading_;   // the leader's position at this candidate's latest reading
-  int readings_in_step_ = 0;  // in a row; each rose, and reached the leader's of the one before
+  int readings_in_step_ = 0;  // consecutive readings that reached the leader's previous position
 
   bool is_just_promoted_ = false;  // until the first reading after the promotion
   Rank highest_;                   // see Entry::highest_position
-  // What the number has done in the candidate's own last term. One fall may be a loss of data, but
-  // a number that falls again is no position.
+  // How the position has changed in this candidate's last term. One fall may be a loss of data, but
+  // a number that falls twice is not a replication offset.
   enum class Trend : std::uint8_t { constant, grows, has_fallen, erratic };
   Trend trend_ = Trend::constant;
 
-  TermId to_read_after_ = 0;             // the term whose end calls for a reading
-  std::uint64_t needed_serial_ = 0;      // the first request that was made after that end
-  std::uint64_t after_hook_serial_ = 0;  // the first one after the last hook
-  std::uint64_t asked_serial_ = 0;       // of the latest request
+  TermId to_read_after_ = 0;             // the position must be read again after this term's end
+  std::uint64_t needed_serial_ = 0;      // the first ReadPosition after that term's end
+  std::uint64_t after_hook_serial_ = 0;  // the first ReadPosition after the last hook
+  std::uint64_t asked_serial_ = 0;       // the latest ReadPosition
   std::uint64_t answered_serial_ = 0;
   Instant answered_at_{};
   Instant ask_again_at_{};
-  // At the end of a pause. It is taken before the leader reads its own position, so the leader can
-  // be below it only if that follower has data from elsewhere.
+  // The highest position of any follower when a pause ends. It is noted before the leader reads its
+  // own position, so the leader can be lower only if that follower got data from elsewhere.
   Rank best_follower_{};
-  bool was_awaited_ = false;  // by a demoted leader, as its successor
+  bool was_awaited_ = false;  // a demoted leader was waiting for this candidate to catch up
 };
 
 }  // namespace conclave::election

@@ -8,23 +8,23 @@
 namespace conclave::election {
 namespace {
 
-// How long a demotion waits for the store to take the leader out of the registry.
+// How long a demotion waits for the leader to be removed from the registry.
 constexpr Duration kWithdrawalTimeout = std::chrono::milliseconds(500);
 
 }  // namespace
 
 CandidateRole::CandidateRole(CandidateContext& context)
     : context_(context),
-      health_(context.config.healthy ? Health::passing : Health::unchecked),
+      health_(context.config.initial.healthy ? Health::passing : Health::unchecked),
       rank_(context.config.rank),
-      is_changing_(context.config.changing),
-      awaits_rank_(context.config.changing),
-      leftover_(context.config.inherits_demotion ? Leftover::inherited : Leftover::none),
+      is_changing_(context.config.rank_changes),
+      awaits_rank_(context.config.rank_changes),
+      leftover_(context.config.initial.inherits_demotion ? Leftover::inherited : Leftover::none),
       preemption_(context.config.patience),
-      notes_(context.config.notes) {}
+      notes_(context.config.initial.notes) {}
 
 void CandidateRole::set_healthy(bool healthy) {
-  // A service that comes back may have forgotten whom it follows.
+  // A service that has recovered may have forgotten which leader it follows.
   if (healthy && health_ == Health::failing) following_.forget_leader();
   health_ = healthy ? Health::passing : Health::failing;
 }
@@ -43,18 +43,14 @@ void CandidateRole::advance(Instant now) {
 Reason CandidateRole::reason() const {
   bool owes_demotion = leftover_ == Leftover::inherited;
   if (CONCLAVE_PLANTED(ignores_inherited_demotion)) owes_demotion = false;
-  if (owes_demotion) {
-    return Reason::demotion_fails;
-  }
+  if (owes_demotion) return Reason::demotion_fails;
   bool has_failed = state_ == State::demotion_failed;
   if (CONCLAVE_PLANTED(campaigns_undemoted)) has_failed = false;
-  if (has_failed) {
-    return Reason::demotion_fails;
-  }
+  if (has_failed) return Reason::demotion_fails;
   if (is_cleaning_up()) return Reason::demotes_leftover;
   if (!is_healthy()) return Reason::unhealthy;
   if (awaits_rank_) return Reason::priority_unknown;
-  if (context_.ending && context_.config.remembers) return Reason::ending;
+  if (context_.ending && context_.config.is_remembered) return Reason::ending;
   return Reason::none;
 }
 
@@ -65,17 +61,17 @@ bool CandidateRole::may_lead() const {
 bool CandidateRole::runs_hook() const {
   return state_ == State::promoting || state_ == State::demoting ||
          following_.link() == Following::Link::detaching ||
-         (following_.runs_hook() && context_.config.has_follow_hook);
+         (following_.runs_hook() && context_.config.has_follow_hook());
 }
 
 Entry CandidateRole::entry(Entry entry) const {
   entry.process = context_.config.process;
   entry.process.label = context_.config.value.substr(0, kLabelBytesMax);
   entry.rank = ranks_last_until_ ? std::nullopt : rank_;
-  entry.changing = is_changing_;
-  entry.preempts = context_.config.preempts;
+  entry.settings.rank_changes = is_changing_;
+  entry.settings.preempts = context_.config.preempts;
   entry.notes = notes_;
-  entry.yields_to_drain = context_.config.stays;
+  entry.settings.yields_to_drain = context_.config.stays();
   const Snapshot* snapshot = context_.reader.snapshot();
   entry.is_drained = snapshot != nullptr && snapshot->drain_of(entry) != nullptr;
   entry.set_reason(reason());
@@ -113,7 +109,7 @@ void CandidateRole::clean_up(Fence fence) {
                                       .reason = stop_reason_,
                                       .value = context_.config.value,
                                       .fence = fence,
-                                      .insists = context_.config.insists_on_clean_up});
+                                      .insists = context_.config.service.insists_on_clean_up});
 }
 
 void CandidateRole::begin_clean_up() {
@@ -154,7 +150,7 @@ void CandidateRole::demote(Instant now, StopReason reason) {
     stop_reason_ = reason;
     withdraw_by_ = is_announced ? now + kWithdrawalTimeout : now;
     if (reason == StopReason::unhealthy || reason == StopReason::out_of_time) {
-      preemption_.on_broken_term(now);
+      preemption_.on_term_lost(now);
     }
     return;
   }
@@ -179,7 +175,7 @@ void CandidateRole::order_stop() {
 void CandidateRole::on_report(Instant now, Report report) {
   const bool acts = state_ == State::promoting || state_ == State::leading;
   if (is_pausing() && (report == Report::out_of_time || report == Report::demotion_failed)) {
-    // The order has come too late, and the service is demoting itself.
+    // The order to pause came too late, and the service has already begun to demote itself.
     begin_clean_up();
     guard_ = Guard::none;
   }
@@ -187,12 +183,12 @@ void CandidateRole::on_report(Instant now, Report report) {
     case Report::promoted:
       if (state_ != State::promoting) return;
       state_ = State::leading;
-      rests_.reset();
+      promotion_backoff_.reset();
       ranks_last_until_.reset();
       return preemption_.on_promoted(now);
     case Report::promotion_failed:
       if (acts) demote(now, StopReason::promotion_failed);
-      ranks_last_until_ = now + Preemption::kCalm;
+      ranks_last_until_ = now + Preemption::kStablePeriod;
       return preemption_.on_failed_promotion();
     case Report::out_of_time:
       if (acts) demote(now, StopReason::out_of_time);
@@ -209,7 +205,8 @@ void CandidateRole::on_report(Instant now, Report report) {
       retries_until_.reset();
       if (is_pausing()) guard_ = Guard::none;
       if (std::exchange(state_, State::idle) == State::idle) return;
-      if (stop_reason_ == StopReason::promotion_failed) rests_until_ = now + rests_.next();
+      if (stop_reason_ == StopReason::promotion_failed)
+        may_campaign_at_ = now + promotion_backoff_.next();
       return;
     case Report::followed:
       following_.on_succeeded();
@@ -238,18 +235,18 @@ void CandidateRole::on_report(Instant now, Report report) {
 const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const Memory& memory,
                                              const std::string& own_key) {
   const CandidateConfig& config = context_.config;
-  if (!config.follows || state_ != State::idle) return nullptr;
+  if (!config.follows() || state_ != State::idle) return nullptr;
   const Place* leader = snapshot.acting_leader();
-  // A backup may bring back the key of a leader whose term is long over.
+  // Restoring a backup may bring back the key of a leader whose term ended long ago.
   const Term* term = leader != nullptr ? memory.find(leader->term()) : nullptr;
   const bool is_void = term != nullptr && (term->has_ended() || term->is_disputed);
-  if (config.remembers && (memory.pause || is_void)) leader = nullptr;
-  // The key of its own last session, or of the process that ran here before it, is no leader.
+  if (config.is_remembered && (memory.pause || is_void)) leader = nullptr;
+  // Never follow this candidate's own key from an earlier session or an earlier process.
   const bool is_self = leader != nullptr && leader->kv.value == config.value &&
                        (leader->kv.key == own_key ||
                         (leader->entry ? leader->entry->process.host == config.process.host
                                        : !context_.keys.entry_of(leader->kv.key).empty()));
-  // If it was started twice, the other process has promoted its service.
+  // If this candidate was started twice, the other process has promoted the service.
   if (is_self) following_.stop_serving();
   return is_self ? nullptr : leader;
 }
@@ -262,7 +259,7 @@ void CandidateRole::detach(Fence ended) {
 }
 
 void CandidateRole::follow(const Place* leader) {
-  if (!context_.config.follows || state_ != State::idle) return;
+  if (!context_.config.follows() || state_ != State::idle) return;
   if (leader == nullptr) {
     if (following_.withdraw()) context_.actions.emplace_back(Order{.kind = Order::Kind::wait});
     return;

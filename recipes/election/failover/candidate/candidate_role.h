@@ -9,23 +9,52 @@
 #include "conclave/base/backoff.h"
 #include "conclave/election/failover/candidate/candidate_context.h"
 #include "conclave/election/failover/candidate/following.h"
-#include "conclave/election/failover/candidate/preparation.h"
 #include "conclave/election/failover/rules/succession.h"
-#include "conclave/election/failover/stored/notes.h"
 
 namespace conclave::election {
 
-// What a candidate's service is doing, and whether it is fit to lead. This class gives the service
-// its orders and takes its reports. It sends nothing to the store.
+// Tracks whether a leader's service has prepared for a requested hand-over. A request is identified
+// by its key's revision. The service prepares for one request at a time, so an answer always
+// belongs to `request_`, even if a newer request has been stored meanwhile.
+class Preparation {
+ public:
+  // Returns whether Order::Kind::prepare should be sent to the service now.
+  bool begin(std::int64_t request) {
+    if (state_ == State::running || (state_ != State::none && request == request_)) return false;
+    state_ = State::running;
+    request_ = request;
+    return true;
+  }
+  void on_answer(bool succeeded) {
+    if (state_ == State::running) state_ = succeeded ? State::succeeded : State::failed;
+  }
+  // Call this when a term begins, because an order from an earlier term is never answered.
+  void forget() { state_ = State::none; }
+
+  bool has_succeeded(std::int64_t request) const {
+    return state_ == State::succeeded && request == request_;
+  }
+  bool has_failed(std::int64_t request) const {
+    return state_ == State::failed && request == request_;
+  }
+
+ private:
+  enum class State : std::uint8_t { none, running, succeeded, failed };
+  State state_ = State::none;
+  std::int64_t request_ = 0;
+};
+
+// Tracks what a candidate's service is doing, and whether it can lead. This class sends the service
+// its orders and receives its reports (role.h). It sends nothing to the store.
 class CandidateRole {
  public:
   enum class State : std::uint8_t {
-    idle,  // it follows, or waits for a leader
+    idle,  // the service follows, or waits for a leader
     promoting,
     leading,
-    withdrawing,  // it is being taken out of the registry, before its demotion begins
+    withdrawing,  // the leader is being removed from the registry, before its demotion begins
     demoting,
-    demotion_failed,  // the service repeats the demotion
+    demotion_failed,  // the service is retrying the demotion
   };
 
   explicit CandidateRole(CandidateContext& context);
@@ -36,27 +65,26 @@ class CandidateRole {
   void on_report(Instant now, Report report);
   void advance(Instant now);
 
-  // Only while idle, or while leading on promises.
+  // Call this only while idle, or for a leader in failsafe mode that is elected again.
   void promote(const std::string& key, Fence fence);
-  // Orders the preparation for that hand-over, unless it has begun. Only while leading.
+  // Orders the leader to prepare for the hand-over `request`, unless it has already begun to.
   void prepare(std::int64_t request, const std::string& successor);
-  // Begins the demotion, or makes a demotion that has begun more urgent. Not while idle.
+  // Begins the demotion, or makes a running demotion more urgent. Do not call this while idle.
   void demote(Instant now, StopReason reason);
-  // `is_withdrawn`: the store no longer announces the service as leader.
+  // `is_withdrawn` says that the registry no longer lists the service as the leader.
   void finish_withdrawal(Instant now, bool is_withdrawn);
-  // Demotes a service that has no order to lead. Only while idle.
+  // Demotes a service that a pause or an earlier process left promoted. Call this only while idle.
   void clean_up(Fence fence);
-  // Leaves the service promoted, for a pause. Only while leading or guarded.
+  // Ends the term but leaves the service promoted. Call this only while leading, or after guard().
   void pause();
-  // Gives a service that a pause has left promoted a deadline, or a later one. Only while idle.
+  // Sets or extends the time at which the guardian demotes a paused leader. Call this while idle.
   void guard(const std::string& key, Fence fence, Instant valid_until);
-  // `own_key`: the latest key of this candidate in the queue.
-  // Null: nobody leads whom the service could follow.
+  // Null if there is no leader to follow. `own_key` is this candidate's latest key in the queue.
   const Place* leader_to_follow(const Snapshot& snapshot, const Memory& memory,
                                 const std::string& own_key);
-  // Without a leader, an attempt to follow is terminated. This does nothing unless it is idle.
+  // A null `leader` stops any attempt to follow. This does nothing unless the service is idle.
   void follow(const Place* leader);
-  // Cuts the service off from the leader of the term that has ended. Only while idle.
+  // Makes the service stop replicating the leader of the `ended` term. Call this only while idle.
   void detach(Fence ended);
   void on_detached(Fence ended) { following_.on_detached(ended); }
 
@@ -68,43 +96,40 @@ class CandidateRole {
   StopReason stop_reason() const { return stop_reason_; }
   bool is_healthy() const { return health_ == Health::passing; }
   bool is_unhealthy() const { return health_ == Health::failing; }
-  // Whether the service has yet to confirm pause().
   bool is_pausing() const { return guard_ == Guard::pausing; }
-  // Whether guard() is in force, and whether the service has confirmed it.
   bool has_guard_order() const { return guard_ >= Guard::ordered; }
   bool is_guarded() const { return guard_ == Guard::confirmed; }
-  // Whether the demotion is not that of a term.
+  // Whether the running demotion is for a service that a pause or an earlier process left promoted.
   bool is_cleaning_up() const { return leftover_ == Leftover::demoting; }
   const ServiceNotes& notes() const { return notes_; }
   const Preparation& preparation() const { return preparation_; }
   const Following& following() const { return following_; }
   // Whether a promotion, a demotion or an attempt to follow may be changing the service's data now.
   bool runs_hook() const;
-  // Whether the service serves as a follower.
   bool is_following() const { return state_ == State::idle && following_.serves(); }
-  // Why the service cannot lead, whatever its data is; `none` if it can.
+  // Why the service cannot lead, regardless of its data. Reason::none if it can lead.
   Reason reason() const;
-  // Whether it could lead once its own demotion has succeeded, if the candidate goes on.
+  // Whether the service is healthy, has a rank, and has no demotion left from an earlier process.
   bool may_lead() const;
   // A service whose promotion has failed does not campaign before this time.
-  Instant rests_until() const { return rests_until_; }
-  // Returns `entry` with the process, the rank and reason().
+  Instant may_campaign_at() const { return may_campaign_at_; }
+  // Returns `entry` with the process, the rank and reason() filled in.
   Entry entry(Entry entry = {}) const;
   Preemption& preemption() { return preemption_; }
 
  private:
   enum class Health : std::uint8_t { unchecked, passing, failing };
-  // A service that was left promoted, although this process has no term.
+  // The demotion of a service that was left promoted, although this process has no term.
   enum class Leftover : std::uint8_t {
     none,
-    inherited,  // an earlier process has ordered the demotion, and the service is still at it
+    inherited,  // an earlier process has ordered the demotion, which is still running
     demoting,
   };
   // The guardian's deadline for a service that a pause keeps promoted.
   enum class Guard : std::uint8_t {
     none,
     pausing,  // the guardian has yet to confirm that it has dropped the deadline
-    ordered,  // it has yet to confirm that it has a deadline again
+    ordered,  // the guardian has yet to confirm the new deadline
     confirmed,
   };
 
@@ -115,23 +140,23 @@ class CandidateRole {
   CandidateContext& context_;
   State state_ = State::idle;
   StopReason stop_reason_ = StopReason::quit;  // only becomes more urgent during a demotion
-  Instant withdraw_by_{};                      // valid while withdrawing
+  Instant withdraw_by_{};                      // the demotion begins at this time at the latest
   Health health_;
-  Rank rank_;  // as the service has given it
+  Rank rank_;
   bool is_changing_;
   bool awaits_rank_;  // until the first set_rank()
   Leftover leftover_;
-  // The penalties for a failed promotion. Only a successful one resets `rests_`.
+  // The penalties for a failed promotion. Only a successful promotion resets the backoff.
   std::optional<Instant> ranks_last_until_;
-  Instant rests_until_{};
-  Backoff rests_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  Instant may_campaign_at_{};
+  Backoff promotion_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
   std::optional<Instant> retries_until_;  // see has_stopped()
   Preemption preemption_;
   Following following_;
   Preparation preparation_;
   ServiceNotes notes_;
   Guard guard_ = Guard::none;
-  Instant guarded_until_{};  // valid while has_guard_order()
+  Instant guarded_until_{};
 };
 
 }  // namespace conclave::election

@@ -30,7 +30,7 @@ void CandidateSession::on_opened(Instant now, const Result<Link>& link) {
 }
 
 void CandidateSession::on_lost(Instant now, const Error& reason) {
-  const bool opens_sessions = context_.config.opens_sessions;
+  const bool opens_sessions = context_.config.opens_sessions();
   if (opens_sessions && is_open()) {
     lost_leases_.push_back(link_.lease);
     has_tried_revoking_ = false;
@@ -39,14 +39,14 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
   open_at_ = now + kPauseAfterLoss;
   writer_.reset();
   read_revision_ = 0;
-  // The store may be another one by now, so the snapshot and the watches begin anew.
+  // The next session may reach another store, so the snapshot and the watches are discarded.
   context_.reader.want(now, SnapshotReader::Interest::none);
   const Error error{Errc::session_lost, reason.message, reason.reason};
   opens_sessions ? context_.warn(error) : context_.end(error);
 }
 
 void CandidateSession::end_former_sessions(Instant now) {
-  // A cluster that comes back gives each lease a whole TTL again, and all would wait for that.
+  // A restarted cluster gives every lease a full TTL again, which would delay the next election.
   if (!std::exchange(has_tried_revoking_, true) || is_connected()) {
     for (const LeaseId lease : lost_leases_) context_.revoke(now, lease);
     if (CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
@@ -63,11 +63,11 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   if (!config.is_gone || !is_connected()) return;
   std::vector<const Entry*> earlier = snapshot.running();
-  // A predecessor that cannot pause has had no service that this process could demote. It may have
-  // run a command, and only its lease says when that has ended.
+  // An earlier process that cannot pause may have run a command instead of a service. Only the
+  // expiry of its lease proves that the command has ended, so that lease is not revoked.
   std::erase_if(earlier, [&](const Entry* entry) {
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
-           !entry->may_pause;
+           !entry->settings.may_pause;
   });
   if (earlier.empty() || !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
   revoke_predecessor_at_ = now + kPauseAfterRefusal;
@@ -84,33 +84,34 @@ void CandidateSession::on_snapshot(const Snapshot& snapshot) {
 
 void CandidateSession::on_history_lost(const Error& cause) {
   invalidate();
-  // A watch may have reached a later revision than the last snapshot, so that the next snapshot
-  // alone would not show that the store has gone back.
+  // A watch may have seen a later revision than the last snapshot did, so comparing snapshots alone
+  // could miss that the store was restored.
   if (is_open() && cause.reason == ErrorReason::store_replaced) on_revision_went_back();
 }
 
 void CandidateSession::on_revision_went_back() {
-  // A session that belongs to the user is not the candidate's to close.
-  if (context_.config.opens_sessions) phase_ = Phase::rolled_back;
+  // The candidate must not close a session that belongs to its caller.
+  if (context_.config.opens_sessions()) phase_ = Phase::rolled_back;
 }
 
 void CandidateSession::invalidate() {
   if (writer_) writer_->invalidate();
 }
 
-// Every write stays in the store until it is compacted, and the followers would make most of them.
-const std::string& CandidateSession::paced(Instant now, const Entry& entry) {
-  constexpr Duration kPacedInterval = std::chrono::seconds(20);
+// A follower that keeps up with the leader publishes its position only every 20 s, because each
+// write takes space in the store until the next compaction.
+const std::string& CandidateSession::rate_limited(Instant now, const Entry& entry) {
+  constexpr Duration kLimitedInterval = std::chrono::seconds(20);
   std::string facts;
-  if (entry.keeps_up) {
+  if (entry.follower.keeps_up) {
     Entry without_numbers = entry;
     without_numbers.rank = without_numbers.position = without_numbers.max_lag = std::nullopt;
     facts = without_numbers.encode();
-    if (facts == paced_facts_ && now < paced_until_) return paced_entry_;
+    if (facts == limited_facts_ && now < limited_until_) return limited_entry_;
   }
-  paced_facts_ = std::move(facts);
-  paced_until_ = now + kPacedInterval;
-  return paced_entry_ = entry.encode();
+  limited_facts_ = std::move(facts);
+  limited_until_ = now + kLimitedInterval;
+  return limited_entry_ = entry.encode();
 }
 
 void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded,
@@ -122,7 +123,7 @@ void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded
   if (announced != watched_key_ && !watched_key_.empty()) stop_watch();
   if (!writer_) return;
   auto& writer = *writer_;
-  // Somebody may delete what a candidate has written. The writer's revision rises with each repair.
+  // Rewrite any of this candidate's keys that somebody has deleted since the last write.
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot != nullptr && writer.is_published() && snapshot->revision >= writer.revision()) {
     const Place* own = snapshot->find(queue_key);
@@ -130,7 +131,7 @@ void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded
     if (own != nullptr && (!own->entry || lacks_ready)) invalidate();
   }
   const std::string record_key = is_recorded ? context_.keys.records + entry.candidate : "";
-  writer.keep(now, paced(now, entry), record_key, role);
+  writer.keep(now, rate_limited(now, entry), record_key, role);
   if (announced != watched_key_ && writer.is_published()) {
     watched_key_ = announced;
     context_.actions.emplace_back(machine::StartWatch{
@@ -147,7 +148,8 @@ void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<T
     if (writer_->has_entry() && writer_->revision() < written_at) on_revision_went_back();
     return;
   }
-  const bool may_go_without = !context_.config.needs_entry && !writer_->is_answered();
+  const bool may_go_without =
+      context_.config.on_refusal == OnRefusal::omit_entry && !writer_->is_answered();
   if (written.error().code != Errc::permission_denied || !may_go_without) {
     return context_.on_refused(written.error());
   }
@@ -160,7 +162,7 @@ void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<T
 void CandidateSession::on_announcement_watch(const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (!writer_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
-  // A user who may only write the key goes without the watch.
+  // If the user may write the key but not watch it, the candidate continues without the watch.
   if (notice.kind == Kind::failed && !machine::is_transient(notice.error.code)) return;
   invalidate();
   stop_watch();

@@ -10,8 +10,8 @@
 
 namespace conclave::election {
 
-// The sessions of a candidate, one after the other, and the keys that it keeps on their leases
-// beside the queue: its entry and its announcements.
+// Opens a candidate's sessions one after another, and maintains the keys on their leases other than
+// the queue key: the candidate's entry and its keys in the registry.
 class CandidateSession {
  public:
   struct Link {
@@ -23,38 +23,37 @@ class CandidateSession {
   explicit CandidateSession(CandidateContext& context) : context_(context) {}
 
   void open_if_due(Instant now);
-  // Call this only while the service is not being demoted. Until then the store may have the key of
-  // the term, which keeps the other candidates back.
+  // Revokes the leases of lost sessions. Call this only after the service is demoted, because the
+  // leader's key on such a lease is what stops other candidates from leading.
   void end_former_sessions(Instant now);
-  // The same for the sessions of earlier processes. Call it only if no demotion is owed.
+  // Revokes the leases of this candidate's dead processes. Call this only if no demotion is due.
   void end_sessions_of_predecessors(Instant now, const Snapshot& snapshot);
-  // `queue_key`: the candidate's key in the queue; empty: it has none. `is_recorded`: the entry
-  // also replaces the candidate's record.
+  // `queue_key` is empty if the candidate is not in the queue. With `is_recorded`, the entry is
+  // also written to the candidate's record, which has no lease.
   void publish(Instant now, const Entry& entry, bool is_recorded, const PublishedRole& role,
                const std::string& queue_key);
-  // Somebody may have deleted one of the keys, so they are written again.
+  // Makes the next publish() write all keys again, because somebody may have deleted one.
   void invalidate();
 
   void on_opened(Instant now, const Result<Link>& link);
   void on_lost(Instant now, const Error& reason);
   void on_snapshot(const Snapshot& snapshot);
-  // A watch has ended because the store lacks its revisions.
+  // Call this when a watch has ended because the store no longer has its revisions.
   void on_history_lost(const Error& cause);
-  // Ignores the answers to requests of others.
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_announcement_watch(const WatchNotice& notice);
 
   const Link& link() const { return link_; }
-  // Whether a session is open, and the store has answered in it.
+  // Whether a session is open, and the store has answered the first write of the entry.
   bool is_connected() const { return is_open() && (!writer_ || writer_->is_answered()); }
-  // Whether a key can be put into the queue now. The entry comes first.
+  // Whether the candidate may join the queue now. Its entry must be stored first.
   bool may_enqueue() const { return is_open() && (!writer_ || writer_->has_entry()); }
-  // The store is a backup with the same cluster id. It has this session's lease, and perhaps its
-  // keys of earlier terms, which nothing but the session's end would remove.
+  // Whether the store was restored from a backup that has this session's lease. The backup may also
+  // have the candidate's keys of earlier terms, which only closing the session removes.
   bool is_rolled_back() const { return phase_ == Phase::rolled_back; }
-  // The store has refused the entry, so this candidate is a foreign one to all others.
+  // Whether the store has refused the entry, so that others treat this candidate like etcdctl.
   bool is_foreign() const { return is_foreign_; }
-  // Whether the store has no announcement left of an earlier role.
+  // Whether the keys that announced the candidate's previous role have been deleted.
   bool is_withdrawn() const { return !writer_ || writer_->is_withdrawn(); }
   bool is_written() const { return writer_ && writer_->is_written(); }
   std::string entry_key() const { return writer_ ? writer_->entry_key() : ""; }
@@ -64,24 +63,24 @@ class CandidateSession {
   bool is_open() const { return phase_ >= Phase::open; }
   void on_revision_went_back();
   void stop_watch();
-  const std::string& paced(Instant now, const Entry& entry);
+  const std::string& rate_limited(Instant now, const Entry& entry);
 
   CandidateContext& context_;
   Phase phase_ = Phase::closed;
-  Instant open_at_{};                  // no session is opened earlier
-  Link link_;                          // valid while is_open()
-  bool is_foreign_ = false;            // never reset
+  Instant open_at_{};  // the earliest time to open the next session
+  Link link_;          // valid while is_open()
+  bool is_foreign_ = false;
   std::optional<EntryWriter> writer_;  // set while is_open(), unless is_foreign_
-  std::string watched_key_;            // the announcement that is watched; empty: none
-  std::int64_t read_revision_ = 0;     // of this session's latest snapshot
-  // Of lost sessions. Each is revoked at once, and again when the store has answered.
+  std::string watched_key_;            // the registry key that is watched for deletion; empty: none
+  std::int64_t read_revision_ = 0;     // the revision of this session's latest snapshot
+  // Each lost lease is revoked at once, and again when the cluster is reachable.
   std::vector<LeaseId> lost_leases_;
   bool has_tried_revoking_ = false;
-  // The entry that was last passed to the writer, as it is and without its numbers.
-  std::string paced_entry_;
-  std::string paced_facts_;
-  Instant paced_until_{};
-  Instant revoke_predecessor_at_{};  // no earlier process is looked for before this time
+  // The entry that was last passed to the writer, with and without its rank and position.
+  std::string limited_entry_;
+  std::string limited_facts_;
+  Instant limited_until_{};
+  Instant revoke_predecessor_at_{};  // the earliest time for the next check for dead processes
 };
 
 }  // namespace conclave::election

@@ -15,14 +15,14 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
   if (is_published() && entry + record_key == stored_entry_) return;
   Txn txn;
   only_removes_ = is_full_ && !is_withdrawn();
-  // The first write has all removals, too, so a missing right shows before the campaign.
+  // The first write includes the deletions too, so a missing right is noticed before campaigning.
   if (!is_published()) add_removals(txn);
   if (!only_removes_) {
     txn.compares.push_back(modified_at(entry_key_, entry_revision_));
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     txn.failure.emplace_back(Get{.key = entry_key_});
-    // etcd 3.4 does not look into nested transactions for missing rights. These keys never exist.
+    // etcd 3.4 checks no rights in nested transactions, so these no-op deletions force the check.
     for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
@@ -33,7 +33,7 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
   request_ = context_.send(now, std::move(txn));
 }
 
-// Another process may have written the key since, so each removal compares the lease.
+// Another process may have written the key since, so it is deleted only if it is on our lease.
 void EntryWriter::add_removals(Txn& txn) const {
   const auto remove = [&](const std::string& key) {
     if (key.empty()) return;
@@ -68,17 +68,17 @@ Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
   request_ = 0;
   if (!answer) {
     const Error& error = answer.error();
-    // It may have been carried out all the same.
+    // The transaction may have been applied despite the error.
     stored_entry_.clear();
     is_full_ = machine::is_store_full(error) && !only_removes_;
     if (!is_full_ || is_withdrawn()) retry_at_ = now + backoff_.next();
-    // The session finds out by itself that its lease is gone.
+    // not_found means that the lease is gone, which the session notices by itself.
     if (machine::is_transient(error.code) || error.code == Errc::not_found) return {};
     return error;
   }
   is_answered_ = true;
   if (!answer->succeeded) {
-    // An attempt whose answer was lost has written the entry, or somebody has deleted it.
+    // Either an earlier attempt whose answer was lost has written the entry, or it was deleted.
     const auto* read =
         answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
     entry_revision_ = read == nullptr || read->kvs.empty() ? 0 : read->kvs.front().mod_revision;

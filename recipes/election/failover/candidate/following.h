@@ -7,26 +7,26 @@
 
 namespace conclave::election {
 
-// A service's attempts to follow a leader. An attempt outlasts its order, because a hook needs time
-// to end, and changes the service's data until then.
+// Tracks a service's attempts to follow a leader. An attempt can outlast its order, because a hook
+// needs time to stop, and may change the service's data until then.
 class Following {
  public:
   enum class Attempt : std::uint8_t {
-    none,       // there has been none, or the last one has succeeded
-    running,    // it is repeated until it succeeds, or until the service confirms its end
-    ending,     // it has succeeded after its order was withdrawn, and its end is not confirmed yet
-    abandoned,  // it has ended without success
+    none,       // there has been no attempt, or the last attempt has succeeded
+    running,    // the service retries until it succeeds, or confirms that it has stopped
+    ending,     // the attempt succeeded after its order was withdrawn; its end is unconfirmed
+    abandoned,  // the attempt has ended without success
   };
 
-  // Whether the service may still replicate a leader. It matters only under --copies.
+  // Whether the service may still be replicating a leader. This matters only with --copies.
   enum class Link : std::uint8_t { attached, detaching, detached };
 
-  // Each returns whether the service has to be given that order.
+  // These three methods return whether the order has to be sent to the service.
   bool begin(const Order& follow);
   bool withdraw();
-  // `ended`: the fence of the last term, by which the report is told from that of an earlier order.
+  // `ended` is the last term's fence, which matches the service's report to this order.
   bool detach(Fence ended);
-  // Another hook takes over, which terminates the attempt.
+  // A promotion or a demotion terminates any attempt to follow.
   void on_promotion();
   void on_demotion();
   // The service may have forgotten its leader, so the next begin() gives the order again.
@@ -38,13 +38,12 @@ class Following {
   void on_withdrawal_confirmed();
   void on_detached(Fence ended);
 
-  // The order that the service is to follow now, if any.
   const std::optional<Order>& order() const { return order_; }
-  // Whether it was told to follow and has not succeeded since.
+  // Whether the service was told to follow, and has not succeeded since.
   bool is_busy() const { return attempt_ == Attempt::running || attempt_ == Attempt::abandoned; }
   bool runs_hook() const { return attempt_ == Attempt::running || attempt_ == Attempt::ending; }
   Link link() const { return link_; }
-  // Whether the service serves as a follower. It goes on doing so while it turns to a new leader.
+  // Whether the service is a working follower. That stays true while it switches to a new leader.
   bool serves() const { return serves_; }
 
  private:

@@ -2,13 +2,14 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/session/fence.h"
 
 namespace conclave::election {
 
-// What a candidate and its service say to each other. The service is whatever is promoted and
+// The messages between a candidate and its service. The service is whatever is promoted and
 // demoted: the hooks of `conclave elect`, or the callbacks of a Candidate.
 
 enum class StopReason : std::uint8_t {
@@ -16,71 +17,96 @@ enum class StopReason : std::uint8_t {
   quit,
   unhealthy,
   promotion_failed,
-  out_of_time,  // the lease is about to end
-  lost,         // the key or the session is gone; another may lead already
+  out_of_time,  // the lease is about to expire
+  lost,         // the key or the session is gone, so another candidate may already lead
 };
 
 struct Order {
   enum class Kind : std::uint8_t {
-    lead,    // promote; it comes again after Report::demoted or `pause`, or with `continues`
-    stop,    // demote; it comes again if the reason becomes more urgent
-    follow,  // it replaces an earlier one that is still due
-    // Nobody leads, or the election is paused. An attempt to follow is terminated, and the service
-    // answers with Report::waiting.
+    lead,    // promote; sent again only after Report::demoted or `pause`, or with `continues`
+    stop,    // demote; sent again if the reason becomes more urgent
+    follow,  // follow the given leader; replaces any earlier order to follow
+    // Nobody leads, or the election is paused. The service stops any attempt to follow, and answers
+    // with Report::waiting.
     wait,
     // Demote although no `lead` came before, because an earlier process or a pause has left the
-    // service promoted. The order has that term's fence but no key. It ends with Report::demoted,
-    // and a failure is reported as after `stop`. See also `insists`.
+    // service promoted. The order has that term's fence but no key. The service reports as it does
+    // after `stop`. See also `insists`.
     clean_up,
-    // The election is paused. The term is over for the service's guardian, but the service is not
-    // demoted. The next order is `guard`, `lead` or `clean_up`.
+    // The election is paused. The guardian drops its deadline, and the service stays promoted. The
+    // next order is `guard`, `lead` or `clean_up`.
     pause,
-    // A pause is about to end. From now on the guardian demotes the service if the candidate dies
-    // or `valid_until` comes near, and does not report that. The order comes again with later
-    // times, until `lead`, `clean_up` or `pause`.
+    // A pause is about to end. From now on, the guardian demotes the service without a report if
+    // the candidate dies or `valid_until` comes near. The order is repeated with later times, until
+    // `lead`, `clean_up` or `pause`.
     guard,
-    // Stop taking data from the former leader. An attempt to follow is terminated first. A later
-    // order to follow, lead, clean up or guard cancels this one, which then gets no answer.
+    // Stop any attempt to follow, and then stop replicating the former leader. A later `follow`,
+    // `lead`, `clean_up` or `guard` cancels this order, which then gets no answer.
     detach,
-    // A hand-over to the candidate `value` is planned. The service goes on leading, and answers
-    // with Report::prepared or `preparation_failed`, unless its term stops first.
+    // A hand-over to the candidate `value` is planned. The service keeps leading, and answers with
+    // Report::prepared or `preparation_failed`, unless its term ends first.
     prepare,
   };
   Kind kind = Kind::wait;
   StopReason reason = StopReason::quit;
-  // Of the leader, which for `lead` is this candidate.
+  // The next five fields describe the leader. For `lead`, that is this candidate.
   std::string key{};
   std::string value{};
   Fence fence{};
   std::int64_t lease = 0;
   std::int64_t mod_revision = 0;
-  Instant valid_until{};  // of `guard`; for the hook guardian, also of `lead`
-  // Of `clean_up`. If it is false, a few failures end the order with Report::demotion_given_up.
+  Instant valid_until{};  // the guardian's deadline, for `guard` and `lead`
+  // For `clean_up`: if false, the service gives up after a few failures, and reports that.
   bool insists = true;
-  // Of `lead`: the service is promoted already, and gets a new term without a demotion. A service
-  // that has begun its demotion by itself ignores the order. One demotion ends both terms.
+  // For `lead`: the service is already promoted, and gets a new term without a demotion. A service
+  // that has begun to demote itself ignores the order. One demotion ends both terms.
   bool continues = false;
 };
 
 enum class Report : std::uint8_t {
   promoted,
-  // With these two the service begins its demotion by itself.
+  // After either of the next two reports, the service demotes itself without an order.
   promotion_failed,
   out_of_time,
-  work_ended,       // what it does as leader is over, and so is the candidacy
-  demotion_failed,  // the service repeats it
-  demoted,          // comes once for each `clean_up`, and for each `lead` without a `pause`
+  work_ended,       // the leader's command has exited, which also ends the candidacy
+  demotion_failed,  // the service retries the demotion
+  demoted,          // sent once for each `clean_up`, and for each `lead` without a `pause`
   followed,
-  following_failed,  // the service repeats it
-  // Answers Order::Kind::pause, unless the demotion had begun by itself; then `demoted` comes.
+  following_failed,  // the service tries again to follow
+  // Answers Order::Kind::pause. A service that was already demoting itself sends `demoted` instead.
   paused,
   guarded,            // answers Order::Kind::guard
-  demotion_given_up,  // takes the place of `demoted`; see Order::insists
-  waiting,            // comes once for each Order::Kind::wait, when no attempt to follow is running
+  demotion_given_up,  // replaces `demoted`; see Order::insists
+  waiting,            // sent once for each Order::Kind::wait, when the follow hook has stopped
   detached,
-  detach_failed,  // the service repeats it
+  detach_failed,  // the service tries again to detach
   prepared,
   preparation_failed,  // the service refuses the hand-over
+};
+
+// What a service reports in addition to its health and its position. Each text is one short line.
+struct ServiceNotes {
+  std::vector<std::string> warnings{};
+  std::string check_error{};  // why the health check fails
+  std::string hook_error{};   // why the last hook that changes the service's role has failed
+  std::string refusal{};      // why the service has refused the latest hand-over
+  bool cannot_reach_leader = false;
+  bool cannot_demote = false;  // the demotion hook cannot start, so the service must not lead
+  bool is_loading = false;     // the service is unhealthy only because it is still loading its data
+  bool is_last_resort = false;  // the service should lead only if no other has as much data
+  // How many replicas may acknowledge this leader's writes; 0: none, or not reported.
+  std::int64_t acknowledgers = 0;
+
+  friend bool operator==(const ServiceNotes&, const ServiceNotes&) = default;
+};
+
+// Where a service's data comes from. The service may report this together with its position.
+struct Provenance {
+  // Names the replication history that the position belongs to. Empty: not reported.
+  std::string history{};
+  // The service has written its data itself, and would not lose it in a restart. So if the position
+  // falls, an operator has restored a backup.
+  bool is_own = false;
 };
 
 }  // namespace conclave::election

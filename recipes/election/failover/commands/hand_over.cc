@@ -10,15 +10,15 @@
 namespace conclave::election {
 namespace {
 
-// How long the choice of a successor waits for a candidate whose hook has just ended.
+// How long a hand-over waits for the new position of a candidate whose hook has just ended.
 constexpr Duration kReadingTimeout = std::chrono::seconds(2);
 
 bool is_about_to_be_read(const Place& place) {
-  return place.entry && place.entry->is_outdated && !place.entry->follow_runs;
+  return place.entry && place.entry->reading.is_outdated && !place.entry->follow_runs();
 }
 
-// Of several keys with that value the newest: the others may be of a process that was killed, and
-// the turn would rest with them until their leases end.
+// If several keys have the successor's value, this picks the newest. The others may belong to a
+// killed process, and would leave the election without a leader until their leases expire.
 const Place* successor_in(const Snapshot& snapshot, const std::string& successor) {
   const CandidateName name = snapshot.resolve(successor);
   const Place* newest = nullptr;
@@ -33,7 +33,7 @@ const Place* successor_in(const Snapshot& snapshot, const std::string& successor
   return newest;
 }
 
-// ", by 300 (700 against 1000)", or nothing if it is not behind.
+// Returns a text such as ", by 300 (700 against 1000)", or "" if `position` is not behind.
 std::string lag_text(const Rank& position, const Rank& leader_position) {
   if (!position || !leader_position || *position >= *leader_position) return {};
   return ", by " + std::to_string(lag_of(*position, *leader_position)) + " (" +
@@ -50,7 +50,6 @@ std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std
   return {};
 }
 
-// Whether that machine has a drained candidate, and another machine has the turn.
 bool has_moved_away_from(const Snapshot& snapshot, const std::string& host) {
   const Drain* of_head = drain_of_head(snapshot);
   const auto is_of_host = [&host](const auto& drain) { return drain.second.host == host; };
@@ -66,7 +65,7 @@ HandOverMachine::HandOverMachine(HandOverConfig config)
 
 void HandOverMachine::step(Clocks clocks, const Snapshot& snapshot) {
   memory_ = snapshot.observe(snapshot.memory, clocks.wall_ms);
-  may_be_stored_ ? judge(clocks.now, snapshot) : ask(clocks.now, snapshot);
+  may_be_stored_ ? check_outcome(clocks.now, snapshot) : ask(clocks.now, snapshot);
 }
 
 void HandOverMachine::time_out() {
@@ -133,7 +132,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   if (pending != nullptr && pending->by_operator && (pending->force || !config_.force)) {
     former_ = head.leader();
     may_be_stored_ = is_stored_ = true;
-    return judge(now, snapshot);
+    return check_outcome(now, snapshot);
   }
   Signal request{.by_operator = true, .force = config_.force};
   if (config_.force && successor->entry) request.entry = successor->entry->key;
@@ -141,10 +140,9 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   send_request(now, snapshot, request_txn(keys_, snapshot, *successor, std::move(request)));
 }
 
-// Null: no successor is in the queue.
 const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   if (!config_.steps_down) return successor_in(snapshot, config_.successor);
-  // A leader that has seen its drain has chosen already.
+  // A drained leader may already have chosen its successor, and that choice is kept.
   const Signal* pending = snapshot.pending_request();
   const Place* best = pending != nullptr && pending->for_drain != 0
                           ? snapshot.find(pending->to)
@@ -153,7 +151,7 @@ const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   return best;
 }
 
-// Returns the value for Signal::despite_drain.
+// Warns if the successor's machine is drained. Returns the value for Signal::despite_drain.
 std::int64_t HandOverMachine::overrule_drain(const Snapshot& snapshot, const Entry& successor) {
   const Drain* drain = snapshot.drain_of(successor);
   if (drain == nullptr) return 0;
@@ -164,7 +162,7 @@ std::int64_t HandOverMachine::overrule_drain(const Snapshot& snapshot, const Ent
   return drain->revision;
 }
 
-// Asks for a successor that keeps out of the queue by a rule which the operator may override.
+// Requests a hand-over to a candidate outside the queue, such as one that exceeds its maximum lag.
 void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   const Entry* best = nullptr;
   for (const Entry& entry : snapshot.ineligible) {
@@ -189,7 +187,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
                                      why_absent(snapshot, memory_, config_.successor));
   }
   for (const Place& place : snapshot.queue) {
-    if (place.entry && (place.entry->knows_pauses || !snapshot.is_head(place.kv.key))) continue;
+    if (place.entry && (place.entry->supports.pauses || !snapshot.is_head(place.kv.key))) continue;
     return fail(Errc::mismatch, place.label() + " cannot let " + best->process.label +
                                     " pass: it is another client or an older release");
   }
@@ -218,13 +216,13 @@ bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<En
   if (config_.force) return true;
   const std::optional<Entry>& leader = snapshot.queue.front().entry;
   const bool is_guarded = leader && leader->max_lag;
-  const Rank position = successor && successor->changing ? successor->rank : Rank();
+  const Rank position = successor && successor->settings.rank_changes ? successor->rank : Rank();
   std::string doubt;
   if (successor && !has_followed_last_term(memory_, *successor)) {
     doubt = " is not in sync with the leader";
   } else if (is_guarded && !(successor && (successor->max_lag || position))) {
     doubt = " reports no position";
-  } else if (!is_guarded && successor && successor->is_outdated) {
+  } else if (!is_guarded && successor && successor->reading.is_outdated) {
     doubt = " has reported no position since its follow hook began";
   } else if (const std::string lag = lag_text(position, memory_.leader_position());
              !is_guarded && !lag.empty()) {
@@ -246,7 +244,7 @@ void HandOverMachine::send_request(Instant now, const Snapshot& snapshot, Txn tx
   send(now, snapshot, std::move(txn));
 }
 
-void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
+void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   const Leader former = former_.value();
   const Place* invited = snapshot.place_of(invited_);
   if (invited != nullptr && !successor_had_turn_) successor_key_ = invited->kv.key;
@@ -276,17 +274,17 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
   const bool is_ours =
       request && request->by_operator &&
       (invited_.empty() ? request->to == successor_key_ : request->entry == invited_);
-  if (is_ours && request->outcome.empty()) {
+  if (is_ours && request->outcome() == RequestOutcome::pending) {
     is_stored_ = true;
     if (!config_.own_key.empty()) end(HandOver{.former = former, .leader = former});
     return;
   }
   if (!is_stored_ && (!is_ours || snapshot.request_revision == earlier_request_)) {
-    // The request has not arrived, though it still may if nothing has changed.
+    // The request is not stored. It can still arrive as long as the request key is unchanged.
     if (snapshot.request_revision != earlier_request_) may_be_stored_ = false;
     return ask(now, snapshot);
   }
-  if (is_ours && request->outcome == kRequestBehind) {
+  if (is_ours && request->outcome() == RequestOutcome::behind) {
     return end(Error{Errc::refused, "the hand-over is cancelled: " + config_.successor +
                                         " has not reached the final position of " +
                                         snapshot.queue.front().label() +
@@ -298,17 +296,17 @@ void HandOverMachine::judge(Instant now, const Snapshot& snapshot) {
 // A leader that cannot write its answer, as in a full store, deletes the request instead.
 std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_request) const {
   const Place& leader = snapshot.queue.front();
-  const std::string outcome = has_request ? snapshot.request.value().outcome : "";
-  if (has_request && !snapshot.request.value().refusal.empty()) {
-    return "before-hand-over has failed on " + leader.label() + ": " +
-           snapshot.request.value().refusal + "; the leader stays, and --force skips that hook";
+  const Signal request = has_request ? snapshot.request.value() : Signal{};
+  if (!request.refusal.empty()) {
+    return "before-hand-over has failed on " + leader.label() + ": " + request.refusal +
+           "; the leader stays, and --force skips that hook";
   }
-  if (outcome == kRequestCancelled ||
+  if (request.outcome() == RequestOutcome::cancelled ||
       (!has_request && leader.entry && leader.entry->reason == Reason::demotion_fails)) {
     return "the demotion of " + leader.label() +
            " has failed; no other candidate leads while it repeats the demotion";
   }
-  if (outcome == kRequestRefused || snapshot.find(successor_key_) == nullptr) {
+  if (request.outcome() == RequestOutcome::refused || snapshot.find(successor_key_) == nullptr) {
     return config_.successor + " has left the queue; the leader stays";
   }
   return "the request is gone without an answer, as happens when the store is full; " +

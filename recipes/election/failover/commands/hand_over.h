@@ -11,11 +11,11 @@ namespace conclave::election {
 
 struct HandOverConfig {
   std::string name{};
-  std::string successor{};  // its value
+  std::string successor{};  // the successor's value
   bool steps_down = false;  // the best other candidate is the successor
   bool force = false;
   Instant deadline = Instant::max();
-  // For a leader that asks itself: its key. The machine then ends once the request is stored.
+  // The leader's key, if the leader itself asks. The machine then ends once the request is stored.
   std::string own_key{};
   std::string drained_host{};  // see HandOverOptions
 };
@@ -24,13 +24,13 @@ struct HandOverWarning {
   std::string text;
 };
 
-// An operator's side of a hand-over: checks that it is possible, stores the request, and follows
-// the election until the successor's promotion has succeeded or cannot any more.
+// The operator's side of a hand-over. It checks that the hand-over is possible, stores the request,
+// and watches the election until the successor has been promoted or the hand-over has failed.
 class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> {
  public:
   explicit HandOverMachine(HandOverConfig config);
 
-  // Only for a stop request, since the machine keeps HandOverConfig::deadline itself.
+  // Called only on a stop request, because the machine enforces HandOverConfig::deadline itself.
   void give_up(Clocks clocks, bool cancelled);
 
  private:
@@ -43,17 +43,17 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   void invite(Instant now, const Snapshot& snapshot);
   bool check_lag(const Snapshot& snapshot, const std::optional<Entry>& successor);
   void send_request(Instant now, const Snapshot& snapshot, Txn txn);
-  void judge(Instant now, const Snapshot& snapshot);
+  void check_outcome(Instant now, const Snapshot& snapshot);
   std::string why_cancelled(const Snapshot& snapshot, bool has_request) const;
   void fail(Errc code, const std::string& why);
 
   HandOverConfig config_;
   bool is_stored_ = false;
-  std::int64_t earlier_request_ = 0;  // the revision of the request's key before ours
+  std::int64_t earlier_request_ = 0;  // the revision of the request key before this machine's write
   std::optional<Leader> former_;
-  Memory memory_;  // of the latest snapshot
+  Memory memory_;
   std::string successor_key_;
-  std::string invited_;  // the entry of a successor that was not in the queue
+  std::string invited_;  // the entry key of a successor that was not in the queue
   bool has_warned_ = false;
   bool has_warned_of_drain_ = false;
   bool successor_had_turn_ = false;

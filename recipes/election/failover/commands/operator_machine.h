@@ -15,8 +15,8 @@
 
 namespace conclave::election {
 
-// The base of an operator's operations (machine/operation.h). It follows the election, sends one
-// request at a time, and lets the derived class choose each step from the newest snapshot.
+// The base class of an operator's commands (machine/operation.h). It watches the election, sends
+// one request at a time, and lets the derived class choose each step from the newest snapshot.
 template <class Outcome, class... OwnFacts>
 class OperatorMachine {
  public:
@@ -63,8 +63,8 @@ class OperatorMachine {
     reader_.refresh(clocks.now);
     advance(clocks);
   }
-  // The operator may lack the right to the registry's key on a pause's lease. The next leader
-  // overwrites that key in any case.
+  // A failed revocation is ignored. The operator may lack the right to the registry key on the
+  // pause's lease, and the next leader overwrites that key anyway.
   void on_revoke(Clocks clocks, const Result<void>&) {
     is_sending_ = false;
     advance(clocks);
@@ -83,14 +83,14 @@ class OperatorMachine {
   OperatorMachine(const std::string& name, Instant deadline)
       : keys_(name), has_name_(!name.empty()), deadline_(deadline), reader_(name) {}
 
-  // It is not called while a request is unanswered.
+  // Chooses the next step. Not called while a request is unanswered.
   virtual void step(Clocks clocks, const Snapshot& snapshot) = 0;
-  // The answer to send(), unless the store has refused for good.
+  // Receives the answer to send(), unless the store has refused with a permanent error.
   virtual void on_written(const Result<TxnResult>& answer) = 0;
-  // The deadline has passed, or the first read has not been answered.
+  // Called when the deadline has passed, or the first read has not been answered in time.
   virtual void time_out() = 0;
 
-  // The transaction also compares the memory, which has the pause.
+  // Makes the transaction fail if the history or the pause has changed since the snapshot.
   void send(Instant now, const Snapshot& snapshot, Txn txn) {
     txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
     send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
@@ -100,12 +100,12 @@ class OperatorMachine {
     actions_.push_back(std::move(request));
   }
   bool is_sending() const { return is_sending_; }
-  // False for a moment after a write that was not answered.
+  // False for a short delay after a write has failed.
   bool may_send() const { return send_at_ == Instant::max(); }
   std::string why_unanswered() const {
     return outage_.empty() ? "no answer from the cluster" : outage_;
   }
-  // Whether the operation has run for `length`; if not, the machine wakes then.
+  // Whether the command has run for `length`. If not, the machine is woken at that time.
   bool has_run_for(Instant now, Duration length) {
     if (now < started_at_ + length) wake_at_ = started_at_ + length;
     return now >= started_at_ + length;
@@ -116,7 +116,7 @@ class OperatorMachine {
 
   const Keys keys_;
   std::vector<Action> actions_;
-  bool may_be_stored_ = false;  // a write has arrived, or still can
+  bool may_be_stored_ = false;  // a write has been applied, or may still be applied
 
  private:
   static constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
@@ -142,7 +142,7 @@ class OperatorMachine {
   Instant deadline_;
   SnapshotReader reader_;
   Instant started_at_{};
-  Instant answer_by_ = Instant::max();  // of the first read
+  Instant answer_by_ = Instant::max();  // the deadline of the first read
   Instant send_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
   std::string outage_;  // why the last read has not reached the cluster

@@ -11,15 +11,14 @@
 namespace conclave::election {
 namespace {
 
-// Empty: the election can be paused.
 std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
   for (const Place& place : snapshot.queue) {
     const bool is_head = &place == snapshot.head();
     const bool is_ours = session::has_our_tag(keys.queue, place.kv.key);
-    if ((is_head || is_ours) && !(place.entry && place.entry->knows_pauses)) {
+    if ((is_head || is_ours) && !(place.entry && place.entry->supports.pauses)) {
       return place.label() + " would ignore a pause: it is an older release or another client";
     }
-    if (is_head && !(place.entry && place.entry->may_pause)) {
+    if (is_head && !(place.entry && place.entry->settings.may_pause)) {
       return "the leader " + place.label() +
              " cannot be paused: it runs a command, or has no hooks for a service that outlives it";
     }
@@ -50,8 +49,8 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
       return write(clocks, snapshot, pause->with_resuming(false));
     }
     const Place* head = snapshot.head();
-    const bool may_confirm = head != nullptr && head->entry && head->entry->may_pause;
-    if (!may_confirm || head->entry.value().is_paused) return succeed(snapshot);
+    const bool may_confirm = head != nullptr && head->entry && head->entry->settings.may_pause;
+    if (!may_confirm || head->entry.value().pause.is_confirmed) return succeed(snapshot);
     has_begun_ = true;
     return;
   }
@@ -83,7 +82,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   }
   has_begun_ = true;
   kept_key_ = pause->key;
-  // This is judged again while the leader waits, because its last reading may be a moment old.
+  // This check is repeated while the leader resumes, because newer positions may reveal lost data.
   if (const std::string why = config_.force ? "" : why_data_would_be_lost(snapshot); !why.empty()) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
     return end(Error{Errc::refused, why + "; the election stays paused"});
@@ -123,7 +122,7 @@ void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<
 void PauseMachine::succeed(const Snapshot& snapshot) {
   PauseChange change{.changed = has_begun_};
   const Place* leader = snapshot.acting_leader();
-  // A demotion that began before the pause is tried again, and the key goes when it has ended.
+  // A leader whose demotion began before the pause keeps retrying it, and then deletes its key.
   const bool is_leaving =
       leader != nullptr && leader->entry && leader->entry->reason == Reason::demotion_fails;
   if (leader != nullptr && !is_leaving) change.leader = leader->leader();

@@ -15,13 +15,13 @@ struct PauseConfig {
   Instant deadline = Instant::max();
 };
 
-// An operator's side of a pause or of its end: checks that the change is possible, stores it, and
-// follows the election until the leader has done its part (candidate_pause.h).
+// The operator's side of pausing or resuming an election. It checks that the change is possible,
+// stores it, and watches the election until the leader has acted on it (candidate_pause.h).
 class PauseMachine final : public OperatorMachine<PauseChange> {
  public:
   explicit PauseMachine(PauseConfig config);
 
-  // Only for a stop request, since the machine keeps PauseConfig::deadline itself.
+  // Called only on a stop request, because the machine enforces PauseConfig::deadline itself.
   void give_up(Clocks clocks, bool cancelled);
 
  private:
@@ -35,7 +35,7 @@ class PauseMachine final : public OperatorMachine<PauseChange> {
 
   PauseConfig config_;
   bool has_begun_ = false;  // the election was not in the wanted state at first
-  std::string kept_key_;    // of the leader that is to be promoted again
+  std::string kept_key_;    // the key of the leader that is to be promoted again
   LeaseId to_revoke_ = 0;
 };
 

@@ -29,22 +29,22 @@ void CandidateFailsafe::advance(session::Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     keeper_->observe(*snapshot, memory_.view());
   }
-  // The leader is on its own roster, and does not release it before its demotion.
+  // The leader is on its own roster. Others must keep waiting until its service is demoted.
   const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
   const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
   released_roster_ = is_due ? roster : 0;
   context_.wake_at(clearance(moment.now).until);
-  attend_term(moment);
+  advance_as_leader(moment);
 }
 
-void CandidateFailsafe::attend_term(session::Moment moment) {
-  if (!is_in_office()) {
+void CandidateFailsafe::advance_as_leader(session::Moment moment) {
+  if (!is_leading()) {
     end_seeking();
     if (role_.has_stopped()) drop_promises();
     return;
   }
-  if (place_.state() != CandidatePlace::State::holding) return attend_lost_key(moment);
-  // A candidate of release 0.4 has joined, which needs a new secret for each term.
+  if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
+  // A candidate of release 0.4 has joined, and that release needs a new secret for each term.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();
@@ -57,7 +57,7 @@ void CandidateFailsafe::attend_term(session::Moment moment) {
                            .secret = derive_secret(failsafe.seed, ++promotions_),
                            .ttl = std::chrono::floor<std::chrono::milliseconds>(config.ttl),
                            .leader = self_},
-                    failsafe.margin, config.has_command);
+                    failsafe.margin, config.service.has_command);
   }
   renewed_until_ = std::max(renewed_until_, moment.valid_until);
   is_overdue_ = context_.is_due_else_wake(moment.now, overdue_at(moment));
@@ -72,12 +72,12 @@ void CandidateFailsafe::attend_term(session::Moment moment) {
   ask_if_due(moment);
 }
 
-void CandidateFailsafe::attend_lost_key(session::Moment moment) {
-  // If the lease was being renewed, somebody has deleted the key in order to end the term.
-  if (seeker_) carries_ = needs_no_lease();
+void CandidateFailsafe::advance_without_key(session::Moment moment) {
+  // If the lease was still being renewed, somebody has deleted the key on purpose to end the term.
+  if (seeker_) leads_without_key_ = needs_no_lease();
   const std::vector<Term>& terms = memory_.view().terms;
-  if (terms.empty() || terms.back().id != memory_.own_term()) carries_ = false;
-  if (!carries_ || !seeker_ || !seeker_->may_outlast_term()) return seeker_.reset();
+  if (terms.empty() || terms.back().id != memory_.own_term()) leads_without_key_ = false;
+  if (!leads_without_key_ || !seeker_ || !seeker_->may_outlast_term()) return seeker_.reset();
   is_overdue_ = true;
   ask_if_due(moment);
 }
@@ -85,32 +85,33 @@ void CandidateFailsafe::attend_lost_key(session::Moment moment) {
 void CandidateFailsafe::on_promotion() {
   if (!seeker_) return drop_promises();
   seeker_->on_re_elected(memory_.own_term());
-  carries_ = false;
+  leads_without_key_ = false;
   written_over_ = -1;
 }
 
 void CandidateFailsafe::end_seeking() {
   const bool is_out_of_time = role_.stop_reason() == StopReason::out_of_time;
   if (seeker_ && is_out_of_time && !role_.has_stopped()) {
-    const std::string peer = seeker_->weakest_peer();
+    const std::string peer = seeker_->peer_with_shortest_promise();
     context_.actions.emplace_back(
         Remark{peer.empty() ? "the failsafe mode was off"
                             : "the candidate at " + peer + " has given no promise in time"});
   }
   seeker_.reset();
-  carries_ = rests_on_promises_ = false;
+  leads_without_key_ = rests_on_promises_ = false;
 }
 
 void CandidateFailsafe::drop_promises() {
-  carries_ = false;
+  leads_without_key_ = false;
   renewed_until_ = {};
-  if (std::exchange(promised_until_, {}) != Instant{}) context_.actions.emplace_back(Vouch{});
+  if (std::exchange(promised_until_, {}) != Instant{})
+    context_.actions.emplace_back(ExtendDeadline{});
 }
 
-// The term is stored first, so that whoever reads the roster can also tell when it is over.
+// The term is stored before the roster, so that a reader of the roster can tell when the term ends.
 void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& snapshot) {
   if (is_overdue_ || !memory_.is_stored()) return;
-  // The answer does not matter: a watch brings the next snapshot if any write has succeeded.
+  // The answer is ignored, because the watch brings a new snapshot if any write has succeeded.
   if (snapshot.roster_revision == written_over_ &&
       !context_.is_due_else_wake(moment.now, write_at_)) {
     return;
@@ -127,7 +128,7 @@ void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& sna
   context_.send(moment.now, std::move(txn));
 }
 
-// Datagrams may be lost and peers may refuse, so it asks many times before the deadline.
+// Datagrams may be lost and peers may refuse, so the leader asks many times before its deadline.
 void CandidateFailsafe::ask_if_due(session::Moment moment) {
   using Kind = FailsafeMessage::Kind;
   const Duration interval = context_.config.ttl / (is_overdue_ ? 20 : 4);
@@ -138,7 +139,7 @@ void CandidateFailsafe::ask_if_due(session::Moment moment) {
     context_.actions.emplace_back(std::move(one));
   }
   if (!is_overdue_ || !position_ || !context_.config.max_lag) return;
-  for (Datagram& one : seeker_.value().tell(moment.now, *position_))
+  for (Datagram& one : seeker_.value().report_position(moment.now, *position_))
     context_.actions.emplace_back(std::move(one));
 }
 
@@ -152,12 +153,12 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
     if (answer) context_.actions.emplace_back(*std::move(answer));
     return;
   }
-  // A deadline that has passed never moves.
+  // A promise that arrives after the deadline is ignored, because the demotion is already due.
   if (context_.is_out_of_time(with_promises(moment))) return;
   seeker_->on_answer(moment.now, bytes);
   if (seeker_->promised_until() <= promised_until_) return;
   promised_until_ = seeker_->promised_until();
-  context_.actions.emplace_back(Vouch{promised_until_});
+  context_.actions.emplace_back(ExtendDeadline{promised_until_});
   if (is_overdue_ && !std::exchange(rests_on_promises_, true)) {
     context_.actions.emplace_back(
         Remark{"the lease cannot be renewed; leading on the promises of the other candidates"});
@@ -165,23 +166,21 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
 }
 
 session::Moment CandidateFailsafe::with_promises(session::Moment moment) const {
-  // A lease protects nothing while it has no key at the head of the queue.
-  moment.valid_until = carries_ ? promised_until_ : std::max(moment.valid_until, promised_until_);
+  // Once the leader's key is gone, its lease does not stop others from leading. Only promises do.
+  moment.valid_until =
+      leads_without_key_ ? promised_until_ : std::max(moment.valid_until, promised_until_);
   return moment;
 }
 
 Clearance CandidateFailsafe::clearance(Instant now) const {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!keeper_ || snapshot == nullptr || carries_term()) return {};
+  if (!keeper_ || snapshot == nullptr || leads_without_key()) return {};
   return keeper_->clearance(now, *snapshot, memory_.view());
 }
 
 void CandidateFailsafe::add_to(Entry& entry) const {
-  entry.failsafe_address = self_.address;
-  entry.failsafe_run = self_.run;
-  entry.released_roster = released_roster_;
-  entry.promises_across_terms = context_.config.failsafe.has_value();
-  entry.carries_term = carries_term();
+  entry.failsafe = {self_.address, self_.run, released_roster_, leads_without_key()};
+  entry.supports.promises_across_terms = context_.config.failsafe.has_value();
 }
 
 }  // namespace conclave::election

@@ -13,40 +13,40 @@
 
 namespace conclave::election {
 
-// The part of a candidate's machine that runs the failsafe mode; see README.md. It decides when the
-// two sides speak, and what their promises mean for the candidate's own term. Without
+// Runs failsafe mode for a candidate; see README.md. It decides when PromiseSeeker and
+// PromiseKeeper send messages, and how long the promises let this candidate lead. Without
 // CandidateConfig::failsafe it does nothing.
 class CandidateFailsafe {
  public:
   CandidateFailsafe(CandidateContext& context, CandidateMemory& memory, const CandidateRole& role,
                     const CandidatePlace& place);
 
-  // Call it after the memory has taken the newest snapshot, and before any verdict.
+  // Call this after CandidateMemory::update(), and before decide().
   void advance(session::Moment moment);
   void on_datagram(session::Moment moment, std::string_view bytes);
-  // A promotion begins. Only the lease counts for it, unless the service is in office already.
+  // Call this when a promotion begins. It drops old promises, unless the service still leads.
   void on_promotion();
   void set_position(Rank position) { position_ = position; }
 
-  // `moment`, with the deadline of this candidate's term in place of the lease's.
+  // Returns `moment` with the term's deadline, which promises may extend, in `valid_until`.
   session::Moment with_promises(session::Moment moment) const;
-  // Whether the service leads on promises that outlast its lease.
-  bool needs_no_lease() const { return is_in_office() && promised_until_ > renewed_until_; }
-  // Whether the service stays promoted although the term's key is gone, and is to get a new term.
-  bool carries_term() const { return carries_ && is_in_office(); }
+  // Whether the peers' promises let the service lead for longer than its lease does.
+  bool needs_no_lease() const { return is_leading() && promised_until_ > renewed_until_; }
+  // Whether the leader's key has expired, but failsafe mode keeps the service promoted.
+  bool leads_without_key() const { return leads_without_key_ && is_leading(); }
   Clearance clearance(Instant now) const;
   void add_to(Entry& entry) const;
 
  private:
-  bool is_in_office() const {
+  bool is_leading() const {
     return role_.state() == CandidateRole::State::leading ||
            (role_.state() == CandidateRole::State::promoting && seeker_);
   }
   void drop_promises();
-  void attend_lost_key(session::Moment moment);
-  // A renewal is overdue from this time on.
+  void advance_without_key(session::Moment moment);
+  // The time from which a renewal of the lease counts as overdue.
   Instant overdue_at(session::Moment moment) const;
-  void attend_term(session::Moment moment);
+  void advance_as_leader(session::Moment moment);
   void ask_if_due(session::Moment moment);
   void write_roster(session::Moment moment, const Snapshot& snapshot);
   void end_seeking();
@@ -57,20 +57,20 @@ class CandidateFailsafe {
   const CandidatePlace& place_;
   Peer self_;
 
-  std::optional<PromiseKeeper> keeper_;  // from the first advance() on
+  std::optional<PromiseKeeper> keeper_;  // created by the first advance()
   std::int64_t released_roster_ = 0;
 
-  std::optional<PromiseSeeker> seeker_;  // while the service is in office
+  std::optional<PromiseSeeker> seeker_;  // set while the service leads
   std::uint64_t promotions_ = 0;
-  Instant renewed_until_{};   // the latest validity of the lease that it has seen in this term
-  Instant promised_until_{};  // the deadline that promises have given this term
+  Instant renewed_until_{};   // the latest end of the lease's validity seen in this term
+  Instant promised_until_{};  // the peers have promised not to lead until this time
   bool is_overdue_ = false;
-  bool rests_on_promises_ = false;  // and has said so in the log
-  bool carries_ = false;
+  bool rests_on_promises_ = false;  // the log has said that the leader relies on promises
+  bool leads_without_key_ = false;
   Rank position_;
   Instant asked_at_{};
   Instant write_at_{};
-  std::int64_t written_over_ = -1;  // the revision that the last write has compared
+  std::int64_t written_over_ = -1;  // the revision that the last write tried to replace
 };
 
 }  // namespace conclave::election

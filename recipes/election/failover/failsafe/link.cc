@@ -22,7 +22,7 @@
 namespace conclave::election {
 namespace {
 
-// More datagrams than this do not wait for the executor, so a flood cannot delay the renewals.
+// Datagrams beyond this backlog are dropped, so that a flood cannot delay the lease's renewals.
 constexpr int kWaitingDatagramsMax = 256;
 
 class UdpLink final : public FailsafeLink {
@@ -40,7 +40,7 @@ class UdpLink final : public FailsafeLink {
         });
   }
 
-  // A datagram that cannot be sent is lost like any other.
+  // Errors are ignored, because the protocol tolerates lost datagrams.
   void send(const Datagram& datagram) override {
     const Result<Url> url = parse_url("http://" + datagram.to);
     if (!url) return;

@@ -10,9 +10,9 @@
 
 namespace conclave::election {
 
-// The way from a candidate to the others. It may lose, delay, reorder and repeat datagrams.
+// Carries failsafe messages between candidates. It may lose, delay, reorder and repeat datagrams.
 //
-// Threads: the executor's tasks. No call blocks.
+// Threads: call every method on the executor. No call blocks.
 class FailsafeLink {
  public:
   virtual ~FailsafeLink() = default;
@@ -21,14 +21,14 @@ class FailsafeLink {
   virtual std::string address() const = 0;
   // Random bytes that nobody can guess, and that no other process has.
   virtual std::string seed() const = 0;
-  // Calls `receive` in the executor's tasks, also after this object is gone.
+  // Calls `receive` on the executor, possibly even after this object is destroyed.
   virtual void start(Executor& executor, std::function<void(const std::string& bytes)> receive) = 0;
   virtual void send(const Datagram& datagram) = 0;
 };
 
-// Listens for UDP on "HOST:PORT". HOST is looked up once, here, so that an outage of the name
-// servers does no harm later; that may block. Errors: invalid_argument: the others could not use
-// such an address. io: it is not this machine's, or is in use.
+// Listens for UDP on "HOST:PORT". HOST is resolved only once, here, which may block; a later DNS
+// outage then does no harm. Errors: invalid_argument: other candidates could not use the address.
+// io: the address is in use, or does not belong to this machine.
 Result<std::unique_ptr<FailsafeLink>> listen_for_failsafe(const std::string& address);
 
 }  // namespace conclave::election

@@ -44,9 +44,7 @@ std::optional<FailsafeMessage> FailsafeMessage::open(std::string_view bytes,
   const std::string_view hmac = bytes.substr(body.size());
   bool is_forged = ::CRYPTO_memcmp(hmac_of(body, secret).data(), hmac.data(), kHmacBytes) != 0;
   if (CONCLAVE_PLANTED(trusts_any_message)) is_forged = false;
-  if (is_forged) {
-    return std::nullopt;
-  }
+  if (is_forged) return std::nullopt;
   ByteReader reader(body);
   if (reader.le<std::uint8_t>() != kMessageVersion) return std::nullopt;
   return FailsafeMessage{.kind = static_cast<Kind>(reader.le<std::uint8_t>().value_or(0)),

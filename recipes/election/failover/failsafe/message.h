@@ -10,32 +10,29 @@
 
 namespace conclave::election {
 
-// What a leader and a peer say to each other, in one datagram. An answer repeats `run` and
-// `asked_at` of its question.
+// One datagram between a leader and a peer. An answer repeats the request's `run` and `asked_at`.
 //
-// A copy achieves nothing. The secret ties a message to one time in office, and `run` to one
-// process of the peer.
-//
-// A peer takes only questions that are later than the last one. A promise counts from
-// `asked_at`, however late it arrives.
+// Replaying a message has no effect. The secret changes after each demotion, `run` names one
+// process of the peer, and a peer accepts only requests that are newer than the last one. A promise
+// counts from `asked_at`, however late it arrives.
 struct FailsafeMessage {
   enum class Kind : std::uint8_t {
-    request = 1,  // for a promise
-    probe = 2,    // the leader has the cluster, and only tests the way to the peer
+    request = 1,  // asks the peer to promise not to lead
+    probe = 2,    // the leader can reach the cluster, and only tests that the peer answers
     promise = 3,
     refusal = 4,   // also answers a probe
-    position = 5,  // `run` is the position that the leader cannot store; it gets no answer
+    position = 5,  // `run` holds the position that the leader cannot store; not answered
   };
-  // A version, the three fields, and an HMAC-SHA256 of these.
+  // A datagram has a version byte, the three fields below, and an HMAC-SHA256 of all that.
   static constexpr std::size_t kBytes = 1 + 1 + 8 + 8 + 32;
 
   Kind kind = Kind::refusal;
-  std::int64_t run = 0;  // of the peer
+  std::int64_t run = 0;  // identifies the peer's process
   Instant asked_at{};    // on the leader's clock
 
   bool is_question() const { return kind == Kind::request || kind == Kind::probe; }
   std::string seal(std::string_view secret) const;
-  // nullopt: the bytes were not sealed with that secret.
+  // Returns nullopt unless the bytes were signed with `secret`.
   static std::optional<FailsafeMessage> open(std::string_view bytes, std::string_view secret);
 };
 
@@ -44,7 +41,7 @@ struct Datagram {
   std::string bytes;
 };
 
-// Makes a secret, as text, from which neither `seed` nor the secret of another `number` follows.
+// Derives a printable secret that reveals neither `seed` nor the secret of any other `number`.
 std::string derive_secret(std::string_view seed, std::uint64_t number);
 
 }  // namespace conclave::election

@@ -7,9 +7,8 @@
 namespace conclave::election {
 namespace {
 
-// Whether promises no longer keep that term's leader in office: it has been demoted since, or
-// another candidate has been promoted.
-bool is_out_of_office(const Memory& memory, TermId id) {
+// Whether the leader of term `id` has been demoted since, or another candidate has been promoted.
+bool has_stopped_leading(const Memory& memory, TermId id) {
   const auto term = std::ranges::find(memory.terms, id, &Term::id);
   if (term == memory.terms.end()) return false;
   return term->demoted || std::any_of(term + 1, memory.terms.end(), [&](const Term& later) {
@@ -18,9 +17,9 @@ bool is_out_of_office(const Memory& memory, TermId id) {
          });
 }
 
-// A term is stored before its roster, so a term that is not remembered is long over.
-bool may_be_in_office(const Memory& memory, TermId id) {
-  return memory.find(id) != nullptr && !is_out_of_office(memory, id);
+// A term is stored before its roster, so a term that is missing from the history ended long ago.
+bool may_still_lead(const Memory& memory, TermId id) {
+  return memory.find(id) != nullptr && !has_stopped_leading(memory, id);
 }
 
 bool has_turn(const Snapshot& snapshot, TermId id) {
@@ -29,7 +28,7 @@ bool has_turn(const Snapshot& snapshot, TermId id) {
 
 bool is_released(const Snapshot& snapshot, const Roster& roster) {
   return std::ranges::any_of(snapshot.records, [&](const auto& record) {
-    return record.second.released_roster == roster.id();
+    return record.second.failsafe.released_roster == roster.id();
   });
 }
 
@@ -43,13 +42,11 @@ bool has_listed_process(const Snapshot& snapshot, const Roster& roster) {
 void PromiseKeeper::observe(const Snapshot& snapshot, const Memory& memory) {
   const TermId stored = snapshot.roster ? snapshot.roster->term : 0;
   bool is_roster_lost = roster_ && !roster_->peers.empty() && roster_->term != stored &&
-                        may_be_in_office(memory, roster_->term);
+                        may_still_lead(memory, roster_->term);
   if (CONCLAVE_PLANTED(forgets_lost_roster)) is_roster_lost = false;
-  if (is_roster_lost) {
-    lost_term_ = roster_->term;
-  }
+  if (is_roster_lost) lost_term_ = roster_->term;
   const Term* of_stored = memory.find(stored);
-  if (!may_be_in_office(memory, lost_term_) ||
+  if (!may_still_lead(memory, lost_term_) ||
       (of_stored != nullptr && of_stored >= memory.find(lost_term_))) {
     lost_term_ = 0;
   }
@@ -66,11 +63,9 @@ std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view byte
   const bool is_known_leader = std::exchange(asking_secret_, roster_->secret) == roster_->secret;
   bool is_old = is_known_leader && message->asked_at <= last_asked_at_;
   if (CONCLAVE_PLANTED(answers_old_question)) is_old = false;
-  if (is_old) {
-    return std::nullopt;
-  }
+  if (is_old) return std::nullopt;
   last_asked_at_ = message->asked_at;
-  // While a promise lasts, this candidate has neither led nor released the roster.
+  // A running promise may be extended even after the leader's key is gone: nobody has led since.
   bool has_ended =
       has_seen_end() && (promised_secret_ != roster_->secret || now >= promised_until_);
   if (CONCLAVE_PLANTED(promises_with_cluster)) reaches_cluster = false;
@@ -96,17 +91,15 @@ std::optional<std::pair<TermId, std::int64_t>> PromiseKeeper::position_in(
 Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
                                    const Memory& memory) const {
   using Kind = Clearance::Kind;
-  // While that term has the turn, the queue keeps everybody else from leading.
+  // While the leader's key is first in the queue, the queue alone stops others from leading.
   const auto has_lost_turn = [&](TermId term) { return term != 0 && !has_turn(snapshot, term); };
   bool is_bound = now < promised_until_ && has_lost_turn(promised_term_) &&
-                  !is_out_of_office(memory, promised_term_);
+                  !has_stopped_leading(memory, promised_term_);
   if (CONCLAVE_PLANTED(breaks_promise)) is_bound = false;
-  if (is_bound) {
-    return {Kind::promised, promised_until_};
-  }
+  if (is_bound) return {Kind::promised, promised_until_};
   if (has_lost_turn(lost_term_)) return {Kind::unlisted};
   if (!roster_ || roster_->peers.empty() || !has_lost_turn(roster_->term) ||
-      !may_be_in_office(memory, roster_->term) || is_released(snapshot, *roster_)) {
+      !may_still_lead(memory, roster_->term) || is_released(snapshot, *roster_)) {
     return {};
   }
   if (roster_->lists(self_)) {
@@ -119,7 +112,7 @@ Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
 
 std::int64_t PromiseKeeper::roster_to_release(const Memory& memory) const {
   if (!roster_ || !has_seen_end() || roster_->peers.empty() || !roster_->lists(self_)) return 0;
-  return may_be_in_office(memory, roster_->term) ? roster_->id() : 0;
+  return may_still_lead(memory, roster_->term) ? roster_->id() : 0;
 }
 
 Instant PromiseKeeper::release_at() const {
@@ -127,7 +120,7 @@ Instant PromiseKeeper::release_at() const {
   return std::max(promised_until_, predecessor_promised_until());
 }
 
-// An earlier process of the leader may likewise have been given promises just before it ended.
+// The previous process may have given or received a promise just before this process started.
 Instant PromiseKeeper::predecessor_promised_until() const {
   if (CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
   if (!roster_) return {};

@@ -8,27 +8,27 @@
 namespace conclave::election {
 namespace {
 
-// A candidate that would ignore the roster. One that is not running may only be cut off.
+// Returns a candidate that would ignore failsafe mode. Absent ones count, as they may be cut off.
 std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) {
   if (CONCLAVE_PLANTED(overlooks_missing_flag)) return std::nullopt;
   for (const Place& place : snapshot.queue) {
     if (!place.entry) return place.label();
   }
   for (const Entry* entry : snapshot.running()) {
-    if (entry->failsafe_address.empty()) return entry->process.label;
+    if (entry->failsafe.address.empty()) return entry->process.label;
   }
   for (const auto& [candidate, record] : snapshot.records) {
-    if (record.failsafe_address.empty()) return record.process.label;
+    if (record.failsafe.address.empty()) return record.process.label;
   }
   return std::nullopt;
 }
 
-// The entry of a process that was killed stays for a TTL, but its successor has written later.
+// A killed process's entry stays for one TTL, so each candidate's newest entry is used.
 std::vector<Peer> running_peers(const Snapshot& snapshot, const Peer& leader) {
   std::map<std::pair<std::string, std::string>, const Entry*> newest;
   for (const Entry* entry : snapshot.running()) {
-    if (entry->failsafe_address.empty() || entry->peer().is_same_candidate(leader)) continue;
-    const Entry*& known = newest[{entry->failsafe_address, entry->candidate}];
+    if (entry->failsafe.address.empty() || entry->peer().is_same_candidate(leader)) continue;
+    const Entry*& known = newest[{entry->failsafe.address, entry->candidate}];
     if (known == nullptr || known->revision < entry->revision) known = entry;
   }
   std::vector<Peer> peers;
@@ -44,7 +44,7 @@ PromiseSeeker::PromiseSeeker(Roster blank, Duration margin, bool has_command)
 
 void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   observed_at_ = now;
-  // Each write compares the revision, so no earlier write can succeed once that has changed.
+  // Each write compares the roster's revision, so no earlier write can succeed once it has changed.
   if (std::exchange(stored_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
     stored_ = snapshot.roster;
     is_recorded_ = stored_ && stored_->secret == wanted_.secret && !stored_->peers.empty();
@@ -61,10 +61,10 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
     wanted_.peers = running_peers(snapshot, wanted_.leader);
     keep_promising_peers(now);
   }
+  const auto supports = [](const Entry* entry) { return entry->supports.promises_across_terms; };
   may_outlast_term_ =
-      !outsider && std::ranges::all_of(snapshot.running(), &Entry::promises_across_terms) &&
-      std::ranges::all_of(snapshot.records,
-                          [](const auto& record) { return record.second.promises_across_terms; });
+      !outsider && std::ranges::all_of(snapshot.running(), supports) &&
+      std::ranges::all_of(snapshot.records, [&](const auto& one) { return supports(&one.second); });
   wanted_.subject = has_command_ ? "" : outsider.value_or("");
   wanted_.fault = has_command_            ? FailsafeFault::has_command
                   : outsider              ? FailsafeFault::lacks_flag
@@ -78,7 +78,7 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   }
 }
 
-// After an outage, a peer needs a moment to write its entry again. The next outage may come first.
+// After an outage, a peer needs a moment to rewrite its entry. It stays listed in case of another.
 void PromiseSeeker::keep_promising_peers(Instant now) {
   if (!is_recorded_) return;
   for (const Peer& peer : stored_.value().peers) {
@@ -90,7 +90,7 @@ void PromiseSeeker::keep_promising_peers(Instant now) {
   std::ranges::stable_sort(wanted_.peers, {}, &Peer::address);
 }
 
-// The former key is gone, so no earlier write of the roster can succeed any more.
+// The previous term's key is gone, so no earlier write of the roster can still succeed.
 void PromiseSeeker::on_re_elected(TermId term) {
   wanted_.term = term;
   ++wanted_.re_elections;
@@ -99,7 +99,7 @@ void PromiseSeeker::on_re_elected(TermId term) {
 
 std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until) {
   if (stored_ == wanted_) return std::nullopt;
-  // A candidate that the new roster lists has promised nothing, and leads when the lease ends.
+  // A newly listed candidate has promised nothing, and could lead as soon as the lease expires.
   bool outlasts_lease = renewed_until < promised_until_;
   if (CONCLAVE_PLANTED(lists_beyond_lease)) outlasts_lease = false;
   if (outlasts_lease) return std::nullopt;
@@ -124,12 +124,12 @@ std::vector<Datagram> PromiseSeeker::ask(Instant now, FailsafeMessage::Kind kind
   return questions;
 }
 
-std::vector<Datagram> PromiseSeeker::tell(Instant now, std::int64_t position) const {
-  const FailsafeMessage message{FailsafeMessage::Kind::position, position, now};
+std::vector<Datagram> PromiseSeeker::report_position(Instant now, std::int64_t position) const {
+  const std::string bytes =
+      FailsafeMessage{FailsafeMessage::Kind::position, position, now}.seal(wanted_.secret);
   std::vector<Datagram> all;
   all.reserve(contacts_.size());
-  for (const auto& [run, contact] : contacts_)
-    all.push_back({contact.address, message.seal(wanted_.secret)});
+  for (const auto& [run, contact] : contacts_) all.push_back({contact.address, bytes});
   return all;
 }
 
@@ -150,7 +150,7 @@ void PromiseSeeker::on_answer(Instant now, std::string_view bytes) {
   promised_until_ = std::max(promised_until_, all_since + wanted_.ttl - margin_);
 }
 
-std::string PromiseSeeker::weakest_peer() const {
+std::string PromiseSeeker::peer_with_shortest_promise() const {
   if (!is_on()) return {};
   const auto since = [](const auto& contact) { return contact.second.promised_at; };
   return std::ranges::min_element(contacts_, {}, since)->second.address;

@@ -14,23 +14,22 @@
 
 namespace conclave::election {
 
-// The leader's side of the failsafe mode, for one time in office; see README.md. It chooses the
-// roster, asks the peers, and counts their promises. Pure.
+// The leader's side of failsafe mode, from its promotion to its demotion; see README.md. It chooses
+// the peers, asks them to promise not to lead, and counts their promises. Pure.
 class PromiseSeeker {
  public:
-  // `blank`: a roster without peers. `margin`: the session's allowance for the drift of clocks.
+  // `blank` is a roster without peers. `margin` is the session's allowance for clock drift.
   PromiseSeeker(Roster blank, Duration margin, bool has_command);
 
-  // Call it with each snapshot in which the term has the turn.
+  // Call this with each snapshot in which the leader's key is first in the queue.
   void observe(Instant now, const Snapshot& snapshot);
-  // The roster to write over the revision of the last snapshot; nullopt: none is needed. From this
-  // call on, the roster counts as one that may be stored. `renewed_until`: the lease's validity.
+  // Returns the roster to write, or nullopt if no write is needed or safe. From this call on, the
+  // roster is treated as possibly stored. `renewed_until` is the end of the lease's validity.
   std::optional<Roster> take_roster_to_write(Instant renewed_until);
 
   std::vector<Datagram> ask(Instant now, FailsafeMessage::Kind kind);
-  std::vector<Datagram> tell(Instant now, std::int64_t position) const;
-  // Ignores bytes that are no answer of a peer. The caller must not pass any once the deadline has
-  // come.
+  std::vector<Datagram> report_position(Instant now, std::int64_t position) const;
+  // Ignores bytes that are not a peer's answer. Do not call this after the leader's deadline.
   void on_answer(Instant now, std::string_view bytes);
 
   // Whether every candidate keeps its promises when this leader is elected again.
@@ -38,16 +37,16 @@ class PromiseSeeker {
   bool has_outlasted_term() const { return wanted_.re_elections != 0; }
   void on_re_elected(TermId term);
 
-  // Nobody else leads before this time. It never goes back.
+  // No other candidate leads before this time, which never decreases.
   Instant promised_until() const { return promised_until_; }
-  // The address of a peer that has promised for the shortest time; empty: the mode is off.
-  std::string weakest_peer() const;
+  // The address of the peer whose promise ends first, or "" if failsafe mode is off.
+  std::string peer_with_shortest_promise() const;
 
  private:
   struct Contact {
     std::string address;
     Instant heard_at;
-    Instant promised_at{};  // the time of the latest request that it has granted
+    Instant promised_at{};  // the time of the latest request that the peer has granted
   };
   void keep_promising_peers(Instant now);
   void add_contacts(Instant now, const std::vector<Peer>& peers);
@@ -60,9 +59,9 @@ class PromiseSeeker {
   Instant observed_at_{};
   std::optional<Roster> stored_;
   std::int64_t stored_revision_ = -1;
-  bool is_recorded_ = false;        // the stored roster is this seeker's, and has peers
+  bool is_recorded_ = false;        // the stored roster was written by this seeker, and has peers
   bool may_record_nobody_ = false;  // a roster without peers may be on its way to the store
-  // By run: everybody on the stored roster, or on one that may still replace it.
+  // The peers on the stored roster, and on any roster whose write may still succeed, by Peer::run.
   std::map<std::int64_t, Contact> contacts_;
   Instant promised_until_{};
 };

@@ -17,7 +17,7 @@ void describe_peer(session::FieldCodec codec, Peer& peer) {
 
 void describe_roster(session::Fields& fields, session::FieldCodec::Direction direction,
                      Roster& roster) {
-  // No lease lasts longer, and sums of such times cannot overflow.
+  // No lease lasts longer than this. The limit keeps sums of times from overflowing.
   constexpr std::chrono::milliseconds kTtlMax = std::chrono::hours(24 * 365 * 10);
   session::FieldCodec codec(fields, direction);
   auto ttl = std::chrono::ceil<std::chrono::milliseconds>(roster.ttl);

@@ -24,7 +24,7 @@
 namespace conclave::election {
 namespace {
 
-// /sys may show the links of another network namespace.
+// /sys may show the interfaces of another network namespace, so the address is compared too.
 bool is_card(const char* name, const std::string& address) {
   const std::filesystem::path folder = std::filesystem::path("/sys/class/net") / name;
   const Result<std::string> text = read_file(folder / "address");
@@ -35,7 +35,6 @@ bool is_card(const char* name, const std::string& address) {
          std::filesystem::exists(folder / "device", ignored);
 }
 
-// Of this network namespace.
 std::vector<NetworkLink> network_links() {
   ifaddrs* first = nullptr;
   if (::getifaddrs(&first) != 0) return {};
@@ -62,7 +61,7 @@ std::vector<NetworkLink> network_links() {
   return links;
 }
 
-// The system's ids are not meant to leave the machine.
+// The machine id and the boot id should not leave the machine, so only digests are stored.
 std::string digest_text(const std::string& text) {
   return hex(digest_of("conclave elect\n" + text));
 }
@@ -77,8 +76,9 @@ MachineIdentity MachineIdentity::of(const std::string& machine_id, const std::st
     if (link.is_card) cards.insert(link.address);
     if (!link.is_derived) own.insert(link.address);
   }
-  // Beside a card, virtual links come and go. Without one, they count only together with a machine
-  // id, which a container that boots a whole system has, and most others lack.
+  // If there is a physical card, virtual interfaces are ignored, because they come and go.
+  // Otherwise they count only with a machine id, which most containers lack unless they boot a
+  // whole system.
   if (!cards.empty() || machine_id.empty()) own = cards;
   return {.machine = digest_text(machine_id + joined(cards, "")),
           .boot = digest_text(boot),

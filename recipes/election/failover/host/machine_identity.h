@@ -9,29 +9,29 @@ namespace conclave::election {
 // A network link with an Ethernet address.
 struct NetworkLink {
   std::string address{};  // six bytes
-  bool is_card = false;   // a container has none
-  // Container engines make the address from the IP address, so it is the same on many hosts.
+  bool is_card = false;   // a physical network card, which a container does not have
+  // Container engines derive the address from the IP address, so it is the same on many hosts.
   bool is_derived = false;
 };
 
-// Where a process runs. A candidate stores this, so that its next process can tell whether the
-// earlier one ran here, or may be alive on another machine with the same host name.
+// Identifies the machine on which a process runs. A candidate stores this, so that its next process
+// can tell whether the earlier one ran here, or may be alive on another machine with the same name.
 struct MachineIdentity {
   // A digest of /etc/machine-id and of the network cards' addresses, because copies of a virtual
   // machine often share that file.
   std::string machine{};
-  // A digest of the kernel's boot and the network namespace. A RunningMark is seen within these.
+  // A digest of the boot id and the network namespace, within which a RunningMark is visible.
   std::string boot{};
-  // A digest of addresses that only one running system can have. Empty: it has none, so the machine
-  // is not recognized after a reboot.
+  // A digest of hardware addresses that are unique to one running system. If there are none, this
+  // is empty, and the machine is not recognized after a reboot.
   std::string addresses{};
 
   static MachineIdentity of(const std::string& machine_id, const std::string& boot,
                             const std::vector<NetworkLink>& links);
   static MachineIdentity of_this_process();
-  // Empty if the system does not tell enough.
+  // Returns "" if the system does not provide enough information.
   std::string encode() const;
-  // Whether a process that has stored `encoded` has either ended, or has a RunningMark here.
+  // Whether `encoded` is this machine, so that a missing RunningMark proves its process has ended.
   bool covers(std::string_view encoded) const;
 };
 

@@ -36,8 +36,8 @@ UniqueFd local_socket(const std::string& purpose, const std::string& identity,
   return socket;
 }
 
-// The user and the endpoints are no part of the name: it is safe to mistake another candidate for
-// this one, but not to overlook a process that leads.
+// The name omits the user and the endpoints. Mistaking another candidate for this one is safe, but
+// overlooking a running leader is not.
 RunningMark::RunningMark(const std::string& election, const std::string& value)
     : candidate_(election + '\n' + value) {
   for (; slot_ < kRunningMarkSlots; ++slot_) {
@@ -56,7 +56,7 @@ bool RunningMark::is_absent(std::int64_t pid) const {
 
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark) {
   const MachineIdentity here = MachineIdentity::of_this_process();
-  // Another process would take one without a mark for gone, and end its term.
+  // Without a visible mark, another process would think that this one had died, and end its term.
   if (mark->is_visible()) config.runs_on = here.encode();
   config.is_gone = [mark = std::move(mark), here](const std::string& runs_on, std::int64_t pid) {
     return here.covers(runs_on) && mark->is_absent(pid);

@@ -8,18 +8,17 @@
 
 #include "conclave/base/os/unique_fd.h"
 
-// How the processes of one candidate find each other on a host.
 namespace conclave::election {
 
 struct CandidateConfig;
 
-// Calls bind() or connect() on a new socket, which is invalid if that fails. The name is abstract,
-// so it ends with its process and needs no directory. It stays the same from one release to the
-// next.
+// Calls bind() or connect() on a new Unix socket, and returns an invalid one if that fails. The
+// name is in the abstract namespace, so it vanishes with its process and needs no directory. Names
+// must stay the same across releases.
 UniqueFd local_socket(const std::string& purpose, const std::string& identity,
                       int (*call)(int, const sockaddr*, socklen_t));
 
-// While it exists, it shows the other processes in this network namespace that a process of this
+// A bound socket that shows other processes in this network namespace that this process of a
 // candidate is running.
 class RunningMark {
  public:
@@ -27,7 +26,7 @@ class RunningMark {
 
   // False if the system has refused the socket, so that others would overlook this process.
   bool is_visible() const { return socket_.valid(); }
-  // Whether no other process with this id has such a mark now. In doubt it returns false.
+  // Whether no other process with this pid has a mark for this candidate. False if in doubt.
   bool is_absent(std::int64_t pid) const;
 
  private:
@@ -36,8 +35,8 @@ class RunningMark {
   UniqueFd socket_;
 };
 
-// Sets `runs_on` and `is_gone`, with which a candidate need not wait for the lease of its earlier
-// process. `config` keeps the mark.
+// Sets `runs_on` and `is_gone`, so that a restarted candidate need not wait for its previous
+// process's lease to expire. `config` keeps the mark alive.
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark);
 
 }  // namespace conclave::election

@@ -9,8 +9,8 @@
 namespace conclave::election {
 namespace {
 
-// If the service of `entry` has lost data, returns the candidate that has most of them. Null: it
-// has lost nothing, or nobody has more.
+// If the service of `entry` has lost data, returns the in-sync candidate with the highest position.
+// Returns null if nothing was lost, or if no other candidate has more data.
 const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
                                  const Entry& entry) {
   if (!entry.has_lost_data()) return nullptr;
@@ -22,11 +22,10 @@ const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::strin
   return best != &entry ? best : nullptr;
 }
 
-// Empty: the paused leader has not been restored to an earlier point.
 std::string why_restore_would_be_undone(const Snapshot& snapshot) {
   const std::optional<Pause>& pause = snapshot.memory.pause;
   const Entry* leader = pause && !pause->key.empty() ? snapshot.holder_of(pause->key) : nullptr;
-  if (leader == nullptr || !leader->is_restored) return {};
+  if (leader == nullptr || !leader->pause.is_restored) return {};
   const std::string& value = leader->process.label;
   return value +
          " has gone back in the pause, as after a restore; to keep its data, stop the other "
@@ -44,7 +43,9 @@ bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max
 
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position) {
-  if (!final_position || !successor || successor->is_outdated || successor->is_unread) return false;
+  if (!final_position || !successor || successor->reading.is_outdated ||
+      successor->reading.is_missing)
+    return false;
   const Rank reached = successor->candidate.empty() ? successor->rank : successor->position;
   return reached >= final_position && has_followed_last_term(memory, *successor);
 }
@@ -75,8 +76,8 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
   const Entry* best = nullptr;
   for (const Entry* entry : snapshot.running()) {
     const bool can_lead =
-        (entry->is_fit() || entry->reason == Reason::paused) && !entry->never_leads;
-    if (!can_lead || entry->is_unread || !is_in_sync(snapshot.memory, *entry)) continue;
+        (entry->is_fit() || entry->reason == Reason::paused) && !entry->settings.never_leads;
+    if (!can_lead || entry->reading.is_missing || !is_in_sync(snapshot.memory, *entry)) continue;
     if (best == nullptr || entry->position > best->position) best = entry;
   }
   const Entry* keeper =
@@ -99,7 +100,7 @@ void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {
     return term.promoted && term.position && !is_stored(term);
   });
   if (lost == terms.rend()) return;
-  // A full list lacks its oldest terms because it was trimmed.
+  // If the stored list is full, its oldest terms were trimmed rather than lost.
   if (stored.terms.size() >= Memory::kTermsMax && std::none_of(lost, terms.rend(), is_stored))
     return;
   bool is_behind = false;

@@ -9,14 +9,13 @@
 
 namespace conclave::election {
 
-// The rules that compare positions, so that a hand-over, the end of a pause or a restore of the
-// store loses no data. Pure.
+// Pure rules that compare positions, so that no data is lost in a hand-over, at the end of a pause,
+// or after a restore of the store.
 
-// Whether `position` is too far below that of the present or the last leader.
+// Whether `position` is more than `max_lag` below the position of the current or last leader.
 bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag);
 
-// Whether the successor of a hand-over has all that the demoted leader had. A foreign successor has
-// no entry.
+// Whether the successor has all data of the demoted leader. False for a client such as etcdctl.
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
@@ -24,26 +23,26 @@ bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
 struct PausedLeader {
   Entry entry;
   Rank position;
-  Rank best_follower;  // taken before `position` was read
+  Rank best_follower;  // the highest position of any follower, noted before `position` was read
   bool has_max_lag;
   bool position_moves;
 };
-// Whether the service has come back without its data, or another one has taken writes.
+// Whether the paused leader's service has lost data, or another service has accepted writes.
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader);
 
-// Whether the paused leader has a history of its own, and no follower was promoted by hand. If it
-// lacks data all the same, an operator has restored it.
+// Whether the paused leader has written its data itself, and no follower was promoted by hand. If
+// such a leader lacks data, an operator must have restored a backup on it.
 bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
                     const Entry& leader);
 
-// The others copy whoever leads after the pause. So the pause must not end while the best candidate
-// that could lead has lost data which another one still has, nor if that would undo a restore of
-// the leader. Empty: it can end.
+// Returns why the pause must not end, or "" if it may. After the pause, all followers copy the
+// leader. That would destroy data if the best candidate has lost data that another still has, or if
+// it would undo an operator's restore of the leader.
 std::string why_data_would_be_lost(const Snapshot& snapshot);
 
-// After Memory::merge() has added terms that `stored` lacks, marks the later ones as disputed if
-// the first of those began more than `max_lag` behind.
+// Call this after Memory::merge() has added terms that the store had lost. If a leader was elected
+// meanwhile with a lag above `max_lag`, its term and the later terms are marked as disputed.
 void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag);
 
 }  // namespace conclave::election

@@ -8,12 +8,12 @@ namespace {
 
 using DrainKind = DrainVerdict::Kind;
 
-// Nobody is there to read a warning, so this asks for more than an operator's hand-over does.
+// This is stricter than an operator's hand-over, because nobody is there to read a warning.
 bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
   if (entry.is_drained || entry.reason != Reason::none) return false;
   if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;
-  return entry.current_rank() && has_followed_last_term(memory, entry) && !entry.follow_runs &&
-         (!leader.max_lag || entry.changing);
+  return entry.current_rank() && has_followed_last_term(memory, entry) && !entry.follow_runs() &&
+         (!leader.max_lag || entry.settings.rank_changes);
 }
 
 const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
@@ -30,27 +30,24 @@ const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
   return best;
 }
 
-// Whether the candidate will be able to take over without anybody's help.
+// Whether the candidate will become able to take over without an operator's help.
 bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entry& entry) {
-  if (entry.is_drained || entry.never_leads || entry.follow_fails) return false;
-  if (entry.follow_runs || entry.is_new || entry.reason == Reason::behind) return true;
+  if (entry.is_drained || entry.settings.never_leads || entry.follow_fails()) return false;
+  if (entry.follow_runs() || entry.in_first_ttl || entry.reason == Reason::behind) return true;
   if (!entry.is_fit()) return false;
   const bool is_entering = entry.reason == Reason::none && snapshot.place_of(entry.key) == nullptr;
-  return is_entering || entry.is_outdated || !has_followed_last_term(memory, entry);
+  return is_entering || entry.reading.is_outdated || !has_followed_last_term(memory, entry);
 }
 
 std::string why_cancelled(const Signal& request) {
   if (!request.refusal.empty()) return "before-hand-over has failed: " + request.refusal;
-  if (request.outcome == kRequestBehind) return "the successor has not caught up in time";
-  return request.outcome == kRequestRefused ? "the successor has left the queue"
-                                            : "the demotion has failed";
+  if (request.outcome() == RequestOutcome::behind) return "the successor has not caught up in time";
+  return request.outcome() == RequestOutcome::refused ? "the successor has left the queue"
+                                                      : "the demotion has failed";
 }
 
-// A leader that a pause keeps may have another session by now, or no process.
 const Entry* entry_of_head(const Snapshot& snapshot) {
-  const Place* head = snapshot.head();
-  if (head == nullptr) return nullptr;
-  return head->entry ? &*head->entry : snapshot.holder_of(head->kv.key);
+  return snapshot.head() != nullptr ? snapshot.holder_of(snapshot.head()->kv.key) : nullptr;
 }
 
 }  // namespace
@@ -60,17 +57,18 @@ const Drain* drain_of_head(const Snapshot& snapshot) {
   return leader != nullptr ? snapshot.drain_of(*leader) : nullptr;
 }
 
-DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory) {
+DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
   const Drain* drain = drain_of_head(snapshot);
   if (CONCLAVE_PLANTED(leader_ignores_drain)) return {};
   if (drain == nullptr) return {};
   const Entry& leader = *entry_of_head(snapshot);
   if (memory.pause) return {DrainKind::stay, "the election is paused"};
-  if (!leader.yields_to_drain) {
+  if (!leader.settings.yields_to_drain) {
     return {DrainKind::stay, "its candidate lacks --stay, or is of an earlier release"};
   }
   const std::optional<Signal>& request = snapshot.request;
-  bool is_cancelled = request && request->for_drain == drain->revision && !request->outcome.empty();
+  bool is_cancelled =
+      request && request->for_drain == drain->revision && snapshot.pending_request() == nullptr;
   if (CONCLAVE_PLANTED(drain_retries_hand_over)) is_cancelled = false;
   if (is_cancelled) {
     return {DrainKind::failed, "its hand-over is cancelled: " + why_cancelled(request.value())};
@@ -79,9 +77,7 @@ DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory) {
   if (!snapshot.ready) return {DrainKind::wait, "its role is changing"};
   bool is_overruled = snapshot.ready->despite_drain == drain->revision;
   if (CONCLAVE_PLANTED(drain_overrules_operator)) is_overruled = false;
-  if (is_overruled) {
-    return {DrainKind::stay, "an operator has chosen it during the drain"};
-  }
+  if (is_overruled) return {DrainKind::stay, "an operator has chosen it during the drain"};
   if (const Place* successor = successor_for_drain(snapshot, memory, leader)) {
     return {DrainKind::hand_over, "a hand-over is under way", successor};
   }
@@ -93,9 +89,9 @@ DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory) {
   return {DrainKind::stay, "no other candidate could take over"};
 }
 
-const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory) {
+const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory) {
   const Entry* leader = entry_of_head(snapshot);
-  if (leader == nullptr || !leader->notes.is_last_resort || !leader->yields_to_drain)
+  if (leader == nullptr || !leader->notes.is_last_resort || !leader->settings.yields_to_drain)
     return nullptr;
   if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request)
     return nullptr;
@@ -104,12 +100,12 @@ const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memo
                                                                                 : nullptr;
 }
 
-DrainVerdict judge_drain_of(const std::string& candidate, const Snapshot& snapshot,
-                            const Memory& memory) {
+DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
+                             const Memory& memory) {
   const auto own = snapshot.drains.find(candidate);
   if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
-  if (drain_of_head(snapshot) == &own->second) return judge_drain(snapshot, memory);
-  // Until another leader acts, the turn may still come to this candidate, or come back to it.
+  if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, memory);
+  // Until another leader has been promoted, the drained candidate may still become the leader.
   const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
   if (is_open && !memory.pause) return {DrainKind::wait, "a hand-over is under way"};
   return {};

@@ -7,32 +7,32 @@
 
 namespace conclave::election {
 
-// What becomes of a leader whose machine a rollout has drained. The leader acts on this verdict,
-// and the rollout's host waits for its outcome, so both ask the same function. Pure.
+// What a leader does when a rollout has drained its machine. The leader acts on this verdict and
+// the rollout waits for the outcome, so both call the same pure function.
 struct DrainVerdict {
   enum class Kind : std::uint8_t {
-    none,       // the first in the queue is not drained
-    hand_over,  // to `successor`
+    none,       // the first candidate in the queue is not drained
+    hand_over,  // the leader hands over to `successor`
     wait,       // a hand-over or a promotion is under way, or a successor is getting ready
-    stay,       // it is not moved
-    failed,     // its hand-over has failed, and is not tried again under this drain
+    stay,       // the leader keeps leading
+    failed,     // the hand-over has failed, and is not retried during this drain
   };
   Kind kind = Kind::none;
-  std::string why{};  // in words
+  std::string why{};  // for display
   const Place* successor = nullptr;
 };
 
-DrainVerdict judge_drain(const Snapshot& snapshot, const Memory& memory);
-// The same for the host that waits until its candidate with that key of Snapshot::drains is out of
-// the way. `none` means that it is.
-DrainVerdict judge_drain_of(const std::string& candidate, const Snapshot& snapshot,
-                            const Memory& memory);
+DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
+// The verdict for a rollout that waits until `candidate`, a key of Snapshot::drains, does not lead.
+// `none` means that the wait is over.
+DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
+                             const Memory& memory);
 
-// The candidate to which a leader hands over that was elected as a last resort. It tries that once,
-// and not against an operator's choice. Null: none.
-const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory);
+// The successor for a leader that was elected only as a last resort, or null. The leader tries to
+// hand over once, and not at all if an operator has chosen it.
+const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory);
 
-// The drain of the first in the queue. Null: it has none.
+// Null unless the first candidate in the queue is on a drained machine.
 const Drain* drain_of_head(const Snapshot& snapshot);
 
 }  // namespace conclave::election

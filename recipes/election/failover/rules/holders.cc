@@ -10,9 +10,8 @@
 namespace conclave::election {
 namespace {
 
-// Whether the candidate is one of `leaders`, or its service may have replicated one of them.
 bool is_holder_of(const std::set<std::string>& leaders, const Entry& entry) {
-  // A candidate without the flag, or of an earlier release, records no upstream.
+  // A candidate without --copies, or of an earlier release, does not record whom it replicates.
   if (leaders.contains(entry.candidate) || entry.upstreams.empty()) return true;
   return std::ranges::any_of(entry.upstreams, [&](const std::string& upstream) {
     return upstream == kAnyUpstream || leaders.contains(upstream);
@@ -25,7 +24,7 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
                  std::int64_t copies)
     : memory_(memory), records_(records), copies_(copies) {
   CONCLAVE_CHECK(copies > 0, "holders are counted only for a candidate that knows the copies");
-  std::set<TermId> terms;  // this one and the later ones
+  std::set<TermId> terms;  // `term` and all later terms
   for (const Term& term : std::views::reverse(memory.terms)) {
     terms.insert(term.id);
     if (!term.promoted) {
@@ -38,19 +37,19 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     leaders_.insert(term.candidate);
     promoted_leaders_.insert(term.candidate);
     terms_of_history_.insert(term.id);
-    // An operator who has forced a leader has given up whatever that leader lacked.
+    // An operator who forces a leader accepts the loss of any earlier writes that the leader lacks.
     const bool was_forced = !term.chosen_at;
     const bool may_have_acknowledged =
         term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
     if (CONCLAVE_PLANTED(last_term_always_decides)) break;
-    // No position of an earlier term can be compared with those of a new history.
+    // The service has restarted its numbering, so positions of earlier terms cannot be compared.
     if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
   }
   if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
 }
 
-// A replica goes on replicating a leader that is elected again, even while its candidate is not
-// running. Their histories stay the same, unless that leader has lost data in between.
+// If the same leader is elected again, its replicas keep replicating, even while their candidates
+// are not running. So they share the leader's history, unless the leader has lost data in between.
 void Holders::add_earlier_terms_of_same_leader() {
   const Term* later = deciding_;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -62,8 +61,8 @@ void Holders::add_earlier_terms_of_same_leader() {
   }
 }
 
-// A candidate that has followed one of `terms` counts too. It may have dropped that upstream since,
-// in a term whose promotion is not recorded.
+// A candidate that has followed in one of `terms` counts too. It may have switched to another
+// leader since, in a term whose promotion was not recorded.
 std::int64_t Holders::count_holders_of(const std::set<std::string>& leaders,
                                        const std::set<TermId>& terms) const {
   return std::ranges::count_if(records_, [&](const auto& record) {
@@ -77,15 +76,15 @@ bool Holders::includes(const Entry& entry) const {
 
 bool Holders::shares_history(const Entry& entry) const {
   if (deciding_ != nullptr && is_of_other_history(*memory_.last_promoted(), entry)) return false;
-  return deciding_ == nullptr || !entry.must_follow || terms_of_history_.contains(entry.synced) ||
-         promoted_leaders_.contains(entry.candidate);
+  return deciding_ == nullptr || !entry.settings.must_follow ||
+         terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
-// A report stays true until the service follows a leader or is promoted.
+// A reported position stays valid until the service follows a leader or is promoted.
 bool Holders::has_reported(const Entry& entry) const {
-  if (!entry.is_detached) return false;
+  if (!entry.follower.is_detached) return false;
   for (const Term& term : std::views::reverse(memory_.terms)) {
-    if (term.id == entry.read_after) return true;
+    if (term.id == entry.reading.after_term) return true;
     if (term.promoted || term.candidate == entry.candidate) return false;
   }
   return false;
@@ -94,22 +93,22 @@ bool Holders::has_reported(const Entry& entry) const {
 bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   if (!has_reported(holder)) return true;
   const bool is_comparable = shares_history(holder);
-  // A candidate that has never had a position is still making its first copy.
-  if (holder.is_unread) return holder.position || is_comparable;
-  // What was written in an unnoticed term is another history, whatever this candidate's position.
+  // A replica that never had a position and never followed is still making its first copy.
+  if (holder.reading.is_missing) return holder.position || is_comparable;
+  // An unrecorded promotion may have led to writes that `own` lacks, however high its position is.
   for (const Term* term : unnoticed_) {
     const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
     if (!is_party && is_holder_of({term->candidate}, holder) && holder.position > term->chosen_at) {
       return true;
     }
   }
-  // The leader has had every write that it acknowledged, whatever has become of the other copies.
+  // The former leader has every write that it acknowledged, unless it has lost data itself.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
-  // A holder of another history has acknowledged nothing in this one, unless it has gone back.
+  // A replica with another history can have our writes only if it took part in the deciding term.
   if (is_of_other_history(*memory_.last_promoted(), holder)) {
     return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
   }
-  // A follow hook may discard what the service had from earlier terms.
+  // A follow hook may discard data from earlier terms on purpose, which is not a loss.
   const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
                                 holder.upstreams.back() == deciding_->candidate;
   const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
@@ -117,10 +116,10 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   return holder.has_lost_data() && !is_being_rebuilt ? !has_all : is_ahead;
 }
 
-std::vector<std::string> Holders::doubts_about(const Entry& own) const {
+std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
   std::vector<std::string> doubts;
   if (deciding_ == nullptr) return doubts;
-  // A foreign leader has no record, and never reports.
+  // A leader such as etcdctl has no record, and never reports its position.
   if (promoted_leaders_.contains("")) doubts.push_back(deciding_->leader);
   for (const auto& [candidate, record] : records_) {
     const Entry& holder = candidate == own.candidate ? own : record;
@@ -130,14 +129,14 @@ std::vector<std::string> Holders::doubts_about(const Entry& own) const {
 }
 
 bool Holders::is_current(const Entry* running) const {
-  return running != nullptr && running->copies != 0 && !running->is_unread &&
+  return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
          !running->has_lost_data() && shares_history(*running);
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {
   const Term* last = memory_.last_promoted();
   if (last == nullptr) return false;
-  std::int64_t silent = 1;  // the leader
+  std::int64_t silent = 1;  // counts the holders that could not report, starting with the leader
   bool can_lead = false;
   for (const auto& [candidate, record] : records_) {
     if (candidate == last->candidate || !includes(record)) continue;
@@ -152,7 +151,7 @@ bool Holders::has_successor(const Snapshot& snapshot) const {
 }
 
 std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& absent) const {
-  // Otherwise its position may be that of an abandoned history.
+  // If `absent` has missed the recent terms, its position may belong to an abandoned history.
   const bool is_comparable = shares_history(absent);
   return std::ranges::count_if(records_, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);

@@ -10,11 +10,11 @@ namespace {
 struct Wording {
   Reason reason;
   std::string_view code;
-  std::string_view sentence;  // if it ends with a space, another candidate's value follows
+  std::string_view sentence;  // if this ends with a space, another candidate's value is appended
 };
 
-// Release 0.3 tells reasons apart by their sentences, so those above `not_first` must not change.
-// No sentence has a position in it, because that would cause a write whenever the position moves.
+// Release 0.3 identifies reasons by their sentences, so those above `not_first` must not change. No
+// sentence contains a position, because each change of the position would then cause a write.
 constexpr Wording kWordings[] = {
     {Reason::none, "", ""},
     {Reason::demotion_fails, "demotion-fails", "its demotion fails"},
@@ -36,7 +36,7 @@ constexpr Wording kWordings[] = {
      "it has yet to detach from the last leader, and to read its position"},
     {Reason::may_lack_writes, "may-lack-writes",
      "it may lack acknowledged writes that are only on "},
-    // This sentence begins like the next one, so it has to be tried first.
+    // This row must precede the next, whose sentence is a prefix of this one.
     {Reason::store_may_be_wiped, "store-may-be-wiped",
      "it waits for a better candidate: the cluster remembers no leader, so for one TTL it allows "
      "for a wiped store"},

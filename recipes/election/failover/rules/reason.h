@@ -19,26 +19,26 @@ enum class Reason : std::uint8_t {
   not_running,
   cannot_demote,
 
-  // An operator has said so.
+  // An operator has forbidden the candidate to lead.
   never_leads,
   paused,
 
-  // The service's data may not be good enough. `--force` overrides these.
+  // The service's data may be too old. `--force` overrides these reasons.
   disputed,
   out_of_sync,
   no_position,
   behind,
   detaching,
   may_lack_writes,
-  // The last leader may be in office on promises, and nobody who would know is running. `--force`
-  // overrides this, too.
+  // The last leader may still lead in failsafe mode, and none of its peers is running to rule that
+  // out. `--force` overrides this reason too.
   not_on_roster,
 
-  // It has just come back, and waits for one TTL at most. Naming it in a hand-over ends the wait.
+  // The candidate has just started, and waits in case a better one returns. A hand-over ends this.
   better_absent,
   store_may_be_wiped,
 
-  // It is in the queue, and waits.
+  // The candidate is in the queue, and waits.
   not_first,
   own_position_stale,
   position_awaited,
@@ -48,7 +48,7 @@ enum class Reason : std::uint8_t {
   promised,
   release_awaited,
 
-  // It is first in the queue, and passes the turn on.
+  // The candidate is first in the queue, and gives way to another candidate.
   hand_over,
   better_in_queue,
   leader_returns,
@@ -59,7 +59,7 @@ enum class Reason : std::uint8_t {
 
 // The word that is stored for a reason, such as "out-of-sync". It is empty for `none`.
 std::string_view code_of(Reason reason);
-// The reason in words. `other` is the value of the candidate that the reason is about, if any.
+// The reason as a sentence. `other` is the value of the candidate that the reason is about, if any.
 std::string sentence_of(Reason reason, std::string_view other = {});
 // Releases 0.2 and 0.3 store only the sentence, so `code` may be empty.
 Reason stored_reason(std::string_view code, std::string_view sentence);

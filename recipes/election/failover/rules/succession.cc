@@ -9,7 +9,7 @@
 namespace conclave::election {
 namespace {
 
-// A store takes 128 operations in a transaction, unless it was told otherwise.
+// By default, a store allows at most 128 operations in a transaction.
 constexpr std::ptrdiff_t kDisplacedAtOnceMax = 100;
 
 bool is_native(const Place& place) {
@@ -31,7 +31,7 @@ Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& suc
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   for (const Place& place : snapshot.queue) {
     const bool is_last = place.kv.key == key;
-    // A foreign candidate can be given the turn: nothing is asked of it, and it loses nothing.
+    // Even a client such as etcdctl can be the successor, because a successor has nothing to do.
     if (is_last && &place != snapshot.head()) break;
     if (!is_native(place)) return &place;
     if (is_last) break;
@@ -41,8 +41,8 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
 
 bool is_of_other_history(const Term& term, const Entry& entry) {
   if (CONCLAVE_PLANTED(ignores_histories)) return false;
-  // The leader knows its history before the store does.
-  const std::string& leaders = entry.led_term == term.id ? entry.led_history : term.new_history;
+  // A leader knows its own history before that history is stored in its term.
+  const std::string& leaders = entry.led.term == term.id ? entry.led.history : term.new_history;
   const std::string& own = entry.provenance.history;
   return !leaders.empty() && !own.empty() && own != leaders;
 }
@@ -50,13 +50,13 @@ bool is_of_other_history(const Term& term, const Entry& entry) {
 bool has_followed_last_term(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
   if (last != nullptr && is_of_other_history(*last, entry)) return false;
-  if (!entry.must_follow || last == nullptr || entry.synced == last->id) return true;
+  if (!entry.settings.must_follow || last == nullptr || entry.synced == last->id) return true;
   // A leader that was elected again without a demotion has kept its followers.
   for (const Term* term = last; term != memory.terms.data(); --term) {
-    if (term[-1].reason != kTermReElected || term[-1].candidate != last->candidate) break;
+    if (term[-1].why_ended() != TermEnd::re_elected || term[-1].candidate != last->candidate) break;
     if (entry.synced == term[-1].id) return true;
   }
-  // It may have led that term with an earlier release, which has no candidate ids.
+  // The candidate may have led that term with an earlier release, which stores no candidate ids.
   return last->candidate.empty()
              ? last->leader == entry.process.label && last->host == entry.process.host
              : last->candidate == entry.candidate;
@@ -74,7 +74,7 @@ bool is_in_sync(const Memory& memory, const Entry& entry) {
 }
 
 Rank likely_position(const Memory& memory, const Entry& entry) {
-  if (!entry.keeps_up || !has_followed_last_term(memory, entry)) return entry.position;
+  if (!entry.follower.keeps_up || !has_followed_last_term(memory, entry)) return entry.position;
   return std::max(entry.position, memory.leader_position());
 }
 
@@ -82,11 +82,13 @@ Ranking Ranking::of(const Memory& memory, const Entry& entry) {
   bool is_drained = entry.is_drained;
   if (CONCLAVE_PLANTED(ranks_ignore_drain)) is_drained = false;
   Rank rank = entry.current_rank();
-  if (rank && entry.keeps_up && memory.vacant_after() == 0) rank = likely_position(memory, entry);
-  // A fixed priority says nothing about the data, so a drain counts for more.
-  if (is_drained && rank && !entry.changing) rank = std::numeric_limits<std::int64_t>::min();
+  if (rank && entry.follower.keeps_up && memory.vacant_after() == 0)
+    rank = likely_position(memory, entry);
+  // A fixed priority says nothing about the data, so a drained candidate ranks below all others.
+  if (is_drained && rank && !entry.settings.rank_changes)
+    rank = std::numeric_limits<std::int64_t>::min();
   Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,
-                  !entry.follow_runs};
+                  !entry.follow_runs()};
   if (CONCLAVE_PLANTED(ignores_running_follow_hook)) ranking.is_idle = true;
   return ranking;
 }
@@ -153,39 +155,41 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   ask_at_ = Instant::max();
   const Place* own = snapshot.find(key);
   const Place* leader = snapshot.acting_leader();
-  bool is_outdated = own != nullptr && own->entry && own->entry->is_outdated;
+  bool is_outdated = own != nullptr && own->entry && own->entry->reading.is_outdated;
   if (CONCLAVE_PLANTED(preempts_out_of_sync)) is_outdated = false;
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
-      !snapshot.ready || leader->entry->is_outdated || own->entry->is_drained || is_outdated) {
+      !snapshot.ready || leader->entry->reading.is_outdated || own->entry->is_drained ||
+      is_outdated) {
     higher_since_.reset();
     return std::nullopt;
   }
   if (std::exchange(leader_, leader->kv.key) != leader->kv.key) {
     lower_since_.reset();
     higher_since_.reset();
-    was_calm_ = false;
+    was_stable_ = false;
   }
   if (own->entry->rank <= leader->entry->rank) {
     if (!lower_since_) lower_since_ = now;
     higher_since_.reset();
     return std::nullopt;
   }
-  if (lower_since_ && now - *lower_since_ >= kCalm) was_calm_ = true;
+  if (lower_since_ && now - *lower_since_ >= kStablePeriod) was_stable_ = true;
   lower_since_.reset();
-  const Instant higher_since = higher_since_.value_or(now);
-  higher_since_ = higher_since;
+  if (!higher_since_) higher_since_ = now;
 
   if (barred_ || obstacle_before(snapshot, key) != nullptr) return std::nullopt;
   bool is_operators_choice = snapshot.ready->by_operator;
   if (CONCLAVE_PLANTED(preempts_operators_choice)) is_operators_choice = false;
   if (is_operators_choice) return std::nullopt;
-  if (snapshot.request && snapshot.request->outcome != kRequestRefused) return std::nullopt;
-  const bool changing = own->entry->changing || leader->entry->changing;
-  const std::int64_t round = (was_calm_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
+  if (snapshot.request && snapshot.request->outcome() != RequestOutcome::refused)
+    return std::nullopt;
+  const bool changing = own->entry->settings.rank_changes || leader->entry->settings.rank_changes;
+  const std::int64_t round = (was_stable_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
   bool is_exhausted = round > kRoundsMax;
   if (CONCLAVE_PLANTED(preempts_without_end)) is_exhausted = false;
   if (is_exhausted) return std::nullopt;
-  const Instant due = higher_since + std::max(penalty_, changing ? patience_ : Duration(0));
+  const Instant due =
+      higher_since_.value() + std::max(penalty_, changing ? patience_ : Duration(0));
   if (now >= due) return Signal{.round = round};
   ask_at_ = due;
   return std::nullopt;
@@ -196,8 +200,8 @@ void Preemption::on_promoted(Instant now) {
   promoted_at_ = now;
 }
 
-void Preemption::on_broken_term(Instant now) {
-  if (promoted_at_ && now - *promoted_at_ >= kCalm) penalties_.reset();
+void Preemption::on_term_lost(Instant now) {
+  if (promoted_at_ && now - *promoted_at_ >= kStablePeriod) penalties_.reset();
   promoted_at_.reset();
   penalty_ = penalties_.next();
 }

@@ -13,87 +13,87 @@
 
 namespace conclave::election {
 
-// The order of candidates, and the transactions that give one of them the turn. Pure.
+// Pure functions that rank candidates, and build the transactions of a hand-over.
 
-// The first foreign candidate ahead of `key`, or `key` itself if that is a foreign head. Null:
-// there is none, so the turn can be given to `key`.
+// Returns the first client such as etcdctl that prevents a hand-over to `key`, or null. Such a
+// client cannot be displaced, so it is an obstacle if it leads or is ahead of `key`.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
-// Whether the leader of that term has counted anew, and the candidate's position is known to be of
-// another history.
+// Whether the term's leader has restarted the numbering of positions, and the candidate's position
+// is known to belong to another history.
 bool is_of_other_history(const Term& term, const Entry& entry);
-// Whether the candidate has led or followed in the last term that was promoted, or has no need to.
+// Whether the candidate led or followed in the last promoted term, or has no follow hook.
 bool has_followed_last_term(const Memory& memory, const Entry& entry);
-// As has_followed_last_term(), but a candidate that followed the term before stays in sync while
-// the last term runs, until its follow hook fails.
+// As has_followed_last_term(), but while the last term is running, it is enough to have followed
+// the previous leader. That grace ends when the candidate's follow hook fails.
 bool is_in_sync(const Memory& memory, const Entry& entry);
 
-// The entry's position, or the last leader's if the candidate was keeping up with that one.
+// The entry's position, or the last leader's position if the candidate was keeping up with it.
 Rank likely_position(const Memory& memory, const Entry& entry);
 
-// The order of candidates. The greater one leads.
+// Orders candidates: the candidate with the greater Ranking leads.
 struct Ranking {
   bool in_sync = true;
   Rank rank{};
-  bool is_in_service = true;  // its machine is not drained, and it is no last resort
-  bool is_idle = true;        // its follow hook is not running
+  bool is_in_service = true;  // the machine is not drained, and the service is not a last resort
+  bool is_idle = true;        // the follow hook is not running
 
   static Ranking of(const Memory& memory, const Entry& entry);
   friend auto operator<=>(const Ranking&, const Ranking&) = default;
 };
-// Below the ranking of every candidate.
+// Compares below the ranking of every candidate.
 inline constexpr std::optional<Ranking> kAnyRanking;
 
-// The best waiter above `ranking` that can be given the turn; of equals the first. Null: none.
+// The best waiting candidate above `ranking` that could take over, or null. Ties go to the first.
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
                          std::optional<Ranking> ranking);
-// The waiter to which a leader steps down: the best whose machine is in service. Null: none.
+// The best waiting candidate whose machine is not drained, or null.
 const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory);
 
-// Asks the head to hand over, if it still leads, the successor is still queued, and no other
-// request has come since the snapshot.
+// Asks the leader to hand over. The transaction fails if the leader or the successor has left the
+// queue, or if another request was made since the snapshot.
 Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Signal request);
 
-// The head's transaction that deletes its key and all others ahead of the successor's. With very
-// many ahead it deletes only some of those, and has to be made again. `signal` tells the successor
-// that it keeps the turn; a full store takes none, and the request then stays in its place.
+// Makes the successor first by deleting all keys ahead of it. If there are very many, it deletes
+// only some, and must be repeated. `signal` tells the successor not to give way again. Pass no
+// signal to a full store, which refuses puts; the request then stays and serves that purpose.
 Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
                std::optional<Signal> signal);
 
-// Decides when a candidate asks a working leader of a lower rank for the turn.
+// Decides when a candidate asks a working leader with a lower priority to hand over.
 //
-// Between fixed ranks it asks at once: each such change raises the leader's rank, so they come to
-// an end. A rank that changes must have been the higher one for a while, and only two leaders in a
-// row are displaced that way; the count begins anew when a leader has been the better one for ten
-// minutes.
+// With fixed priorities, the candidate asks at once. Each such preemption raises the leader's
+// priority, so there cannot be a loop. A changing priority must stay higher for a while, and may
+// displace only two leaders in a row. That count restarts once a leader has been the better
+// candidate for ten minutes.
 class Preemption {
  public:
   static constexpr std::int64_t kRoundsMax = 2;
-  static constexpr Duration kCalm = std::chrono::minutes(10);
+  static constexpr Duration kStablePeriod = std::chrono::minutes(10);
 
-  // `patience`: how long a changing rank must have been the higher one.
+  // `patience` is how long a changing priority must exceed the leader's before it preempts.
   explicit Preemption(Duration patience) : patience_(patience) {}
 
-  // The request to make now, if any. `key`: this candidate's in the queue.
+  // Returns the request to send now, if any. `key` is this candidate's key in the queue.
   std::optional<Signal> consider(Instant now, const Snapshot& snapshot, const std::string& key);
   Instant timer() const { return ask_at_; }
 
   void on_promoted(Instant now);
-  // It asks no more until a promotion has succeeded.
+  // After a failed promotion, the candidate does not preempt until a promotion has succeeded.
   void on_failed_promotion() { barred_ = true; }
-  // It has lost a term by its own weakness, and waits twice as long each time before it asks again.
-  void on_broken_term(Instant now);
+  // Doubles the delay before preempting, after a term lost to bad health or an unrenewed lease.
+  void on_term_lost(Instant now);
 
  private:
   Duration patience_;
-  Backoff penalties_{std::chrono::seconds(2), kCalm};
+  Backoff penalties_{std::chrono::seconds(2), kStablePeriod};
   Duration penalty_{};
   bool barred_ = false;
   std::optional<Instant> promoted_at_;
-  std::string leader_;  // the key that the following are about
+  std::string leader_;  // the key of the leader that the next three members refer to
   std::optional<Instant> lower_since_;
   std::optional<Instant> higher_since_;
-  bool was_calm_ = false;
+  bool was_stable_ = false;
   Instant ask_at_ = Instant::max();
 };
 

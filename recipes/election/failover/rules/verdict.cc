@@ -1,7 +1,6 @@
-// Who leads next, and why. decide() at the end of this file asks three questions, and the file
-// answers them in that order: must the candidate stay out of the queue, should it wait before it
-// chooses, and should it pass the turn to another? `Ranking` in succession.h says which of two
-// candidates is the better one.
+// Decides who leads next. decide(), at the end of this file, asks three questions, and the file
+// answers them in order: must the candidate stay out of the queue, should it wait, and should it
+// give way to another candidate? `Ranking` in succession.h says which of two candidates is better.
 
 #include "conclave/election/failover/rules/verdict.h"
 
@@ -19,9 +18,9 @@ namespace {
 
 using Stage = Situation::Stage;
 
-// Without a maximum lag, how long the first in the queue waits for a candidate that may be better.
+// Without a maximum lag, the first candidate waits this long for a candidate that may be better.
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
-// A position is usually read once a second.
+// Positions are usually read once a second, so a service that is silent this long may be frozen.
 constexpr Duration kSuspiciousSilence = std::chrono::seconds(3);
 
 Verdict stay_out(Reason reason, const Entry* other = nullptr) {
@@ -45,31 +44,32 @@ bool is_forced(const Situation& at) {
   return invitation != nullptr && invitation->force;
 }
 
-// Whether the candidate has led the very last term, was demoted with its service intact, and still
-// has all that it had then.
+// Whether the candidate led the latest term, stepped down in good order, and has lost no data
+// since.
 bool has_all_of_last_term(const Memory& memory, const Entry& own) {
   const Term& last = memory.terms.back();
-  const bool was_orderly = last.reason == "quit" || last.reason == "hand-over";
+  const bool was_orderly =
+      last.why_ended() == TermEnd::quit || last.why_ended() == TermEnd::hand_over;
   return last.candidate == own.candidate && last.promoted && last.demoted && was_orderly &&
-         own.final_term == last.id && !own.has_lost_data() && own.position >= last.position;
+         own.led.final_term == last.id && !own.has_lost_data() && own.position >= last.position;
 }
 
-// Under --copies, a candidate leads only if it must have every acknowledged write.
+// With --copies, a candidate leads only if it is certain to have every acknowledged write.
 std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& holders) {
   if (at.memory.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
-  // A leader that hands over has been demoted, and has seen its successor receive everything.
+  // In a hand-over, the demoted leader has already checked that its successor has everything.
   const std::optional<Signal>& given = at.snapshot->given;
   if (given && given->has_caught_up && at.snapshot->is_head(at.queue_key)) return std::nullopt;
   if (!holders.has_reported(at.own)) return stay_out(Reason::detaching);
   if (has_all_of_last_term(at.memory, at.own)) return std::nullopt;
-  const std::vector<std::string> doubts = holders.doubts_about(at.own);
+  const std::vector<std::string> doubts = holders.possibly_ahead_of(at.own);
   std::int64_t allowed = at.own.copies - 1;
   if (CONCLAVE_PLANTED(needs_one_report_less)) ++allowed;
   if (std::ssize(doubts) <= allowed) return std::nullopt;
   return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, joined(doubts, " and ")};
 }
 
-// Under a maximum lag, a candidate whose data may be too old does not lead, however long it waits.
+// With a maximum lag, a candidate whose data may be too old never leads, however long it waits.
 std::optional<Verdict> objection_to_data(const Situation& at) {
   if (!at.own.max_lag || is_forced(at)) return std::nullopt;
   const Term* last = at.memory.last_promoted();
@@ -78,42 +78,43 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (at.own.copies != 0 && at.snapshot->acting_leader() == nullptr) {
     holders.emplace(at.memory, at.records, at.own.copies);
   }
-  // Under --copies, a candidate need not have followed a leader that has acknowledged nothing.
+  // With --copies, a candidate need not have followed a leader that acknowledged no writes.
   if (holders ? !holders->shares_history(at.own) : !is_in_sync(at.memory, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
-  // With the turn, a candidate whose reading hangs would keep everybody else from leading.
+  // A candidate that cannot read its position leaves the queue, or it would block those behind it.
   bool hangs = at.is_reading_overdue;
   if (CONCLAVE_PLANTED(hung_reading_keeps_turn)) hangs = false;
-  if (at.own.is_unread || hangs) return stay_out(Reason::no_position);
+  if (at.own.reading.is_missing || hangs) return stay_out(Reason::no_position);
   if (at.is_behind) return stay_out(Reason::behind);
   return holders ? objection_by_copies(at, *holders) : std::nullopt;
 }
 
-// A remembered candidate that is better than this one, but is absent, unhealthy or without a
-// position. Null: none.
+// Returns a remembered candidate that is better than this one, but is absent, unhealthy or without
+// a position. Returns null if there is none.
 const Entry* better_absentee(const Situation& at) {
   if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
   const bool positions_move = at.own.max_lag || at.position_moves;
   const Entry* best = nullptr;
   Ranking highest{is_in_sync(at.memory, at.own), at.own.current_rank()};
   for (const auto& [candidate, record] : at.records) {
-    if (candidate == at.own.candidate || record.never_leads) continue;
+    if (candidate == at.own.candidate || record.settings.never_leads) continue;
     const Entry* running = at.snapshot->entry_of(candidate);
     const bool has_led = is_last_leader(at.memory, record);
     Ranking ranking{is_in_sync(at.memory, record), likely_position(at.memory, record)};
-    if (running != nullptr && running->is_fit() && !running->is_unread) {
-      // A candidate that is just leaving or entering the queue still says that it waits, and so
-      // could not be given the turn yet.
+    if (running != nullptr && running->is_fit() && !running->reading.is_missing) {
+      // A running candidate counts as absent until it is in the queue and has stopped waiting for
+      // others, because it cannot be made leader before then.
       const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       ranking.rank = running->rank;
     } else if (has_led && positions_move && !at.memory.last_promoted()->demoted) {
-      // A leader that has crashed may have gone on writing after the store last heard of it.
+      // A crashed leader may have accepted more writes after it last stored its position.
       return &record;
     }
-    // A hook has changed its data since the last reading, so its position is unknown.
-    if (record.is_outdated && ranking.in_sync && (positions_move || !has_led)) return &record;
+    // A hook has run since the record's position was read, so the real position may be higher.
+    if (record.reading.is_outdated && ranking.in_sync && (positions_move || !has_led))
+      return &record;
     if (ranking <= highest) continue;
     best = &record;
     highest = ranking;
@@ -132,18 +133,19 @@ bool is_choice_under_way(const Situation& at) {
     return snapshot.given || (own != nullptr && !own->has_ended());
   }
   return std::ranges::any_of(snapshot.queue, [&](const Place& place) {
-    return place.kv.key != at.queue_key && !(place.entry && place.entry->is_new);
+    return place.kv.key != at.queue_key && !(place.entry && place.entry->in_first_ttl);
   });
 }
 
-// A service that is still silent at the end of its first TTL is a poor leader. So it waits for up
-// to one more TTL if others have just come back, and only need a moment to get ready.
+// A service that still reports no position after its first TTL would be a poor leader. So its
+// candidate waits up to one more TTL if other candidates have just started and may be ready soon.
 std::optional<Verdict> objection_while_silent(const Situation& at) {
   const Instant until = at.vacant_since + 2 * at.ttl;
-  if (!at.own.is_unread || at.memory.vacant_after() == 0 || at.now >= until) return std::nullopt;
+  if (!at.own.reading.is_missing || at.memory.vacant_after() == 0 || at.now >= until)
+    return std::nullopt;
   if (CONCLAVE_PLANTED(silent_overtakes_starting)) return std::nullopt;
   const auto has_just_come_back = [&](const Entry* other) {
-    return other->is_new && other->candidate != at.own.candidate;
+    return other->in_first_ttl && other->candidate != at.own.candidate;
   };
   const Entry* better = better_absentee(at);
   if (better == nullptr || std::ranges::none_of(at.snapshot->running(), has_just_come_back)) {
@@ -152,16 +154,16 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
   return Verdict{Verdict::Kind::stay_out, Reason::better_absent, better->process.label, until};
 }
 
-// After an outage, the first candidate to come back may not be the best. So in its first TTL, a
-// candidate leaves room for a better one that the cluster remembers.
+// After an outage, the first candidate to come back may not be the best. So during its first TTL, a
+// candidate waits for any better candidate that the cluster remembers.
 std::optional<Verdict> objection_after_return(const Situation& at) {
   if (is_choice_under_way(at)) return std::nullopt;
-  if (!at.own.is_new) return objection_while_silent(at);
-  // Under --copies, the reports have shown that no absent candidate has more acknowledged writes.
+  if (!at.own.in_first_ttl) return objection_while_silent(at);
+  // With --copies, objection_by_copies() has already shown that no acknowledged write is missing.
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
   if (CONCLAVE_PLANTED(trusts_empty_store)) return std::nullopt;
-  // A new election looks like one whose store was wiped, until a running candidate writes back.
+  // A new election looks the same as a wiped store, until a running candidate restores the history.
   if (at.own.max_lag && at.memory.last_promoted() == nullptr) {
     return stay_out(Reason::store_may_be_wiped);
   }
@@ -170,16 +172,16 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
 
 std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.own.reason != Reason::none) return stay_out(at.own.reason);
-  // A term that goes on is not chosen again. It ends only if its service has lost data.
+  // A resumed term needs no new election. It ends only if the leader's service has lost data.
   if (at.stage == Stage::resuming) {
     const bool lacks_data = at.is_behind || (at.own.copies != 0 && at.own.has_lost_data());
     return lacks_data ? std::optional(stay_out(Reason::behind)) : std::nullopt;
   }
   if (at.is_kept_by_pause) return stay_out(Reason::paused);
-  // A service that is promoted already gains nothing from losing its term, so this comes late.
+  // A resumed term skips this check, since its service is promoted and would stay so anyway.
   if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
-  bool never_leads = at.own.never_leads;
+  bool never_leads = at.own.settings.never_leads;
   if (CONCLAVE_PLANTED(never_lead_leads)) never_leads = false;
   if (never_leads) return stay_out(Reason::never_leads);
   if (is_held_by_pause(*at.snapshot, at.memory, at.queue_key)) return stay_out(Reason::paused);
@@ -190,10 +192,10 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   return objection_after_return(at);
 }
 
-// 2. Should the first in the queue wait before it chooses?
+// 2. Should the first candidate in the queue wait?
 
-// A rival in the queue, or this candidate, whose position has to be read again because a hook has
-// just changed its data. Positions decide among those that are in sync, or among all if none is.
+// Returns a queued candidate, possibly this one, whose position must be read again because a hook
+// has just run. Candidates that are out of sync are ignored, unless all of them are.
 const Entry* rival_with_outdated_position(const Situation& at) {
   std::vector<const Entry*> rivals{&at.own};
   for (std::size_t i = 1; i < at.snapshot->queue.size(); ++i) {
@@ -202,7 +204,8 @@ const Entry* rival_with_outdated_position(const Situation& at) {
   }
   const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(at.memory, *entry); };
   if (!std::ranges::all_of(rivals, is_out_of_sync)) std::erase_if(rivals, is_out_of_sync);
-  const auto outdated = std::ranges::find_if(rivals, &Entry::is_outdated);
+  const auto outdated =
+      std::ranges::find_if(rivals, [](const Entry* one) { return one->reading.is_outdated; });
   return rivals.size() > 1 && outdated != rivals.end() ? *outdated : nullptr;
 }
 
@@ -211,36 +214,37 @@ bool owes_position(const Situation& at, const Entry& other) {
   if (CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
   if (!at.own.max_lag || !other.max_lag) return false;
   const TermId ended = at.memory.vacant_after();
-  if (ended == 0 || other.read_after == ended) return false;
-  // The others' lag is measured from the last leader's final position, even if it stays away.
+  if (ended == 0 || other.reading.after_term == ended) return false;
+  // Lag is measured from the last leader's final position, even if that leader is not campaigning.
   return is_last_leader(at.memory, other) || (other.is_fit() && is_in_sync(at.memory, other));
 }
 
 // Whether `other`, which is not in the queue, is better and only needs a moment to get there.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
-  // It needs the same reports as this candidate, which has just got them.
+  // With --copies, `other` waits for the same positions that this candidate has just received.
   const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data();
-  return (other.is_new || (at.own.max_lag && other.max_lag)) &&
+  return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
 }
 
-// Under a maximum lag, a replica that is running may alone have the last writes, even while it is
-// too busy to say so or to pass its check. Under --copies, the reports have already ruled that out.
+// With a maximum lag, a running replica may be the only one with the latest writes, even while it
+// is too busy to report its position or pass its check. With --copies, that is already ruled out.
 Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   const TermId ended = at.memory.vacant_after();
   if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
-  if (other.candidate == at.own.candidate || other.never_leads || !is_in_sync(at.memory, other)) {
+  if (other.candidate == at.own.candidate || other.settings.never_leads ||
+      !is_in_sync(at.memory, other)) {
     return Reason::none;
   }
   if (is_last_leader(at.memory, other)) {
-    // Its failure is the cause of this failover. What it has acknowledged synchronously is on a
-    // replica too, so it is waited for only if a replica is missing.
+    // The last leader's failure has caused this failover. Its synchronous writes are also on a
+    // replica, so waiting for the leader is worthwhile only if a replica is missing.
     const bool misses_replica = std::ranges::any_of(at.records, [&](const auto& record) {
       return at.snapshot->entry_of(record.first) == nullptr && is_in_sync(at.memory, record.second);
     });
-    if (other.is_unread || !misses_replica) return Reason::none;
-  } else if (other.read_after != ended || other.is_unread) {
+    if (other.reading.is_missing || !misses_replica) return Reason::none;
+  } else if (other.reading.after_term != ended || other.reading.is_missing) {
     if (CONCLAVE_PLANTED(passes_over_unread)) return Reason::none;
     return Reason::position_awaited;
   }
@@ -249,9 +253,8 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   return is_ahead ? Reason::recovery_awaited : Reason::none;
 }
 
-// Returns `none` if the choice need not wait for `other`.
 Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queued) {
-  // It knows of a term that the store has lost, and is about to write that term back.
+  // `other` knows a term that the store has lost, and is about to write that term back.
   if (at.own.max_lag && other.seen != 0 && at.memory.find(other.seen) == nullptr) {
     return Reason::history_awaited;
   }
@@ -260,10 +263,10 @@ Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queue
   return Reason::none;
 }
 
-// A service that has not answered for a while may be frozen, so it has to answer or fail once more
-// before it is promoted. Under a maximum lag, the fresh position has shown that already.
+// A service that has been silent for a while may be frozen, so one more reading must finish before
+// it is promoted. With a maximum lag, a fresh position is required anyway.
 std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
-  if (at.own.max_lag || at.own.read_after == at.memory.vacant_after()) return std::nullopt;
+  if (at.own.max_lag || at.own.reading.after_term == at.memory.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
   const bool is_awaited = at.answered_at + kSuspiciousSilence < at.has_turn_since;
   if (CONCLAVE_PLANTED(promotes_frozen)) return std::nullopt;
@@ -274,9 +277,9 @@ std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
 std::optional<Verdict> reason_to_wait(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   const std::optional<Signal>& given = snapshot.given;
-  // The cluster knows no positions of candidates that it does not remember.
+  // A candidate that the cluster does not remember stores no position, so it has nothing to await.
   if (at.own.candidate.empty() || (given && given->force)) return std::nullopt;
-  if (given && given->has_caught_up && !at.own.is_outdated) return std::nullopt;
+  if (given && given->has_caught_up && !at.own.reading.is_outdated) return std::nullopt;
   if (!has_fresh_position(at.memory, at.own)) return wait_for(Reason::own_position_stale);
   if (given && (given->by_operator || !at.own.max_lag)) return std::nullopt;
   if (std::optional<Verdict> wait = wait_for_sign_of_life(at)) return wait;
@@ -291,7 +294,7 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
     const Reason reason = reason_to_wait_for(at, *other, snapshot.place_of(other->key) != nullptr);
     if (reason != Reason::none) return wait_for(reason, other, until);
   }
-  // This wait may take its whole time, so it does not begin anew when the turn is passed on.
+  // This wait counts from the leader's loss, so it does not restart when a candidate gives way.
   const Instant data_until = std::min(until, at.vacant_since + at.ttl);
   if (at.now >= data_until) return std::nullopt;
   for (const Entry* other : snapshot.running()) {
@@ -301,7 +304,7 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   return std::nullopt;
 }
 
-// In failsafe mode, the last leader may still be in office although its key is gone.
+// In failsafe mode, the last leader may still be leading although its key is gone.
 std::optional<Verdict> wait_for_promises(const Situation& at) {
   if (at.clearance.kind == Clearance::Kind::promised) {
     return wait_for(Reason::promised, nullptr, at.clearance.until);
@@ -311,10 +314,10 @@ std::optional<Verdict> wait_for_promises(const Situation& at) {
   return std::nullopt;
 }
 
-// That leader, once it has entered the queue again behind the first. Null: none.
+// Returns a leader in failsafe mode that has lost its key and has rejoined the queue, or null.
 const Place* returning_leader(const Snapshot& snapshot) {
   for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
-    if (snapshot.queue[i].entry.value().carries_term) return &snapshot.queue[i];
+    if (snapshot.queue[i].entry.value().failsafe.leads_without_key) return &snapshot.queue[i];
   }
   return nullptr;
 }
@@ -331,7 +334,7 @@ bool has_fresh_position(const Memory& memory, const Entry& entry) {
   if (CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
   if (!entry.max_lag) return true;
   const TermId ended = memory.vacant_after();
-  return !entry.is_outdated && (ended == 0 || entry.read_after == ended);
+  return !entry.reading.is_outdated && (ended == 0 || entry.reading.after_term == ended);
 }
 
 bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
@@ -339,10 +342,11 @@ bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry&
   if (snapshot.acting_leader() != nullptr) return false;
   const Ranking ranking{is_in_sync(memory, own), own.position};
   return std::ranges::any_of(snapshot.running(), [&](const Entry* other) {
-    if (!other->notes.is_loading || other->never_leads || other->candidate == own.candidate)
+    if (!other->notes.is_loading || other->settings.never_leads ||
+        other->candidate == own.candidate)
       return false;
-    if (own.is_new) return true;
-    // A replica that has kept its data is there to take over from a leader that restarts.
+    if (own.in_first_ttl) return true;
+    // An in-sync replica does not wait for a restarting leader, since that is what failover is for.
     if (is_last_leader(memory, *other) && ranking.in_sync && own.position > 0) return false;
     return Ranking{is_in_sync(memory, *other), other->position} > ranking;
   });
@@ -354,15 +358,16 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
   if (ended == 0 || !memory.terms.back().demoted) return false;
   return std::ranges::all_of(records, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);
-    return running != nullptr && running->read_after == ended &&
+    return running != nullptr && running->reading.after_term == ended &&
            running->reason != Reason::demotion_fails;
   });
 }
 
-// 3. Should the first in the queue pass the turn to another?
+// 3. Should the first candidate in the queue give way to another?
 
-// A turn that was given is kept, so that changing ranks cannot pass it round for ever. But release
-// 0.2 gives the turn by rank alone, so the turn still goes on to a candidate that is in sync.
+// A candidate that was chosen as successor does not give way again, or changing priorities could
+// pass the leadership around for ever. The exception is a successor that is out of sync, which
+// release 0.2 can choose because it compares only priorities.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);
@@ -374,8 +379,7 @@ const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, con
   return yields ? better : nullptr;
 }
 
-Verdict decide(const Situation& situation) {
-  const Situation& at = situation;
+Verdict decide(const Situation& at) {
   if (std::optional<Verdict> objection = reason_to_stay_out(at)) return *objection;
   if (at.stage == Stage::campaigning || at.snapshot == nullptr ||
       !at.snapshot->is_head(at.queue_key)) {

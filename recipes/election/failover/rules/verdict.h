@@ -13,12 +13,12 @@
 
 namespace conclave::election {
 
-// What a candidate is to do, and why.
+// What a candidate should do next, and why.
 struct Verdict {
   enum class Kind : std::uint8_t {
-    stay_out,  // of the queue
-    wait,      // in the queue
-    pass,      // the turn to `other`
+    stay_out,  // do not join the queue, or leave it
+    wait,      // stay in the queue
+    pass,      // give way to the candidate `other`
     lead,
   };
   Kind kind = Kind::wait;
@@ -30,61 +30,58 @@ struct Verdict {
   friend bool operator==(const Verdict&, const Verdict&) = default;
 };
 
-// All that a verdict depends on.
+// All inputs of decide().
 struct Situation {
   enum class Stage : std::uint8_t {
-    campaigning,  // it does not have the turn, or is past the choice
-    choosing,     // its key has become the first in the queue
-    chosen,       // it has got the verdict to lead, and waits until its term is stored
-    resuming,     // its term goes on after a pause or a cancelled hand-over
+    campaigning,  // the candidate is not first in the queue, or already leads
+    choosing,     // the candidate's key has become the first in the queue
+    chosen,       // the candidate may lead, and waits until its term is stored
+    resuming,     // the candidate's term continues after a pause or a cancelled hand-over
   };
 
-  // The election. `snapshot` is null while the candidate reads the election anew.
+  // The state of the election. `snapshot` is null while the election is being read again.
   const Snapshot* snapshot;
   const Memory& memory;
   const std::map<std::string, Entry>& records;
 
-  // The candidate. `own.reason` says whether its service can lead.
+  // The state of this candidate. `own.reason` says whether its service can lead.
   const Entry& own;
   Stage stage = Stage::campaigning;
-  std::string queue_key{};  // empty: it is not in the queue
+  std::string queue_key{};  // empty: the candidate is not in the queue
   TermId own_term = 0;
   bool is_kept_by_pause = false;
-  bool is_asked_to_pass = false;    // by a request for a hand-over that it can meet without a term
-  bool is_behind = false;           // by more than its maximum lag
-  bool is_reading_overdue = false;  // it has lacked a fresh position for a TTL
-  bool position_moves = false;      // it has reported two different positions
-  Clearance clearance{};            // of the failsafe mode
-  // The verdict to stay out that the last snapshot has led to. It holds until the next snapshot.
+  bool is_asked_to_pass = false;    // a hand-over is requested, and needs no demotion first
+  bool is_behind = false;           // the candidate exceeds its maximum lag
+  bool is_reading_overdue = false;  // the candidate has lacked a fresh position for a whole TTL
+  bool position_moves = false;      // the service has reported two different positions
+  Clearance clearance{};
+  // The last snapshot's verdict, if that was to stay out. It applies while `snapshot` is null.
   std::optional<Verdict> last_objection{};
 
   Instant now{};
-  Instant vacant_since{};  // when the candidate found that nobody leads, in its present session
+  Instant vacant_since{};  // when the candidate first saw, in this session, that nobody leads
   Instant has_turn_since{};
-  Instant answered_at{};  // when a reading of its position has last succeeded or failed
+  Instant answered_at{};  // when the last attempt to read the position finished
   Duration ttl = std::chrono::seconds(10);
 };
 
-// Decides who leads next, from one candidate's point of view. Pure. README.md in the folder above
-// explains the words and the rules that a change must keep.
-Verdict decide(const Situation& situation);
+// Decides who leads next, from one candidate's point of view. Pure. See ../README.md.
+Verdict decide(const Situation& at);
 
-// The questions below are part of decide(), and the candidate needs their answers elsewhere too.
+// The functions below are parts of decide() that the candidate also calls directly.
 
-// Whether a pause keeps the candidate with that key from leading. While another candidate leads,
-// the others keep their places.
+// Whether a pause keeps the candidate with `queue_key` out of the queue. While another candidate
+// leads, the followers keep their places.
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory, const std::string& queue_key);
-// Whether the position was read after the last term and the last hook had ended, or need not be.
+// Whether the position was read after the last term and hook ended. True without a maximum lag.
 bool has_fresh_position(const Memory& memory, const Entry& entry);
-// Whether the candidate's first TTL begins anew, because a candidate that may be better is still
-// loading its data.
+// Whether the candidate should keep waiting, because a possibly better one is loading its data.
 bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 // Whether the last leader has been demoted, and every remembered candidate is running and knows
-// that.
-// No former leader can then be at work, even if the store was wiped.
+// that. No former leader can then still be active, even if the store was wiped.
 bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
                             const std::map<std::string, Entry>& records);
-// The candidate to which the first in the queue, whose entry is `own`, passes the turn. Null: none.
+// The candidate to which `own`, the first in the queue, should give way. Null if there is none.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own);
 
 }  // namespace conclave::election

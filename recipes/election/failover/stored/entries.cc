@@ -1,6 +1,7 @@
 #include "conclave/election/failover/stored/entries.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <set>
 #include <utility>
@@ -15,6 +16,9 @@ namespace conclave::election {
 namespace {
 
 constexpr std::string_view kCandidateTag = "+elect-";
+// The stored words, in the order of RequestOutcome.
+constexpr std::array<std::string_view, 4> kOutcomeWords{"", "refused", "cancelled", "behind"};
+static_assert(kOutcomeWords.size() == static_cast<std::size_t>(RequestOutcome::other));
 
 std::optional<Signal> signal_about(const Snapshot& snapshot, const KeyValue& kv) {
   std::optional<Signal> signal = Signal::decode(kv.value);
@@ -22,8 +26,8 @@ std::optional<Signal> signal_about(const Snapshot& snapshot, const KeyValue& kv)
   return std::nullopt;
 }
 
-// Returns the entry that belongs to a key of the queue. After a pause that may be the entry of a
-// later session, while the entry of a killed process has not expired yet.
+// Returns the entry that belongs to a key in the queue. After a pause there can be two: that of a
+// killed process, which has not expired yet, and that of the process which has replaced it.
 const Entry* entry_for(const Keys& keys, const KeyValue& kv,
                        const std::map<std::string, Entry>& entries) {
   const std::string of_its_lease = keys.entries + hex(static_cast<std::uint64_t>(kv.lease)) + "-";
@@ -31,7 +35,7 @@ const Entry* entry_for(const Keys& keys, const KeyValue& kv,
   const Entry* found = named != entries.end() ? &named->second : nullptr;
   for (const auto& [key, entry] : entries) {
     if (found != nullptr && found->key.starts_with(of_its_lease)) break;
-    if (entry.holds != kv.key) continue;
+    if (entry.pause.kept_key != kv.key) continue;
     if (found == nullptr || entry.revision > found->revision || key.starts_with(of_its_lease)) {
       found = &entry;
     }
@@ -45,11 +49,11 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   if (!request) return;
   if (const Place* invited = snapshot.place_of(request->entry)) request->to = invited->kv.key;
   if (snapshot.is_head(request->key)) snapshot.request = request;
-  if (!request->outcome.empty()) return;
+  if (request->outcome() != RequestOutcome::pending) return;
   if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
     snapshot.invitation = request;
   }
-  // The former leader has died over the request, or the store was too full for the signal.
+  // `given` is missing if the former leader died during the hand-over, or the store was full.
   if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
 }
 
@@ -111,13 +115,19 @@ std::optional<std::string> election_of(std::string_view key) {
 
 void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("priority", rank);
-  codec.if_set("changing", changing);
-  codec.if_set("preempts", preempts);
+  codec.if_set("changing", settings.rank_changes);
+  codec.if_set("preempts", settings.preempts);
+  codec.if_set("yields_to_drain", settings.yields_to_drain);
+  codec.if_set("must_follow", settings.must_follow);
+  codec.if_set("may_pause", settings.may_pause);
+  codec.if_set("never_leads", settings.never_leads);
+  codec.if_set("knows_pauses", supports.pauses);
+  codec.if_set("pacing", supports.pacing);
+  codec.if_set("across_terms", supports.promises_across_terms);
   std::string code(code_of(reason));
   codec.if_set("reason", code);
   codec.if_set("hindrance", reason_text);
   reason = stored_reason(code, reason_text);
-  codec.if_set("knows_pauses", knows_pauses);
   codec.if_set("warnings", notes.warnings);
   codec.if_set("check_error", notes.check_error);
   codec.if_set("hook_error", notes.hook_error);
@@ -125,46 +135,44 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("loading", notes.is_loading);
   codec.if_set("last_resort", notes.is_last_resort);
   codec.if_set("acknowledgers", notes.acknowledgers);
-  codec.if_set("yields_to_drain", yields_to_drain);
   codec.if_set("candidate", candidate);
-  codec.if_set("must_follow", must_follow);
-  codec.if_set("may_pause", may_pause);
-  codec.if_set("never_leads", never_leads);
   codec.if_set_unbounded("max_lag", max_lag);
   codec.if_set_unbounded("position", position);
-  codec.if_set("unread", is_unread);
-  codec.if_set("outdated", is_outdated);
-  codec.if_set("new", is_new);
-  codec.if_set("has_let_go", is_paused);
-  codec.if_set("awaits_successor", awaits_successor);
-  codec.if_set("follow_runs", follow_runs);
-  codec.if_set("follow_fails", follow_fails);
+  codec.if_set_unbounded("highest", highest_position);
+  codec.if_set("history", provenance.history);
+  codec.if_set("own_history", provenance.is_own);
+  codec.if_set("unread", reading.is_missing);
+  codec.if_set("outdated", reading.is_outdated);
+  codec.if_set_unbounded("read_after", reading.after_term);
+  bool runs = follow_runs();
+  bool fails = follow_fails();
+  codec.if_set("follow_runs", runs);
+  codec.if_set("follow_fails", fails);
+  follower.hook = runs ? (fails ? FollowHook::retrying : FollowHook::running)
+                       : (fails ? FollowHook::failed : FollowHook::idle);
+  codec.if_set("keeps_up", follower.keeps_up);
+  codec.if_set("detached", follower.is_detached);
   codec.if_set_unbounded("seen", seen);
   codec.if_set_unbounded("synced", synced);
   codec.if_set_unbounded("failed", failed);
-  codec.if_set_unbounded("read_after", read_after);
-  codec.if_set_unbounded("mark_term", led_term);
-  codec.if_set_unbounded("mark", led_position);
-  codec.if_set("renumbered", has_renumbered);
-  codec.if_set_unbounded("final_term", final_term);
-  codec.if_set("mark_history", led_history);
-  codec.if_set("history", provenance.history);
-  codec.if_set("own_history", provenance.is_own);
-  codec.if_set("restored", is_restored);
-  codec.if_set("holds", holds);
-  codec.if_set_unbounded("highest", highest_position);
+  codec.if_set_unbounded("mark_term", led.term);
+  codec.if_set_unbounded("mark", led.position);
+  codec.if_set("mark_history", led.history);
+  codec.if_set("renumbered", led.is_renumbered);
+  codec.if_set_unbounded("final_term", led.final_term);
+  codec.if_set("holds", pause.kept_key);
+  codec.if_set("has_let_go", pause.is_confirmed);
+  codec.if_set("restored", pause.is_restored);
+  codec.if_set("failsafe", failsafe.address);
+  codec.if_set_unbounded("failsafe_run", failsafe.run);
+  codec.if_set_unbounded("released_roster", failsafe.released_roster);
+  codec.if_set("carries_term", failsafe.leads_without_key);
+  codec.if_set("new", in_first_ttl);
+  codec.if_set("awaits_successor", awaits_successor);
   codec.if_set("runs_on", runs_on);
   codec.if_set("waits", wait_text);
   codec.if_set("copies", copies);
   codec.if_set("upstreams", upstreams);
-  codec.if_set("detached", is_detached);
-  codec.if_set("failsafe", failsafe_address);
-  codec.if_set_unbounded("failsafe_run", failsafe_run);
-  codec.if_set_unbounded("released_roster", released_roster);
-  codec.if_set("carries_term", carries_term);
-  codec.if_set("across_terms", promises_across_terms);
-  codec.if_set("keeps_up", keeps_up);
-  codec.if_set("pacing", knows_pacing);
 }
 
 std::string Entry::encode() const {
@@ -188,8 +196,17 @@ bool CandidateName::matches(const Entry& entry) const {
          (host.empty() || entry.process.host == host);
 }
 
+RequestOutcome Signal::outcome() const {
+  return static_cast<RequestOutcome>(std::ranges::find(kOutcomeWords, outcome_word) -
+                                     kOutcomeWords.begin());
+}
+
+void Signal::set_outcome(RequestOutcome outcome) {
+  outcome_word = kOutcomeWords.at(static_cast<std::size_t>(outcome));
+}
+
 Signal Signal::given() const {
-  // A candidate that preempts may take the turn back once its machine is in service again.
+  // A hand-over for a drain is not an operator's choice, so the former leader may preempt later.
   return {.key = to,
           .by_operator = by_operator && for_drain == 0,
           .round = round,
@@ -205,7 +222,7 @@ void Signal::describe(session::FieldCodec& codec) {
   codec.if_set("to", to);
   codec.if_set("by", by_operator, asker);
   codec.if_set("round", round);
-  codec.if_set("outcome", outcome);
+  codec.if_set("outcome", outcome_word);
   codec.if_set("since_ms", since_ms);
   codec.if_set("entry", entry);
   codec.if_set("force", force);
@@ -263,7 +280,7 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
   for (const KeyValue& kv : own_kvs) {
     if (kv.key == keys.ready) snapshot.ready = signal_about(snapshot, kv);
     if (kv.key == keys.given) snapshot.given = signal_about(snapshot, kv);
-    // The keys are sorted, so the request comes after the two above.
+    // The keys are sorted, so `given` and `ready`, which take_request() uses, are set by now.
     if (kv.key == keys.request) take_request(snapshot, kv);
     if (kv.key == keys.roster) {
       snapshot.roster = Roster::decode(kv.value);
@@ -288,11 +305,11 @@ bool Snapshot::take_reading(const KeyValue& kv) {
   const std::optional<Entry> newer = Entry::decode(kv.value);
   if (entry == nullptr || !newer) return false;
   const auto take_numbers = [&](Entry& into) {
-    for (const auto number :
-         {&Entry::rank, &Entry::position, &Entry::led_position, &Entry::max_lag}) {
-      into.*number = (*newer).*number;
-    }
-    into.keeps_up = newer->keeps_up;
+    into.rank = newer->rank;
+    into.position = newer->position;
+    into.led.position = newer->led.position;
+    into.max_lag = newer->max_lag;
+    into.follower.keeps_up = newer->follower.keeps_up;
     into.revision = kv.mod_revision;
   };
   Entry updated = *entry;
@@ -340,7 +357,7 @@ bool Snapshot::may_enter(std::string_view entry_key) const {
 }
 
 const Signal* Snapshot::pending_request() const {
-  return request && request->outcome.empty() ? &*request : nullptr;
+  return request && request->outcome() == RequestOutcome::pending ? &*request : nullptr;
 }
 
 const Place* Snapshot::acting_leader() const {
@@ -356,7 +373,7 @@ const Entry* Snapshot::entry_of(std::string_view candidate) const {
 
 const Entry* Snapshot::holder_of(std::string_view queue_key) const {
   if (const Place* place = find(queue_key)) return place->entry ? &*place->entry : nullptr;
-  return find_entry(*this, [&](const Entry& entry) { return entry.holds == queue_key; });
+  return find_entry(*this, [&](const Entry& entry) { return entry.pause.kept_key == queue_key; });
 }
 
 const Signal* Snapshot::invitation_for(std::string_view entry_key) const {
@@ -392,14 +409,14 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     if (leader->entry) term.host = leader->entry->process.host;
     if (leader->entry) term.candidate = leader->entry->candidate;
   }
-  // A paused leader makes its key again after the store has lost it.
-  // If another candidate has led in the meantime, the paused term becomes the latest again.
+  // If the store loses a paused leader's key, the leader creates the key again. The paused term
+  // then counts as the latest, even if another candidate has led in the meantime.
   if (const Term* paused = known.awaited_term(); paused != nullptr && queue.empty()) {
     known.make_latest(*paused);
   }
   const Term* awaited = known.awaited_term();
   for (Term& term : known.terms) {
-    // A backup may bring back the key of an earlier term, which is over all the same.
+    // Restoring a backup can bring back the key of an earlier term, which must not revive the term.
     const bool runs = &term == awaited || (term.id == head && &term == &known.terms.back());
     if (runs && term.has_ended()) {
       term.ended_ms = 0;
@@ -407,22 +424,23 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
       term.demoted = false;
     } else if (!runs && !term.has_ended()) {
       term.ended_ms = std::max<std::int64_t>(now_ms, 1);
-      if (term.reason.empty()) term.reason = term.candidate.empty() ? kTermUnknown : kTermLost;
+      if (term.why_ended() == TermEnd::none)
+        term.set_why_ended(term.candidate.empty() ? TermEnd::unrecorded : TermEnd::lost);
     }
     if (runs && leader != nullptr && term.id == head) {
       term.promoted = true;
       term.fence = {leader->kv.create_revision};
       const std::optional<Entry>& entry = leader->entry;
-      if (term.candidate.empty() && entry && entry->changing && entry->rank) {
+      if (term.candidate.empty() && entry && entry->settings.rank_changes && entry->rank) {
         term.position = entry->rank;
       }
     }
     const auto record = records.find(term.candidate);
-    if (record == records.end() || record->second.led_term != term.id) continue;
+    if (record == records.end() || record->second.led.term != term.id) continue;
     const Entry& own = record->second;
-    term.new_history = own.led_history;
-    const bool may_fall = (runs && !own.max_lag) || own.has_renumbered;
-    term.position = may_fall ? own.led_position : std::max(term.position, own.led_position);
+    term.new_history = own.led.history;
+    const bool may_fall = (runs && !own.max_lag) || own.led.is_renumbered;
+    term.position = may_fall ? own.led.position : std::max(term.position, own.led.position);
   }
   return known;
 }

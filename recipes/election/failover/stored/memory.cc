@@ -1,6 +1,7 @@
 #include "conclave/election/failover/stored/memory.h"
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <tuple>
 #include <utility>
@@ -15,6 +16,12 @@ namespace conclave::election {
 namespace {
 
 using session::FieldCodec;
+
+// The stored words, in the order of TermEnd.
+constexpr std::array<std::string_view, 11> kTermEndWords{
+    "",        "hand-over", "preempted", "quit",       "unhealthy", "promotion-failed",
+    "cut-off", "lost",      "withdrawn", "re-elected", "unknown"};
+static_assert(kTermEndWords.size() == static_cast<std::size_t>(TermEnd::other));
 
 void describe(FieldCodec codec, Pause& pause) {
   codec.always_unbounded("since_ms", pause.since_ms);
@@ -46,14 +53,13 @@ std::string term_prefix(std::size_t index) {
   return (index < 10 ? "term.0" : "term.") + std::to_string(index) + ".";
 }
 
-// Everything that a term adds here only moves one way, so candidates that know different things
-// come to agree.
+// Each field changes in only one direction, so candidates that know different things converge.
 void add_knowledge(Term& term, const Term& known) {
   term.promoted = term.promoted || known.promoted;
   term.demoted = term.demoted || known.demoted;
   term.is_disputed = term.is_disputed || known.is_disputed;
   term.had_more_holders = term.had_more_holders || known.had_more_holders;
-  // A position from before the service counted anew is not the higher one.
+  // Positions from before a service restarted its numbering cannot be compared with later ones.
   if (term.new_history.empty() == known.new_history.empty()) {
     term.position = std::max(term.position, known.position);
   } else if (term.new_history.empty()) {
@@ -62,10 +68,19 @@ void add_knowledge(Term& term, const Term& known) {
   }
   if (!known.has_ended()) return;
   if (!term.has_ended()) term.ended_ms = known.ended_ms;
-  if (term.reason.empty() || term.reason == kTermLost) term.reason = known.reason;
+  if (term.why_ended() == TermEnd::none || term.why_ended() == TermEnd::lost)
+    term.reason = known.reason;
 }
 
 }  // namespace
+
+TermEnd Term::why_ended() const {
+  return static_cast<TermEnd>(std::ranges::find(kTermEndWords, reason) - kTermEndWords.begin());
+}
+
+void Term::set_why_ended(TermEnd end) {
+  reason = kTermEndWords.at(static_cast<std::size_t>(end));
+}
 
 TermId term_id(std::string_view key, Fence fence) {
   const bool is_unique = session::has_our_tag(key.substr(0, key.rfind('/') + 1), key);
@@ -111,8 +126,7 @@ Memory Memory::decode(std::string_view value) {
 }
 
 Term* Memory::find(TermId id) {
-  const auto found = std::ranges::find(terms, id, &Term::id);
-  return found == terms.end() ? nullptr : &*found;
+  return const_cast<Term*>(std::as_const(*this).find(id));
 }
 
 const Term* Memory::find(TermId id) const {
@@ -163,7 +177,7 @@ bool Memory::merge(const Memory& known) {
     serial = known.serial;
     pause = known.pause;
   }
-  // With a full list, the store lacks a term before the last common one because it was trimmed.
+  // If the stored list is full, it lacks older terms because they were trimmed. Do not re-add them.
   std::size_t first_new = 0;
   bool has_common = false;
   for (std::size_t i = 0; i < known.terms.size(); ++i) {
@@ -171,7 +185,7 @@ bool Memory::merge(const Memory& known) {
     has_common = true;
     if (terms.size() >= kTermsMax) first_new = i;
   }
-  // Only the clocks can tell a very old backup from a wiped store in which others have led since.
+  // Only the timestamps tell a very old backup from a wiped store in which others have led since.
   const bool is_old_backup = went_back && !has_common && !terms.empty() &&
                              known.terms.size() >= kTermsMax &&
                              terms.back().began_ms < known.terms.front().began_ms;
@@ -198,10 +212,10 @@ void Memory::trim() {
   std::vector<Term> kept;
   for (std::size_t i = 0; i < terms.size(); ++i) {
     const Term& term = terms[i];
-    const bool is_owed = !term.demoted && !term.candidate.empty() &&
-                         last_of(term.candidate) == &term && terms.size() - i <= 2 * kTermsMax;
-    if (terms.size() - i <= kTermsMax || is_owed || &term == last_promoted() ||
-        &term == last_promoted(1) || &term == last_with_position()) {
+    const std::size_t age = terms.size() - i;
+    const bool is_owed = awaits_demotion(term) && age <= 2 * kTermsMax;
+    if (age <= kTermsMax || is_owed || &term == last_promoted() || &term == last_promoted(1) ||
+        &term == last_with_position()) {
       kept.push_back(term);
     }
   }
@@ -214,7 +228,7 @@ bool Memory::is_stored_as(const Memory& stored) const {
                     term.is_disputed);
   };
   const auto is_same = [&](const Term& one, const Term& other) {
-    // Release 0.3 would write a higher position back for ever; see Entry::has_renumbered.
+    // A higher stored position counts as equal, or release 0.3 would write it back for ever.
     return facts(one) == facts(other) && (!one.has_ended() || one.position <= other.position);
   };
   return serial == stored.serial && pause == stored.pause &&

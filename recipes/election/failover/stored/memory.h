@@ -13,89 +13,105 @@
 
 namespace conclave::election {
 
-// Identifies a term. It is a digest of the leader's key, because fences begin anew in a store that
-// was wiped. 0 stands for no term.
+// Identifies a term; 0 means none. The id is a digest of the leader's key and not the fence,
+// because fences start again from the beginning in a wiped store.
 using TermId = std::int64_t;
-// What a candidate has "followed" if it ran before anybody was promoted.
+// The value of Entry::synced for a candidate that was running before the first leader was promoted.
 inline constexpr TermId kBeforeAnyTerm = 1;
 
-// `fence` counts only for other clients, which use the same key for several terms.
+// `fence` matters only for other clients, which use the same key for several terms.
 TermId term_id(std::string_view key, Fence fence = {});
 // Identifies a candidate across its processes. Several candidates may share a value.
 std::string candidate_id(std::string_view value, std::string_view host);
 
-// Enough of a value to tell who a candidate is that is not in the queue.
+// Only this much of a candidate's value is stored outside the queue, for display.
 inline constexpr std::size_t kLabelBytesMax = 200;
+
+// TermRecord::reason (election.h) as an enum.
+enum class TermEnd : std::uint8_t {
+  none,
+  hand_over,
+  preempted,
+  quit,
+  unhealthy,
+  promotion_failed,
+  cut_off,
+  lost,
+  withdrawn,
+  re_elected,
+  unrecorded,
+  other,  // a word that this release does not know; Term::reason keeps it
+};
 
 struct Term : TermRecord {
   TermId id = 0;
   std::string candidate{};  // empty: the leader does not record its own terms
-  // The leader's position when it was chosen under a maximum lag, unless it was forced.
+  // The leader's position when it was elected. Set only with a maximum lag, and without --force.
   std::optional<std::int64_t> chosen_at{};
-  // The leader was chosen while the store had lost earlier terms, and was too far behind them.
+  // The leader was elected while the store had lost earlier terms, and was too far behind them.
   bool is_disputed = false;
-  // An operator has forgotten a holder, so the remaining ones may be too few to show that this term
-  // has acknowledged writes (rules/holders.h).
+  // An operator has removed a replica with --forget, so counting the remaining replicas cannot
+  // prove that this term acknowledged no writes (rules/holders.h).
   bool had_more_holders = false;
-  // If the leader's service has begun to count anew in this term, the name of that history.
-  std::string new_history{};
+  std::string new_history{};  // set if the service restarted its position numbers in this term
 
   bool has_ended() const { return ended_ms != 0; }
+  TermEnd why_ended() const;
+  void set_why_ended(TermEnd end);
 };
-// The reasons that others note when they find that a leader's key is gone.
-inline constexpr std::string_view kTermLost = "lost";
-inline constexpr std::string_view kTermUnknown = "unknown";
-// The leader has stayed in office on promises, and the next term is its own.
-inline constexpr std::string_view kTermReElected = "re-elected";
 
 struct Pause {
   std::int64_t since_ms = 0;
-  std::string key{};  // of the leader, once it has confirmed the pause
-  LeaseId lease = 0;  // the long lease of that key; 0: the store has lost it
+  std::string key{};  // the leader's queue key, once the leader has confirmed the pause
+  LeaseId lease = 0;  // the lease that keeps `key` during the pause; 0: the store has lost it
   bool resuming = false;
-  bool spares_restore = false;  // the operator who resumes has not given --force
+  bool spares_restore = false;  // resumed without --force, so restored data must not be overwritten
 
   Pause with_resuming(bool value) const { return {since_ms, key, lease, value}; }
   friend bool operator==(const Pause&, const Pause&) = default;
 };
 
-// What the cluster remembers of an election as a whole. It is the value of one key without a lease,
-// so that each change can compare the revision of all that it depends on.
+// The history and the pause of an election. They share one key without a lease, so a single
+// comparison of its revision protects a write against any concurrent change.
 struct Memory {
   static constexpr std::size_t kTermsMax = 20;
 
-  std::int64_t serial = 0;    // counts the writes, so a lower one shows that the store went back
+  std::int64_t serial = 0;    // counts writes; a lower number reveals a restored or wiped store
   std::vector<Term> terms{};  // the oldest first
   std::optional<Pause> pause{};
 
-  // The `serial` that is written is one higher.
+  // The write increments `serial`.
   Put put(const std::string& key) const;
-  // A value of another form is an empty memory.
+  // A malformed value decodes as an empty Memory.
   static Memory decode(std::string_view value);
 
-  // Each returns null if there is no such term.
+  // These functions return null if there is no such term.
   Term* find(TermId id);
   const Term* find(TermId id) const;
   const Term* last_promoted(std::size_t skipped = 0) const;
   const Term* last_of(std::string_view candidate) const;
   const Term* paused_term() const;
-  // The paused term, if the store has lost its key and the leader has yet to make it again.
+  // The paused term, if the store has lost the leader's key and the leader has yet to recreate it.
   const Term* awaited_term() const;
 
-  // The position of the present or the last leader that had one. A leader without a position, such
-  // as etcdctl, makes no replica's data newer.
+  // The position of the latest leader that had one. Leaders without a position, such as etcdctl,
+  // are skipped, because they do not make any replica's data newer.
   std::optional<std::int64_t> leader_position() const;
-  // The latest term, if it has ended and no other has begun; otherwise 0.
+  // The id of the latest term if that term has ended, so that nobody leads. Otherwise 0.
   TermId vacant_after() const;
+  // Whether `term` is its candidate's latest, and the service may still be promoted.
+  bool awaits_demotion(const Term& term) const {
+    return !term.demoted && !term.candidate.empty() && last_of(term.candidate) == &term;
+  }
 
-  // Adds what a candidate has `known` before it read this. Returns whether the store has gone back.
+  // Adds what the caller knew before this read. Returns true if the store was restored or wiped.
   bool merge(const Memory& known);
-  // Moves one of `terms` to the end.
+  // Moves `term`, which must be an element of `terms`, to the end.
   void make_latest(const Term& term);
-  // Drops old terms, but none that a rule still needs.
+  // Drops old terms, except those that the choice of a leader or an unfinished demotion needs.
   void trim();
-  // Whether `stored` says the same. The position of a running term does not count, because it
-  // changes all the time and the leader's own record has it.
+  // Whether `stored` is up to date. The position of a running term is ignored, because it changes
+  // all the time and the leader stores it in its own record.
   bool is_stored_as(const Memory& stored) const;
 
  private:
@@ -104,10 +120,10 @@ struct Memory {
 
 // The maximum lag of a candidate that has --copies without --max-lag.
 inline constexpr std::int64_t kAnyLag = std::numeric_limits<std::int64_t>::max();
-// The cluster remembers no more absent candidates than this.
+// The limit of --copies. The cluster remembers at most this many absent candidates.
 inline constexpr std::int64_t kCopiesMax = 50;
 
-// How far `position` is below `leader_position`. It is never negative, and does not overflow.
+// How far `position` is below `leader_position`. The result is never negative and cannot overflow.
 std::int64_t lag_of(std::int64_t position, std::int64_t leader_position);
 
 }  // namespace conclave::election

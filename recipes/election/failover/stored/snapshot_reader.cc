@@ -48,7 +48,7 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
     reading_ = false;
     retry_at_ = now + backoff_.next();
     const Error& error = answer.error();
-    // The revision of the first half is gone if the store was compacted or restored meanwhile.
+    // If a compaction or a restore has removed the first read's revision, both reads are repeated.
     if (machine::is_transient(error.code) || machine::is_revision_gone(error)) return {};
     return error;
   }
@@ -73,9 +73,9 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
   return {};
 }
 
-// If the store was wiped between the two halves, the second lacks the entries of the first. Their
-// candidates would pass for foreign ones, whom others follow without waiting for a promotion. So a
-// key of our form without an entry counts only once the queue has been read a second time.
+// If the store was wiped between the read of the queue and that of the entries, our candidates have
+// no entries. They would look like etcdctl, and be followed before their promotion. So if one of
+// our keys lacks its entry, the queue is read again to rule out a wipe.
 void SnapshotReader::join(Instant now, const std::vector<KeyValue>& own_kvs) {
   const GetResult& queue = queue_.value();
   Snapshot snapshot = Snapshot::of(keys_, queue.revision, queue.kvs, own_kvs);

@@ -16,40 +16,39 @@
 
 namespace conclave::election {
 
-// The part of a machine that reads an election at one revision, and again when a watch says that it
-// has changed. Events only wake it, since those of several watches come in no common order. The
-// exception is a candidate's new position, which depends on no other key and would otherwise make
-// every candidate read the election after each reading of any candidate. It
-// reads without a transaction, which a full etcd would refuse.
+// Reads all keys of an election at one revision, and again whenever a watch reports a change.
+// Events are not applied directly, because several watches deliver them in no common order. The
+// exception is a new position, which depends on no other key and changes too often to read
+// everything each time. The reads use no transaction, which a full etcd would refuse.
 //
 // A PrefixFollower cannot serve here. The queue and the entries have different prefixes, a user may
 // have no right to the keys between them, and a decision needs both at the same revision.
 //
-// The machine forwards all answers to SendGet, the notices of the watches below kWatches, and
-// on_timer().
+// The owner must forward all answers to SendGet, the notices of the watches with ids below
+// kWatches, and on_timer().
 class SnapshotReader {
  public:
   using Action = std::variant<machine::SendGet, machine::StartWatch, machine::StopWatch>;
   static constexpr std::size_t kWatches = 3;
 
-  // What wakes it; each includes those before.
+  // Which changes trigger a new read. Each value includes the values before it.
   enum class Interest : std::uint8_t { none, signals, queue, entries };
 
   explicit SnapshotReader(const std::string& name) : name_(name), keys_(name) {}
 
-  // More interest than before brings a new snapshot.
+  // Raising the interest discards the snapshot, and reads a new one.
   void want(Instant now, Interest interest);
-  // Forgets the snapshot. The next one is from a read that begins now.
+  // Discards the snapshot, and starts a new read.
   void refresh(Instant now);
-  // From now on it reads the queue alone, and every candidate looks foreign.
+  // For a user who may read only the queue. Every candidate then appears without an entry.
   void do_without_entries() { with_entries_ = false; }
 
-  // Errors: the store has refused; the reader tries again all the same.
+  // Both return an error if the store has refused the request. The reader retries in any case.
   Result<void> on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   Result<void> on_watch(Instant now, machine::WatchId watch, const WatchNotice& notice);
   void on_timer(Instant now);
 
-  // Null: there is none yet.
+  // Null until a read has finished.
   const Snapshot* snapshot() const { return snapshot_ ? &*snapshot_ : nullptr; }
   Instant timer() const { return retry_at_; }
 
@@ -75,8 +74,8 @@ class SnapshotReader {
   std::optional<Snapshot> snapshot_;
   std::uint64_t request_ = 0;
   bool reading_ = false;
-  std::optional<GetResult> queue_;       // the first half of the read
-  std::optional<Snapshot> unconfirmed_;  // both halves, while the first is read again
+  std::optional<GetResult> queue_;       // the queue, while the other keys are being read
+  std::optional<Snapshot> unconfirmed_;  // a snapshot that waits for the queue's second read
   std::int64_t watched_revision_ = 0;    // the latest revision that a watch has reported
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
