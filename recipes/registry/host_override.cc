@@ -2,7 +2,6 @@
 
 #include <functional>
 #include <optional>
-#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"

@@ -49,10 +49,11 @@ inline summary::Summary summarize(ServiceRecord service) {
   const auto has_reason = [](const InstancePointer& one) {
     return !one->instance.check_failure.empty();
   };
-  const auto ill = available < all ? std::ranges::find_if(instances, has_reason) : instances.end();
-  const std::string why = ill == instances.end()
-                              ? ""
-                              : "; " + (*ill)->instance.id + ": " + (*ill)->instance.check_failure;
+  const auto failing =
+      available < all ? std::ranges::find_if(instances, has_reason) : instances.end();
+  const std::string why = failing == instances.end() ? ""
+                                                     : "; " + (*failing)->instance.id + ": " +
+                                                           (*failing)->instance.check_failure;
   if (service.is_retired) {
     out.notice("no_instance", "has no instance any more");
   } else if (available == 0) {

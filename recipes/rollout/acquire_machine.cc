@@ -23,6 +23,8 @@ constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
 constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
+constexpr std::size_t kPlanWatchSlot = 0;
+constexpr std::size_t kBlockerWatchSlot = 1;  // Watches the key that keeps the host waiting.
 constexpr std::size_t kFirstServiceSlot = 2;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 constexpr std::size_t kLongestRecheckFailure = 1024;
@@ -58,7 +60,7 @@ void AcquireMachine::send(Clocks clocks, Request sent, Txn txn) {
 }
 
 void AcquireMachine::read(Clocks clocks, Request request) {
-  stale_ = false;
+  is_read_stale_ = false;
   Txn txn = Snapshot::request(keys_, request_.id);
   services_.request(txn);
   if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
@@ -117,7 +119,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
                                           " has seen, and may have forgotten a stop or a pause");
     return send(clocks, Request::update, change.txn());
   }
-  done_.reset();
+  done_refusal_.reset();
   if (snapshot.own() == nullptr) {
     const Record& record = snapshot.record;
     done_as_other_machine_ = record.state == RolloutHost::State::done && !record.machine.empty() &&
@@ -137,13 +139,13 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   }
   if (snapshot.tally_revision != attempt_.tally_revision) attempt_ = {};
   if (attempt_.is_in_doubt) {
-    change.fence();
+    change.cancel_admissions();
     return send(clocks, Request::update, change.txn());
   }
   if (giving_up_ || (!waits_ && outage_ && machine::is_store_full(*outage_))) {
     return end(clocks, answer_without_permit());
   }
-  if (!learn_place(clocks, reading)) return read(clocks);
+  if (!choose_queue(clocks, reading)) return read(clocks);
   const Holder* overdue = unsettled_holder(snapshot, clocks.wall_ms);
   if (overdue != nullptr && reading.gate.ahead.empty()) {
     change.settle_overdue(*overdue);
@@ -165,7 +167,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
       clocks.now >= grace_until_) {
     return survey_groups(clocks, reading);
   }
-  if (leave_note(clocks, reading)) return;
+  if (write_note(clocks, reading)) return;
   if (!waits_) {
     report_waiting(clocks, reading);
     return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
@@ -199,19 +201,19 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
     return end(clocks, RolloutAdmission{.refusal = std::move(refusal),
                                         .recheck = is_due ? snapshot.ended_revision : 0});
   }
-  done_ = std::move(refusal);
+  done_refusal_ = std::move(refusal);
   drop_lease(clocks);
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
 // Derives the host's zone and rank in the queue from the plan. Returns false if the caller has to
 // read again, because the latest read used another zone or rank, or lacked the plan's services.
-bool AcquireMachine::learn_place(Clocks clocks, const Reading& reading) {
+bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  if (services_.needs(services, is_next, stale_) && !reading.capacity) return false;
+  if (services_.needs(services, is_next, is_read_stale_) && !reading.capacity) return false;
 
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
@@ -227,7 +229,7 @@ bool AcquireMachine::learn_place(Clocks clocks, const Reading& reading) {
 
 // A host that waits for a window, or a listed host that has asked, may be in no queue. Writes a key
 // below Keys::notes so that the status shows it. Returns false if there is nothing to write.
-bool AcquireMachine::leave_note(Clocks clocks, const Reading& reading) {
+bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
   const std::int64_t until_ms = closed == nullptr ? 0 : closed->until_ms;
@@ -251,12 +253,12 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
                                              request_.ttl, clocks.now + machine::kRequestTimeout});
     return;
   }
-  if (!zone_.queue.empty() && !reading.zone.taken) return enter(clocks, snapshot, zone_);
+  if (!zone_.queue.empty() && !reading.zone.taken) return join_queue(clocks, snapshot, zone_);
   const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
   if (!reading.gate.taken) {
     if (!reading.zone.ahead.empty()) return wait(clocks, reading, reading.zone.ahead, false);
     if (zone_full) return wait(clocks, reading, keys_.holders, true);
-    return enter(clocks, snapshot, gate_);
+    return join_queue(clocks, snapshot, gate_);
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
@@ -272,7 +274,7 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   survey_groups(clocks, reading);
 }
 
-void AcquireMachine::enter(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
+void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
   if (ticket.key.empty()) {
     ticket.key = ticket.queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
   }
@@ -290,7 +292,7 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
                    " s to put their permits back";
   }
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
-  if (done_)
+  if (done_refusal_)
     refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
   // A new version deletes the hosts' reports, so the same refusal has to be reported again.
   const std::int64_t round = reading.snapshot.round();
@@ -304,10 +306,10 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
                           bool is_first) {
   end_outage();
   report_waiting(clocks, reading);
-  watch(0, keys_.plan, reading.snapshot.revision);
-  watch(1, watched, reading.snapshot.revision);
+  watch(kPlanWatchSlot, keys_.plan, reading.snapshot.revision);
+  watch(kBlockerWatchSlot, watched, reading.snapshot.revision);
   watch_instances(reading);
-  if (stale_) return read(clocks);
+  if (is_read_stale_) return read(clocks);
   std::int64_t wake_ms = reading.window_changes_ms;
   const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
     if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
@@ -323,9 +325,9 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
   read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
-  if (done_) read_at_ = clocks.now + kRecheckPollInterval;
+  if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
-  if (is_first || done_) read_at_ = std::min(read_at_, timers_.next_end());
+  if (is_first || done_refusal_) read_at_ = std::min(read_at_, timers_.next_end());
   if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
   alarm_.set(clocks, wake_ms);
 }
@@ -352,11 +354,12 @@ void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_
     actions_.emplace_back(machine::StopWatch{id});
     return;
   }
+  const bool is_deletion_awaited = slot == kBlockerWatchSlot && key != keys_.shared;
   actions_.emplace_back(machine::StartWatch{id,
                                             {.key = key,
                                              .range_end = key.ends_with('/') ? prefix_end(key) : "",
                                              .start_revision = revision + 1,
-                                             .no_put = slot == 1 && key != keys_.shared,
+                                             .no_put = is_deletion_awaited,
                                              .seen_revision = revision}});
 }
 
@@ -373,7 +376,7 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
     return;
   }
   if (pending_ != Request::none) {
-    stale_ = true;
+    is_read_stale_ = true;
     return;
   }
   const auto frees_zone = [this](const Event& event) {
@@ -390,7 +393,7 @@ void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
   actions_.emplace_back(Fact(SurveyWanted{}));
 }
 
-void AcquireMachine::judge_groups(Clocks clocks) {
+void AcquireMachine::apply_survey(Clocks clocks) {
   if (!survey_) {
     read_at_ = clocks.now + kSurveyPollInterval;
     return;
@@ -447,7 +450,7 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   had_outage_ = true;
   if (answer.error().code == Errc::not_found) drop_lease(clocks);
   // Read again, because a failed read is what reports an outage to the caller.
-  stale_ = true;
+  is_read_stale_ = true;
   if (pending_ == Request::none) read(clocks);
 }
 
@@ -498,13 +501,13 @@ void AcquireMachine::on_timer(Clocks clocks) {
   }
   if (!alarm_.rings(clocks) && clocks.now < read_at_) return;
   read_at_ = Instant::max();
-  if (pending_ == Request::survey) return judge_groups(clocks);
+  if (pending_ == Request::survey) return apply_survey(clocks);
   if (pending_ == Request::none) read(clocks);
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
   // Use a finished survey now. A dead member can make every survey outlast a short deadline.
-  if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) judge_groups(clocks);
+  if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) apply_survey(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
   if (pending_ != Request::admission && !attempt_.is_in_doubt) end(clocks, answer_without_permit());
@@ -519,7 +522,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
     return Error{Errc::cancelled, "the wait was interrupted"};
   if (outage_ && machine::is_store_full(*outage_)) return *outage_;
   if (outage_) return Error{Errc::unavailable, outage_->message, outage_->reason};
-  if (done_) return RolloutAdmission{.refusal = *done_};
+  if (done_refusal_) return RolloutAdmission{.refusal = *done_refusal_};
   if (refusal_) return RolloutAdmission{.refusal = *refusal_};
   if (phase_ != Phase::direct)
     return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
@@ -530,9 +533,9 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   phase_ = Phase::ended;
   if (answer) answer->done_as_other_machine = done_as_other_machine_;
-  const bool has_left = answer && answer->permit && !answer->permit->resumed;
+  const bool is_new_permit = answer && answer->permit && !answer->permit->resumed;
   drop_lease(clocks);
-  if (revoking_ > 0 && !has_left) {
+  if (revoking_ > 0 && !is_new_permit) {
     deferred_end_ = machine::Ended<Value>{std::move(answer)};
   } else {
     actions_.emplace_back(Fact(machine::Ended<Value>{std::move(answer)}));

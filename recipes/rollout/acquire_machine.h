@@ -112,12 +112,12 @@ class AcquireMachine {
   void on_read(machine::Clocks clocks, Request sent, const TxnResult& answer);
   void decide(machine::Clocks clocks, Reading& reading);
   void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
-  bool learn_place(machine::Clocks clocks, const Reading& reading);
-  bool leave_note(machine::Clocks clocks, const Reading& reading);
+  bool choose_queue(machine::Clocks clocks, const Reading& reading);
+  bool write_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
-  void enter(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
+  void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
   void survey_groups(machine::Clocks clocks, const Reading& reading);
-  void judge_groups(machine::Clocks clocks);
+  void apply_survey(machine::Clocks clocks);
   void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
@@ -142,13 +142,13 @@ class AcquireMachine {
   Phase phase_ = Phase::direct;
   Request pending_ = Request::none;
   std::uint64_t request_id_ = 0;
-  bool stale_ = false;  // The store may have changed since the latest read was sent.
+  bool is_read_stale_ = false;  // The store may have changed since the latest read was sent.
   Attempt attempt_{};
   bool done_as_other_machine_ = false;
   std::optional<RolloutRefusal> refusal_{};
   std::int64_t refused_round_ = 0;
   // The refusal to return if the caller gives up while the host is waiting for its recheck.
-  std::optional<RolloutRefusal> done_{};
+  std::optional<RolloutRefusal> done_refusal_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
   // True if the store was unreachable or lost our lease since the latest read. The store may then

@@ -175,9 +175,9 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
   announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
-  const bool vital =
+  const bool always_stops =
       is_canary(holder.id) || (holder.first_wave && !CONCLAVE_PLANTED(first_wave_bears_failure));
-  if (vital && failures_.stop.empty()) {
+  if (always_stops && failures_.stop.empty()) {
     failures_.stop = is_canary(holder.id)
                          ? "the canary " + holder.id + " has failed (" + why + ")"
                          : holder.id + " has failed in the first wave (" + why + ")";

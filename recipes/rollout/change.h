@@ -22,7 +22,7 @@ class Change {
   Holder admit(const RolloutRequest& request, const std::string& token,
                std::vector<std::string> groups = {});
   // Makes every admission fail that was built from this snapshot and is still in flight.
-  void fence() { rewrites_tally_ = true; }
+  void cancel_admissions() { rewrites_tally_ = true; }
   void finish(const Holder& holder, const RolloutResult& result);
   // Counts an overdue host as a failure, and frees its permit if the plan has release_overdue. A
   // host whose recheck is late also counts as a failure, but may still report the recheck.

@@ -10,7 +10,7 @@
 namespace conclave::rollout {
 namespace {
 
-constexpr std::int64_t kLeaderRestMs = 3'600'000;
+constexpr std::int64_t kLeaderCooldownMs = 3'600'000;
 
 bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
   if (permit.groups.empty()) return is_permit_at(permit, member.hosts);
@@ -27,9 +27,10 @@ bool is_permit_of_other_member(const Holder& permit, const Group& group) {
          std::ranges::count(elections_in(permit.groups), group.election) > 0;
 }
 
-std::optional<RolloutRefusal> judge_group(const Group& group, const std::vector<Holder>& permits) {
-  const auto is_lost = [](const Group::Member& one) { return one.is_own && !one.is_down; };
-  if (std::ranges::none_of(group.members, is_lost)) return std::nullopt;
+std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
+                                                const std::vector<Holder>& permits) {
+  const auto would_go_down = [](const Group::Member& one) { return one.is_own && !one.is_down; };
+  if (std::ranges::none_of(group.members, would_go_down)) return std::nullopt;
   const std::string refuses = group.text() + " cannot spare this host ";
   const auto other = std::ranges::find_if(
       permits, [&](const Holder& permit) { return is_permit_of_other_member(permit, group); });
@@ -64,11 +65,11 @@ std::optional<RolloutRefusal> judge_group(const Group& group, const std::vector<
 
 // A script that postpones on every run would cause a hand-over each time. So its host waits an hour
 // if it leads, unless a start, a resume or another host's result suggests that things have changed.
-std::optional<RolloutRefusal> leader_rest(const Keys& keys, const Snapshot& snapshot,
-                                          const GroupSurvey& survey, std::int64_t now_ms) {
+std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& snapshot,
+                                              const GroupSurvey& survey, std::int64_t now_ms) {
   const std::int64_t since_ms = survey.not_now_ms;
   if (since_ms <= std::max(snapshot.ended_ms, snapshot.plan.value().approval()) ||
-      now_ms < since_ms || now_ms >= since_ms + kLeaderRestMs) {
+      now_ms < since_ms || now_ms >= since_ms + kLeaderCooldownMs) {
     return std::nullopt;
   }
   for (const Group& group : survey.groups) {
@@ -79,7 +80,7 @@ std::optional<RolloutRefusal> leader_rest(const Keys& keys, const Snapshot& snap
                               ", and its command has said \"not now\" within the last hour; to try "
                               "again at once, run conclave rollout resume " +
                               shell_word(keys.name),
-                          since_ms + kLeaderRestMs};
+                          since_ms + kLeaderCooldownMs};
   }
   return std::nullopt;
 }
@@ -129,7 +130,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
   if (CONCLAVE_PLANTED(group_ignores_permits)) permits.clear();
   for (const Group& group : survey.groups) {
-    std::optional<RolloutRefusal> refusal = judge_group(group, permits);
+    std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
     if (!refusal) continue;
     if (refusal->reason != RolloutReason::group_short) return refusal;
     const std::string name = shell_word(keys.name);
@@ -140,7 +141,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                " --ignore-groups";
     return refusal;
   }
-  return leader_rest(keys, snapshot, survey, now_ms);
+  return leader_cooldown(keys, snapshot, survey, now_ms);
 }
 
 }  // namespace conclave::rollout

@@ -8,6 +8,8 @@
 
 namespace conclave::rollout {
 
+inline constexpr const char* kRebootingActivity = "rebooting";
+
 // A host's report of what it is doing. It is only displayed, and no admission depends on it.
 struct HostReport {
   std::string kind{};  // One of the values of RolloutHost::activity, such as "draining".

@@ -20,14 +20,14 @@ constexpr std::array<const char*, 13> kOrderEvents{"plan",  "set",    "pause", "
                                                    "hold",  "unhold", "skip",  "retry",  "release",
                                                    "abort", "delete", "retire"};
 
-Error does_not_fit(std::string why) {
+Error refused_order(std::string why) {
   return {Errc::refused, std::move(why)};
 }
 
 Result<Txn> erase_txn(const Keys& keys, const Snapshot& snapshot, bool force) {
   if (!snapshot.holders.empty() && !force) {
-    return does_not_fit(snapshot.holders.front().id + " still holds a permit of " + keys.name +
-                        ": wait for it, release it, or force the deletion");
+    return refused_order(snapshot.holders.front().id + " still holds a permit of " + keys.name +
+                         ": wait for it, release it, or force the deletion");
   }
   Txn txn = forced_erase_txn(keys, std::max(snapshot.round(), snapshot.deleted_round));
   txn.compares = {modified_at(keys.plan, snapshot.plan_revision),
@@ -64,7 +64,7 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
                            StoredPlan& plan, Change& change) {
   const RolloutPlan& terms = order.plan;
   if (terms.version != plan.terms.version || terms.canaries != plan.terms.canaries) {
-    return does_not_fit(
+    return refused_order(
         "the version and the canaries cannot be changed: skip a canary, or start "
         "another version");
   }
@@ -83,11 +83,11 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
 Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Change& change) {
   const Holder* own = snapshot.own();
   if (snapshot.plan.value().terms.is_standing()) {
-    return does_not_fit("a standing plan has no version to skip: hold " + snapshot.id +
-                        ", or release its permit");
+    return refused_order("a standing plan has no version to skip: hold " + snapshot.id +
+                         ", or release its permit");
   }
   if (snapshot.record.state == RolloutHost::State::done) {
-    if (!snapshot.rechecks.contains(snapshot.id)) return does_not_fit(snapshot.id + " is done");
+    if (!snapshot.rechecks.contains(snapshot.id)) return refused_order(snapshot.id + " is done");
     change.waive_recheck();
     return {};
   }
@@ -99,7 +99,7 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
   change.write(snapshot.id, record);
   change.pass_canary(snapshot.id);
   // An admission of this host may be in flight, and must not succeed after the skip.
-  change.fence();
+  change.cancel_admissions();
   return {};
 }
 
@@ -123,7 +123,7 @@ Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrde
 Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   using State = RolloutHost::State;
   if (const Holder* own = snapshot.own()) {
-    if (!own->is_counted()) return does_not_fit(snapshot.id + " is at work");
+    if (!own->is_counted()) return refused_order(snapshot.id + " is at work");
     Holder holder = *own;
     holder.overdue = false;
     holder.failure.clear();
@@ -161,7 +161,7 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
   switch (order.kind) {
     case OrderKind::start:
       if (!plan.aborted) {
-        return does_not_fit(keys.name + " runs already with other settings: change them with set");
+        return refused_order(keys.name + " runs already with other settings: change them with set");
       }
       plan.aborted = false;
       return replace_terms(keys, snapshot, order, plan, change);
@@ -259,7 +259,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   }
   // If an operator forgot --version, every host would upgrade again on each run, without waves.
   if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
-    return does_not_fit(
+    return refused_order(
         keys.name + " has the version " + plan.terms.version +
         ": name the next one, change settings with set, or abort it before a standing plan");
   }
@@ -269,13 +269,11 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
     store_terms(keys, snapshot, order, plan, change);
     plan.round = std::max({now_ms, plan.approval() + 1, snapshot.deleted_round + 1});
     plan.inherited = order.inherited;
-    change.erase(keys.rechecks, prefix_end(keys.rechecks));
     plan.aborted = false;
-    change.erase(keys.records, prefix_end(keys.records));
-    change.erase(keys.notes, prefix_end(keys.notes));
-    change.erase(keys.warnings, prefix_end(keys.warnings));
-    change.erase(keys.reports, prefix_end(keys.reports));
-    change.erase(keys.postponements, prefix_end(keys.postponements));
+    for (const std::string& prefix : {keys.rechecks, keys.records, keys.notes, keys.warnings,
+                                      keys.reports, keys.postponements}) {
+      change.erase(prefix, prefix_end(prefix));
+    }
     change.erase(keys.failures);
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();

@@ -30,6 +30,7 @@ namespace {
 
 constexpr std::chrono::seconds kTryTimeout(5);
 constexpr int kMostConflicts = 100;
+constexpr const char* kStartEvent = "start";
 
 using rollout::Holder;
 using rollout::Keys;
@@ -61,8 +62,8 @@ struct Edit {
   bool is_last = true;  // If false, edit() reads again and makes another transaction.
 };
 
-Edit settling(const Keys& keys, const Snapshot& snapshot, const Holder& holder,
-              std::int64_t now_ms) {
+Edit overdue_edit(const Keys& keys, const Snapshot& snapshot, const Holder& holder,
+                  std::int64_t now_ms) {
   rollout::Change change(keys, snapshot, now_ms);
   change.settle_overdue(holder);
   return {change.txn(), false};
@@ -125,7 +126,7 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
     }
     const Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
     if (overdue != nullptr && order.kind != RolloutOrder::Kind::erase) {
-      return settling(keys, snapshot, *overdue, now_ms);
+      return overdue_edit(keys, snapshot, *overdue, now_ms);
     }
     Result<Txn> txn = rollout::order_txn(keys, snapshot, with_local_zone(order, snapshot), now_ms);
     if (!txn) return txn.error();
@@ -195,7 +196,7 @@ class EventReader {
         remember(kv);
         if (kv.key == keys_.news) news = rollout::decode_news(kv.value);
         if (kv.key.starts_with(keys_.holders) && kv.version == 1) {
-          events.push_back({"start", holders_[kv.key].id, holders_[kv.key].version});
+          events.push_back({kStartEvent, holders_[kv.key].id, holders_[kv.key].version});
         }
       } else if (kv.key == keys_.plan) {
         news = {"delete", "", plan_.terms.version};
@@ -212,16 +213,16 @@ class EventReader {
       events.push_back({"stop", "", plan_.terms.version, stop()});
     }
     for (RolloutEvent& event : events) event.revision = advanced.revision;
-    std::erase_if(events, [this](const RolloutEvent& event) { return was_foreseen(event); });
+    std::erase_if(events, [this](const RolloutEvent& event) { return was_predicted(event); });
     return events;
   }
 
   // Returns the events that counting overdue hosts would cause, for a user who may not count them.
   // Each event is returned once, and take() omits it when another process does count the host.
-  std::vector<RolloutEvent> foresee(const Snapshot& snapshot, std::int64_t now_ms) {
+  std::vector<RolloutEvent> predict_overdue(const Snapshot& snapshot, std::int64_t now_ms) {
     std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
     std::erase_if(events, [this](const RolloutEvent& event) {
-      return !foreseen_.emplace(event.kind, event.host, event.reason).second;
+      return !predicted_.emplace(event.kind, event.host, event.reason).second;
     });
     return events;
   }
@@ -248,13 +249,13 @@ class EventReader {
   }
 
  private:
-  bool was_foreseen(const RolloutEvent& event) {
+  bool was_predicted(const RolloutEvent& event) {
     // The host has started again, so its next failure has to be reported.
-    if (event.kind == "start") {
-      std::erase_if(foreseen_,
+    if (event.kind == kStartEvent) {
+      std::erase_if(predicted_,
                     [&event](const auto& one) { return std::get<1>(one) == event.host; });
     }
-    return foreseen_.erase({event.kind, event.host, event.reason}) > 0;
+    return predicted_.erase({event.kind, event.host, event.reason}) > 0;
   }
   std::string stop() const {
     return failures_.empty() ? "" : rollout::Failures::decode(failures_, plan_.round).stop;
@@ -274,7 +275,7 @@ class EventReader {
   std::map<std::string, Holder> holders_{};
   std::map<std::string, KeyValue> timers_{};
   bool may_have_late_recheck_ = false;
-  std::set<std::tuple<std::string, std::string, std::string>> foreseen_{};
+  std::set<std::tuple<std::string, std::string, std::string>> predicted_{};
 };
 
 }  // namespace
@@ -344,7 +345,8 @@ Result<bool> Rollout::release(const std::string& id) const {
     const Holder* own = snapshot.own();
     freed = own != nullptr && own->machine.empty();
     if (!freed) return Edit{};
-    if (own->is_late(now_ms) && !own->is_counted()) return settling(keys, snapshot, *own, now_ms);
+    if (own->is_late(now_ms) && !own->is_counted())
+      return overdue_edit(keys, snapshot, *own, now_ms);
     rollout::Change change(keys, snapshot, now_ms);
     change.finish(*own, {});
     return Edit{change.txn()};
@@ -429,7 +431,7 @@ Result<void> Rollout::count_overdue() const {
   const Keys keys(name_);
   return edit(*store_, keys, *timers_, {}, [&keys](const Snapshot& snapshot, std::int64_t now_ms) {
     const Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
-    return overdue == nullptr ? Edit{} : settling(keys, snapshot, *overdue, now_ms);
+    return overdue == nullptr ? Edit{} : overdue_edit(keys, snapshot, *overdue, now_ms);
   });
 }
 
@@ -458,7 +460,7 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   machine::BlockingFollower follower(*store_, std::move(options));
   if (wait.on_note) wait.on_note("watching " + name_);
   EventReader reader(keys);
-  const auto count_or_foresee = [&] {
+  const auto count_or_predict = [&] {
     const Result<void> counted = within_wait([this] { return count_overdue(); });
     if (counted) return reader.on_counted();
     if (counted.error().code != Errc::permission_denied) return;
@@ -466,14 +468,15 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
         within_wait([&] { return read_snapshot(*store_, keys, *timers_, {}); });
     if (!snapshot) return;
     reader.on_counted();
-    std::ranges::for_each(reader.foresee(*snapshot, executor.wall_clock_ms()), std::cref(on_event));
+    std::ranges::for_each(reader.predict_overdue(*snapshot, executor.wall_clock_ms()),
+                          std::cref(on_event));
   };
-  bool is_away = false;
+  bool is_unreachable = false;
   const Instant end = wait.deadline.value_or(Instant::max());
   for (Instant count_at{}; !wait.stop.stop_requested() && executor.now() < end;) {
     if (executor.now() >= count_at) {
       if (reader.has_unsettled_holder(*timers_, executor.now(), executor.wall_clock_ms())) {
-        count_or_foresee();
+        count_or_predict();
       }
       count_at = executor.now() + std::chrono::seconds(1);
     }
@@ -486,7 +489,7 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
     } else if (const auto& problem = std::get<machine::Reachability>(*update).problem;
                problem && !machine::is_transient(problem->code)) {
       return *problem;
-    } else if (std::exchange(is_away, problem.has_value()) != problem.has_value()) {
+    } else if (std::exchange(is_unreachable, problem.has_value()) != problem.has_value()) {
       pass_note(wait, problem ? "waiting for the cluster: " + problem->message
                               : "watching " + name_ + " again");
     }

@@ -58,8 +58,8 @@ bool is_in_plan(const RolloutPlan& plan, const std::string& id) {
          std::ranges::binary_search(plan.hosts, id, {}, &RolloutPlan::Host::id);
 }
 
-void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
-                  const RolloutPlan& plan, const std::vector<KeyValue>& kvs) {
+void add_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
+                 const RolloutPlan& plan, const std::vector<KeyValue>& kvs) {
   for (const KeyValue& kv : kvs) {
     if (!kv.key.starts_with(keys.records)) continue;
     Record record = Record::decode(kv.value, snapshot.round());
@@ -78,7 +78,7 @@ void take_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
 
 // If the store has no timer for the rechecks, the wall clock decides whether they are late. That
 // verdict is only displayed, and does not count as a failure.
-void take_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
+void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   const bool has_deadline = plan.deadline.count() != 0;
   const bool are_due = wave_needs_rechecks(plan, snapshot.tally) &&
@@ -99,8 +99,8 @@ void take_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_
 // A key below Keys::notes has no lease, so its host may be dead. The host counts as waiting only
 // until its window opens, and as due afterwards. If the windows use local time, or a zone that this
 // computer lacks, the opening time that the host wrote is trusted.
-void take_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
-                  const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
+void add_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
+                 const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
   const Windows::Span span = windows ? windows->at(now_ms) : Windows::Span{};
   const auto is_awaited = [&](std::int64_t opens_ms) {
@@ -128,7 +128,7 @@ void take_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue
   }
 }
 
-void take_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
+void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   for (const Holder& holder : snapshot.holders) {
     RolloutHost& host = table.of(holder.id);
     host.state =
@@ -149,7 +149,7 @@ void take_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
   }
 }
 
-void take_report(RolloutHost& host, const HostReport& report, bool is_postponement) {
+void add_report(RolloutHost& host, const HostReport& report, bool is_postponement) {
   host.never_asked = false;
   if (is_postponement) host.postponed_since_ms = report.since_ms;
   const bool is_idle = host.state == ShownState::due;
@@ -163,8 +163,8 @@ void take_report(RolloutHost& host, const HostReport& report, bool is_postponeme
 }
 
 // The hosts' reports are added last, so that they affect neither the counts nor the outcome.
-void take_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
-                  const std::vector<KeyValue>& kvs) {
+void add_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
+                 const std::vector<KeyValue>& kvs) {
   std::map<std::string, std::size_t> places;
   for (const RolloutHost& host : state.hosts) places.emplace(host.id, places.size());
   for (const KeyValue& kv : kvs) {
@@ -181,7 +181,7 @@ void take_reports(RolloutState& state, const Keys& keys, const Snapshot& snapsho
     if (!report.token.empty() && permit == snapshot.holders.end()) continue;
     const auto [place, is_new] = places.emplace(id, state.hosts.size());
     if (is_new) state.hosts.push_back({.id = id});
-    take_report(state.hosts[place->second], report, prefix == keys.postponements);
+    add_report(state.hosts[place->second], report, prefix == keys.postponements);
   }
   std::ranges::stable_sort(state.hosts, {}, &RolloutHost::state);
   std::ranges::stable_sort(state.successes, std::greater(), &RolloutState::Success::ended_ms);
@@ -372,10 +372,10 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
 
 // Finds the hosts that may start despite the obstacles. A host reveals its machine, zone and local
 // time only when it asks, so for other hosts the answer may be uncertain (`also_admissible`).
-class Exceptions {
+class AdmissibleHostFinder {
  public:
-  Exceptions(const Snapshot& snapshot, const HostTable& table,
-             const std::set<std::string>& full_zones, const Result<Windows>& windows)
+  AdmissibleHostFinder(const Snapshot& snapshot, const HostTable& table,
+                       const std::set<std::string>& full_zones, const Result<Windows>& windows)
       : snapshot_(snapshot),
         table_(table),
         full_zones_(full_zones),
@@ -488,10 +488,10 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
     for (const auto& [id, zone] : state.plan.hosts)
       table.hosts[id] = {.id = id, .zone = zone, .never_asked = true};
   }
-  take_records(table, keys, snapshot, state.plan, kvs);
-  take_rechecks(table, snapshot, now_ms);
-  take_waiters(table, keys, kvs, windows, now_ms, plan);
-  take_holders(table, snapshot, now_ms);
+  add_records(table, keys, snapshot, state.plan, kvs);
+  add_rechecks(table, snapshot, now_ms);
+  add_waiters(table, keys, kvs, windows, now_ms, plan);
+  add_holders(table, snapshot, now_ms);
   explain_capacity(state, snapshot, table, services);
   if (plan.has_list && state.plan.hosts.empty()) {
     state.obstacles.push_back({RolloutReason::not_listed,
@@ -506,7 +506,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   list_hosts(state, snapshot, table);
   const std::set<std::string> full_zones = full_zones_of(state.plan, snapshot);
   explain_full_zones(state, full_zones);
-  Exceptions(snapshot, table, full_zones, windows).fill_in(state);
+  AdmissibleHostFinder(snapshot, table, full_zones, windows).fill_in(state);
   if (state.shortage) state.shortage->blocks = is_blocked_by_shortage(state);
   state.outcome = outcome_in(state, snapshot);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
@@ -514,7 +514,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
     const std::int64_t took_ms = std::max<std::int64_t>(table.took_ms / state.done, 1);
     state.estimated_end_ms = estimate_end(state, snapshot, *windows, took_ms, now_ms);
   }
-  take_reports(state, keys, snapshot, kvs);
+  add_reports(state, keys, snapshot, kvs);
   return state;
 }
 

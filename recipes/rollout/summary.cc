@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/rollout/host_reports.h"
 #include "conclave/rollout/status.h"
 #include "conclave/rollout/windows.h"
 
@@ -18,17 +19,19 @@ std::string remedy(const char* when, const char* verb, const RolloutState& state
          shell_word(state.name) + (host.empty() ? "" : " " + shell_word(host));
 }
 
+// If any host matches, calls `report` with the first such host and with their number.
+void if_any_host(const RolloutState& state, const auto& matches, const auto& report) {
+  const auto first = std::ranges::find_if(state.hosts, matches);
+  if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, matches));
+}
+
 // Adds findings from the hosts' own reports, and for long-held permits that have no deadline.
 void add_host_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
-  const auto add = [&](const auto& concerns, const auto& report) {
-    const auto first = std::ranges::find_if(state.hosts, concerns);
-    if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, concerns));
-  };
   const auto holds_long = [now_ms](const RolloutHost& host) {
     return host.state == RolloutHost::State::running && host.deadline_ms == 0 &&
            now_ms - host.since_ms >= kLongPermitMs;
   };
-  add(holds_long, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(state, holds_long, [&](const RolloutHost& host, std::int64_t count) {
     out.problem("held_long",
                 summary::first_and_more(host.id, count, "has", "have") +
                     " held a permit for more than a day" +
@@ -37,9 +40,10 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   });
   const auto is_blocked = [&state](const RolloutHost& host) {
     return state.outcome == RolloutState::Outcome::under_way && !host.held &&
-           (host.activity == "group_short" || host.activity == "no_drain_host");
+           (host.activity == name_of(RolloutReason::group_short) ||
+            host.activity == name_of(RolloutReason::no_drain_host));
   };
-  add(is_blocked, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(state, is_blocked, [&](const RolloutHost& host, std::int64_t count) {
     // This is only a notice during the first minute, because a machine that has just been upgraded
     // may need time to catch up.
     out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
@@ -49,7 +53,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   const auto postpones = [](const RolloutHost& host) {
     return host.postponed_since_ms != 0 && host.state < RolloutHost::State::skipped;
   };
-  add(postpones, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(state, postpones, [&](const RolloutHost& host, std::int64_t count) {
     out.notice(
         "postponed",
         summary::first_and_more(host.id, count, "has put its turn off", "have put their turns off"),
@@ -84,22 +88,21 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
                               "is blocked by " + obstacle.text});
     }
   }
-  const auto unchecked = std::ranges::find(state.hosts, true, &RolloutHost::recheck_overdue);
-  if (unchecked != state.hosts.end()) {
-    const auto count = std::ranges::count(state.hosts, true, &RolloutHost::recheck_overdue);
+  if_any_host(state, &RolloutHost::recheck_overdue, [&](const RolloutHost& host, auto count) {
     out.problem("recheck_overdue",
-                first_and_more(unchecked->id, count, "has not reported its recheck",
+                first_and_more(host.id, count, "has not reported its recheck",
                                "have not reported their rechecks") +
-                    remedy("to do without it", "skip", state, unchecked->id),
-                unchecked->deadline_ms);
-  }
+                    remedy("to do without it", "skip", state, host.id),
+                host.deadline_ms);
+  });
   const auto late = std::ranges::find(state.hosts, State::overdue, &RolloutHost::state);
   if (late != state.hosts.end()) {
-    out.problem("overdue",
-                first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue") +
-                    (late->activity == "rebooting" ? ", and waits for a reboot" : "") +
-                    remedy("if it is gone for good", "retire", state, late->id),
-                late->deadline_ms);
+    out.problem(
+        "overdue",
+        first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue") +
+            (late->activity == rollout::kRebootingActivity ? ", and waits for a reboot" : "") +
+            remedy("if it is gone for good", "retire", state, late->id),
+        late->deadline_ms);
   }
   // etcd restarts timers when its Raft leader changes. One read cannot see that, so use the clock.
   const auto slow = std::ranges::find_if(state.hosts, [now_ms](const RolloutHost& host) {
@@ -118,21 +121,17 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
                     remedy("after its repair", "retry", state, failed->id),
                 failed->since_ms);
   }
-  const auto uncovered = std::ranges::find(state.hosts, true, &RolloutHost::uncovered);
-  if (uncovered != state.hosts.end()) {
+  if_any_host(state, &RolloutHost::uncovered, [&](const RolloutHost& host, auto count) {
     out.problem("uncovered",
-                first_and_more(uncovered->id,
-                               std::ranges::count(state.hosts, true, &RolloutHost::uncovered), "is",
-                               "are") +
+                first_and_more(host.id, count, "is", "are") +
                     " exempt from --keep-up, because --drain-host matches no instance",
-                uncovered->since_ms);
-  }
+                host.since_ms);
+  });
   add_host_findings(out, state, now_ms);
-  const auto silent = std::ranges::find(state.hosts, true, &RolloutHost::never_asked);
-  if (silent != state.hosts.end()) {
-    out.notice("never_asked", first_and_more(silent->id, rollout.never_asked(), "has never asked",
-                                             "have never asked"));
-  }
+  if_any_host(state, &RolloutHost::never_asked, [&](const RolloutHost& host, auto count) {
+    out.notice("never_asked",
+               first_and_more(host.id, count, "has never asked", "have never asked"));
+  });
 }
 
 }  // namespace

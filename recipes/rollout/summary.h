@@ -24,10 +24,6 @@ struct RolloutRecord {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);
   }
 
-  std::int64_t never_asked() const {
-    return std::ranges::count(state.hosts, true, &RolloutHost::never_asked);
-  }
-
   // Sets the fields about windows. Returns when a window next opens or closes, or 0 if not soon.
   std::int64_t find_windows(std::int64_t now_ms);
 };

@@ -30,7 +30,7 @@ bool is_cut_off(const DirectoryStatus& status) {
 
 std::optional<std::string> OutageReport::update(Instant now, const DirectoryStatus& status) {
   if (!is_unreachable(status)) {
-    if (std::exchange(is_told_, false)) return "the cluster answers again";
+    if (std::exchange(is_outage_reported_, false)) return "the cluster answers again";
     if (std::exchange(reloads_, status.reloads) != status.reloads) {
       return "the store was restored, replaced or compacted meanwhile; all services were read "
              "again";
@@ -39,11 +39,11 @@ std::optional<std::string> OutageReport::update(Instant now, const DirectoryStat
     if (!std::exchange(copy_fails_, copy_fails) && copy_fails) return status.problem->message;
     return std::nullopt;
   }
-  if (is_told_ && now < next_at_) return std::nullopt;
-  interval_ =
-      is_told_ ? std::min<Duration>(interval_ * 2, kLongestReportInterval) : kFirstReportInterval;
+  if (is_outage_reported_ && now < next_at_) return std::nullopt;
+  interval_ = is_outage_reported_ ? std::min<Duration>(interval_ * 2, kLongestReportInterval)
+                                  : kFirstReportInterval;
   next_at_ = now + interval_;
-  is_told_ = true;
+  is_outage_reported_ = true;
   return "the cluster does not answer; what is known of it is " + age_text(status.age) + " old";
 }
 

@@ -30,7 +30,7 @@ class OutageReport {
   std::optional<std::string> update(Instant now, const DirectoryStatus& status);
 
  private:
-  bool is_told_ = false;
+  bool is_outage_reported_ = false;
   Duration interval_{};
   Instant next_at_{};
   std::uint64_t reloads_ = 0;
