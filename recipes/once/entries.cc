@@ -1,6 +1,7 @@
 #include "conclave/once/entries.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "conclave/base/text/numbers.h"
@@ -8,24 +9,8 @@
 #include "conclave/session/key_part.h"
 
 namespace conclave::once {
-namespace {
 
 using session::Fields;
-
-std::string_view text_of(JobRun::State state) {
-  switch (state) {
-    case JobRun::State::succeeded:
-      return "succeeded";
-    case JobRun::State::failed:
-      return "failed";
-    case JobRun::State::running:
-    case JobRun::State::died:
-      break;
-  }
-  return "running";
-}
-
-}  // namespace
 
 Keys::Keys(std::string_view name)
     : root(std::string(kAllJobs) + session::encode_part(name) + "/"),
@@ -57,13 +42,19 @@ LaterAsks decode_asks(std::string_view value) {
           .regular_ms = fields.bounded_number("regular_ms")};
 }
 
+std::string name_of(JobRun::State state) {
+  constexpr std::array kNames{"running", "succeeded", "failed", "died"};
+  return kNames.at(static_cast<std::size_t>(state));
+}
+
 std::string encode(const JobRun& run) {
   Fields fields = Fields::of(run.info.encode());
   fields.set("tick_ms", run.tick_ms);
   fields.set("regular_ms", run.regular_ms);
   if (run.every_ms != 0) fields.set("every_ms", run.every_ms);
   fields.set("attempt", run.attempt);
-  fields.set("state", std::string(text_of(run.state)));
+  const bool died = run.state == JobRun::State::died;  // readers infer a death from the lock
+  fields.set("state", name_of(died ? JobRun::State::running : run.state));
   if (run.state != JobRun::State::running) {
     fields.set("status", run.status);
     fields.set("duration_ms", run.duration.count());
@@ -103,7 +94,7 @@ std::optional<JobRun> decode(const KeyValue& kv) {
              .lock = Guard(fields->text("lock"), {.revision = *fence}),
              .every_ms = fields->bounded_number("every_ms")};
   for (const JobRun::State state : {JobRun::State::succeeded, JobRun::State::failed}) {
-    if (fields->text("state") == text_of(state)) run.state = state;
+    if (fields->text("state") == name_of(state)) run.state = state;
   }
   return run;
 }

@@ -11,11 +11,7 @@
 
 namespace conclave::once {
 
-// The keys of a job, below "+once/<name>/", and their values.
-//
-//   lock/<…>       the queue of the Mutex under which it runs (leases)
-//   run/<number>   a run, of which the newest 20 are kept (no lease)
-//   asks/<number>  who asked after that run had begun, and what was left out (no lease)
+// The keys of a job and their values. KEYS.md describes each key.
 //
 // Nothing lies below "<name>/", so a lock of that name has nothing to do with it.
 inline constexpr std::string_view kAllJobs = "+once/";
@@ -32,6 +28,7 @@ struct Keys {
   std::string asks(std::int64_t number) const;
 };
 
+std::string name_of(JobRun::State state);
 std::string encode(const JobRun& run);
 // Returns nullopt if the key is not a run's or its value is malformed. A run with no recorded end
 // decodes as `running`; check its lock to learn whether it has died.

@@ -26,13 +26,14 @@ constexpr auto kPauseWhileFull = std::chrono::milliseconds(500);
 // The timeout of one attempt to record how a run has ended, or that a machine has asked.
 constexpr Duration kFinishTry = std::chrono::seconds(2);
 
-bool is_away(Errc code) {
-  return code == Errc::unavailable || code == Errc::unknown_outcome || code == Errc::timed_out;
+// A cancelled call is not retried, because a retry would only delay the caller's stop.
+bool is_outage(Errc code) {
+  return machine::is_transient(code) && code != Errc::cancelled;
 }
 
 // Whether asking again may have another result while the session lives.
 bool is_worth_retrying(Errc code) {
-  return is_away(code) || code == Errc::would_block || code == Errc::not_held ||
+  return is_outage(code) || code == Errc::would_block || code == Errc::not_held ||
          code == Errc::mismatch;
 }
 
@@ -133,7 +134,7 @@ Result<void> ActiveRun::finish(int status, Timeout timeout) {
     }
     const bool full = machine::is_store_full(answer.error());
     const auto pause = full ? kPauseWhileFull : kPause;
-    if (!(full || is_away(answer.error().code)) || executor.now() + pause >= deadline) {
+    if (!(full || is_outage(answer.error().code)) || executor.now() + pause >= deadline) {
       return answer.error();
     }
     std::this_thread::sleep_for(pause);

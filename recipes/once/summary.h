@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -15,13 +14,10 @@
 namespace conclave {
 
 struct JobRecord {
-  std::vector<JobRun> runs{};  // the newest first; never empty
+  std::vector<JobRun> runs{};  // the newest run comes first, and there is at least one run
   std::int64_t last_success_ms = 0;
 
-  static std::string state_of(const JobRun& run) {
-    constexpr std::array kNames{"running", "succeeded", "failed", "died"};
-    return kNames.at(static_cast<std::size_t>(run.state));
-  }
+  static std::string state_of(const JobRun& run) { return once::name_of(run.state); }
   static std::int64_t end_ms(const JobRun& run) { return run.info.since_ms + run.duration.count(); }
 };
 
@@ -51,8 +47,8 @@ inline summary::Summary summarize(JobRecord job) {
   return out;
 }
 
-// Reports a job that no machine has started for much longer than usual. A crontab may leave out
-// nights and weekends, so that is only a notice during the first four days.
+// Reports a job that no host has started for much longer than usual. A crontab may skip nights and
+// weekends, so the report is only a notice for the first four days, and a problem after that.
 inline void add_missed_periods(summary::Summary& out, const std::string& name,
                                std::int64_t now_ms) {
   constexpr std::int64_t kSlackMs = 10'000;
@@ -80,7 +76,7 @@ inline Result<summary::Summary> read_job_summary(Store& store, const std::string
                                                  std::int64_t now_ms) {
   Result<JobList> list = Once::list(store, name);
   if (!list || list->jobs.empty()) return Error{Errc::not_found, name + " has not run"};
-  // The store keeps only the newest runs, all of which may have failed.
+  // The store keeps only the newest runs. If all have failed, the last success must not be lost.
   JobRecord job{std::move(list->jobs.front().runs),
                 earlier == nullptr ? 0 : earlier->as<JobRecord>().last_success_ms};
   const auto success = std::ranges::find(job.runs, JobRun::State::succeeded, &JobRun::state);
