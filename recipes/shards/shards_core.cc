@@ -43,13 +43,6 @@ void ShardsCore::hide(const OwnedShard& shard) {
   changed_.notify_all();
 }
 
-// Under mutex_. Thousands may be hidden, and the session's renewals wait for this thread.
-void ShardsCore::drop_hidden() {
-  std::erase_if(shards_, [this](const OwnedShard& shard) {
-    return std::ranges::binary_search(hidden_, ownership(shard), {}, ownership);
-  });
-}
-
 void ShardsCore::leave() {
   if (stopped()) return;
   machine_.leave(executor().now());
@@ -63,7 +56,10 @@ void ShardsCore::on_session_lost(const Error& reason) {
 void ShardsCore::report(Owned owned) {
   const std::lock_guard lock(mutex_);
   shards_ = std::move(owned.shards);
-  drop_hidden();
+  // A linear search would delay the session's renewals, because thousands of shards may be hidden.
+  std::erase_if(shards_, [this](const OwnedShard& shard) {
+    return std::ranges::binary_search(hidden_, ownership(shard), {}, ownership);
+  });
   changed_.notify_all();
 }
 

@@ -44,7 +44,6 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   void report(Owned owned);
   void report(const OutOfGroup& out);
   void end(Error reason);
-  void drop_hidden();
 
   const std::shared_ptr<session::SessionCore> session_;
   ShardsMachine machine_;

@@ -13,39 +13,39 @@ Share::Share(std::string id, std::int64_t shards, Duration absence_max)
     : id_(std::move(id)), shards_(shards), absence_max_(absence_max) {}
 
 void Share::set_members(Instant now, const std::map<std::string, std::string>& names) {
-  // A member is ranked by its name, so that it has the same shards after a restart. If several have
-  // one name, all but the first are ranked by name and id.
+  // Shards are assigned by name, so that a member gets the same shards after a restart. If several
+  // members have the same name, all but the first get their id appended to the name.
   std::map<std::string, std::string> members;
   for (const auto& [id, name] : names) {
     if (!members.emplace(name, id).second) members.emplace((name + "/").append(id), id);
   }
-  if (members == members_) return;
-  for (const auto& [name, id] : members_) {
-    if (!members.contains(name)) absent_[name] = now + absence_max_;
+  if (members == ids_by_name_) return;
+  for (const auto& [name, id] : ids_by_name_) {
+    if (!members.contains(name)) absent_until_[name] = now + absence_max_;
   }
-  std::erase_if(absent_, [&](const auto& one) { return members.contains(one.first); });
-  members_ = std::move(members);
-  assigned_ = shards_among(members_);
-  look_ahead();
+  std::erase_if(absent_until_, [&](const auto& one) { return members.contains(one.first); });
+  ids_by_name_ = std::move(members);
+  assigned_ = shards_among(ids_by_name_);
+  plan_for_return();
 }
 
 void Share::on_timer(Instant now) {
-  if (std::erase_if(absent_, [now](const auto& one) { return now >= one.second; }) > 0) {
-    look_ahead();
+  if (std::erase_if(absent_until_, [now](const auto& one) { return now >= one.second; }) > 0) {
+    plan_for_return();
   }
 }
 
 Instant Share::timer() const {
   Instant first = Instant::max();
-  for (const auto& [name, until] : absent_) first = std::min(first, until);
+  for (const auto& [name, until] : absent_until_) first = std::min(first, until);
   return first;
 }
 
-void Share::look_ahead() {
+void Share::plan_for_return() {
   after_return_.clear();
-  if (absent_.empty() || CONCLAVE_PLANTED(expect_nobody_back)) return;
-  std::map<std::string, std::string> all = members_;
-  for (const auto& [name, until] : absent_) all.emplace(name, "");
+  if (absent_until_.empty() || CONCLAVE_PLANTED(expect_nobody_back)) return;
+  std::map<std::string, std::string> all = ids_by_name_;
+  for (const auto& [name, until] : absent_until_) all.emplace(name, "");
   after_return_ = shards_among(all);
 }
 

@@ -9,39 +9,39 @@
 
 namespace conclave::shards {
 
-// The shards that one member should have, given the members that count.
+// Computes which shards one member of a group should own.
 //
-// When a member goes, the others have more room, so the assignment also moves some shards between
-// them, and moves these back when it returns. A member therefore keeps such shards for a while. It
-// decides that by itself: the assignment, on which all members must agree, is not affected.
+// When a member leaves, the new assignment also moves some shards between the remaining members,
+// and moves them back if that member returns. To avoid both moves during a restart, each member
+// keeps such shards for a while. This local decision does not change the shared assignment.
 class Share {
  public:
-  // `id`: of this member. `absence_max`: how long a member that has gone is expected back.
+  // `id` identifies this member. A member that leaves is expected to return within `absence_max`.
   Share(std::string id, std::int64_t shards, Duration absence_max);
 
-  // `names`: those of the members that count, by id.
+  // `names` maps the id of each member that is ready to own shards to that member's name.
   void set_members(Instant now, const std::map<std::string, std::string>& names);
   void on_timer(Instant now);
   Instant timer() const;
 
   // The shards that this member takes if they are free.
   const std::set<std::int64_t>& assigned() const { return assigned_; }
-  // Whether this member goes on with the shard if it has it.
+  // Returns false if this member should give the shard up.
   bool keeps(std::int64_t shard) const {
     return assigned_.contains(shard) || after_return_.contains(shard);
   }
 
  private:
   std::set<std::int64_t> shards_among(const std::map<std::string, std::string>& members) const;
-  void look_ahead();
+  void plan_for_return();
 
   std::string id_;
   std::int64_t shards_;
   Duration absence_max_;
-  std::map<std::string, std::string> members_;  // ids, by the name under which they are ranked
-  std::map<std::string, Instant> absent_;       // by that name: until when each is expected back
+  std::map<std::string, std::string> ids_by_name_;
+  std::map<std::string, Instant> absent_until_;  // when to stop expecting each absent member
   std::set<std::int64_t> assigned_;
-  std::set<std::int64_t> after_return_;  // assigned_ as it would be with the absent members
+  std::set<std::int64_t> after_return_;  // this member's shards if all absent members return
 };
 
 }  // namespace conclave::shards
