@@ -5,7 +5,7 @@ namespace conclave::semaphore {
 void PermitKeeper::send(Instant now, Request request, Txn txn) {
   pending_ = request;
   read_at_ = Instant::max();
-  // A watch from before a restore may wait for revisions that the store has not reached.
+  // Replace the watch: after a restore, the old watch may wait for a revision far in the future.
   if (request == Request::reinstatement) watched_.clear();
   has_reinstated_ = has_reinstated_ || request == Request::reinstatement;
   has_sent_result_ = has_sent_result_ || request == Request::result;
@@ -14,7 +14,7 @@ void PermitKeeper::send(Instant now, Request request, Txn txn) {
 
 void PermitKeeper::read(Instant now) {
   stale_ = false;
-  // With report(), GCC 14 warns of an uninitialized alternative, which is never read.
+  // Calling report() here would make GCC 14 warn falsely about an uninitialized value.
   actions_.emplace_back(std::in_place_type<Fact>, Polling{});
   send(now, Request::read, read_request());
 }
@@ -66,11 +66,8 @@ void PermitKeeper::wait(Instant now, const std::string& key, std::int64_t revisi
 void PermitKeeper::on_watch(machine::Clocks clocks, const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
-  if (notice.kind != Kind::events) {
-    // The next read starts another watch.
-    watched_.clear();
-    return;
-  }
+  // The watch has ended. Forget its key, so that wait() starts a new watch after the next read.
+  if (notice.kind != Kind::events) return watched_.clear();
   stale_ = true;
   if (pending_ == Request::none) read(clocks.now);
 }
@@ -79,11 +76,10 @@ void PermitKeeper::on_timer(machine::Clocks clocks) {
   if (clocks.now >= read_at_) read(clocks.now);
 }
 
-// While the host is at work, the keeper outlasts refusals, too: it must still learn of a
-// revocation.
+// While the job runs, the keeper retries after any error, or it would miss a later revocation.
 void PermitKeeper::on_error(Instant now, const Error& error) {
-  const bool passes = machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
-  if (!passes && goal_ != Goal::keep) return end(error);
+  const bool may_pass = machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
+  if (!may_pass && goal_ != Goal::keep) return end(error);
   if (!outage_) report(machine::Outage{error});
   outage_ = error;
   read_at_ = now + backoff_.next();

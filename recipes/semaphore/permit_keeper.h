@@ -14,46 +14,36 @@
 
 namespace conclave::semaphore {
 
-// After an outage, waiters wait this long, so that hosts at work can write their permits back.
+// After an outage, waiters pause this long, so that holders can restore permits that were lost.
 inline constexpr std::chrono::seconds kReinstatementGrace{5};
 
-// Keeps the store in step with a permit that is pinned to a host. It needs no lease, and no outage
-// ends it. Semaphores and rollouts store their permits under different keys, so each has a subclass
-// that reads and writes them. This is an operation; see machine/operation.h.
+// Keeps a permit that is pinned to a host in the store, through outages and without a lease.
+// Semaphores and rollouts use different keys, so each has a subclass that reads and writes them.
+// Run it with machine/operation.h. It fails with not_held if the permit was revoked, with cancelled
+// or unavailable after give_up(), and with the store's refusal unless the goal is `keep`.
 //
-// The keeper reads the permit every second, because a store that was wiped or restored need not end
-// a watch. The admission has written a receipt beside the permit, which only the holder deletes. So
-// if the permit is gone, the receipt tells why:
+// The keeper polls every second, because a watch may stay silent when the store is wiped or
+// restored. The admission has written a second key, the receipt, which only the holder deletes. If
+// the permit is gone but its receipt exists, an operator, a deadline or another host revoked it.
 //
-//   permit   receipt
-//   there    there     It is held. The keeper brings the store up to date, or records the result.
-//   gone     there     An operator, a deadline or another host has revoked it.
-//   gone     gone      The result is recorded, or the store has lost the permit.
-//
-// The host's record cannot tell the last two cases apart, because it may be old: a write has
-// failed, or the disk was rolled back. So each admission also leaves a number in the store, which
-// grows with every admission of the same id and outlasts the result. Only a store that lacks this
-// admission's number has gone back. The keeper then writes the permit back, even above the limit,
-// because the host is at work.
-//
-// Errors: not_held: the permit was revoked; cancelled or unavailable after give_up(); a refusal by
-// the store, unless the goal is `keep`.
+// If both keys are gone, either the holder has finished or the store has lost the permit. The
+// host's disk may be out of date, so the store decides: each admission stores a growing number for
+// its id, which is never deleted. If the stored number is missing or lower, data was lost.
+// The keeper then writes the permit back, even above the limit, because the host is still working.
 class PermitKeeper {
  public:
   enum class Goal : std::uint8_t {
-    confirm,  // ends when the store shows the permit
-    keep,     // ends only with an error
-    record,   // ends when the store has the result
+    confirm,  // the keeper ends when the store shows the permit
+    keep,     // the keeper runs until an error occurs
+    record,   // the keeper ends when the store has the job's result
   };
 
-  // The store had lost the permit, and has it again.
-  struct Reinstated {};
-  // The keeper is about to read the store.
-  struct Polling {};
-  // The permit has changed, and the host has to write this to its disk.
+  struct Reinstated {};  // the store had lost the permit, and the keeper has written it back
+  struct Polling {};     // the keeper is about to read the store
+  // The permit has changed, and the host must save this new state to its disk.
   struct Save {
     std::string record;
-    std::int64_t create_revision = 0;  // of the permit's key; it is no part of the record
+    std::int64_t create_revision = 0;  // when the permit's key was created; `record` omits this
     std::optional<std::string> checkpoint{};
   };
   using Value = void;
@@ -73,22 +63,21 @@ class PermitKeeper {
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const { return read_at_; }
-  // Fires when the keeper finds the permit revoked. Unlike a fact, it does not wait for a thread
-  // that is blocked on the disk.
+  // Fires when the keeper finds the permit revoked. The token fires even while the thread that
+  // handles the keeper's reports is blocked on the disk.
   std::stop_token lost() const { return lost_.get_token(); }
-  // What this keeper has sent to the store. Call them only after it has ended.
+  // These say which requests were sent to the store. Call them only after the keeper has ended.
   bool has_reinstated() const { return has_reinstated_; }
   bool has_sent_result() const { return has_sent_result_; }
 
  protected:
   static constexpr Duration kPollInterval = std::chrono::seconds(1);
 
-  // What one read of the store says about the permit.
   struct Evidence {
     bool held = false;
     bool receipt = false;
-    // The permit must not be written back, for example because the store knows of its outcome or of
-    // a later admission.
+    // The permit must not be written back, for example because the store already has the job's
+    // result, or a later admission with the same id.
     bool superseded = false;
   };
   enum class Request : std::uint8_t { none, read, update, reinstatement, result };
@@ -96,28 +85,27 @@ class PermitKeeper {
   explicit PermitKeeper(Goal goal) : goal_(goal) {}
 
   virtual Txn read_request() const = 0;
-  // Keeps the answer for the three functions below, one of which is called next.
+  // Parses and saves the response to read_request(), for use by the next three functions.
   virtual Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) = 0;
-  // Each of them goes on with send(), wait() or end().
+  // on_held() and reinstate() must call send(), wait() or end(), or the keeper would stall.
   virtual void on_held(machine::Clocks clocks) = 0;
-  // For a permit that is gone. Returns false, and does nothing, unless its run is over.
-  virtual bool conclude(machine::Clocks clocks) = 0;
   virtual void reinstate(machine::Clocks clocks) = 0;
+  // Called if the permit is gone. If the job is over, it calls send() or end() and returns true.
+  virtual bool conclude(machine::Clocks clocks) = 0;
   virtual void on_updated(std::int64_t /*revision*/) {}
-  // The text of the error not_held.
   virtual std::string why_revoked() const = 0;
 
-  // A request may arrive late or twice, so `txn` must compare whatever it was made from.
+  // A request may arrive late or twice, so `txn` must compare the state that it is based on.
   void send(Instant now, Request request, Txn txn);
-  // The store is up to date at `revision`. Reads again soon, or at once if `key` is deleted.
+  // Reads the store again after kPollInterval, or at once if `key` is deleted after `revision`.
   void wait(Instant now, const std::string& key, std::int64_t revision);
   void report(Fact fact) { actions_.emplace_back(std::move(fact)); }
   void end(Result<void> result);
 
   Goal goal() const { return goal_; }
-  // Whether a request with the result went unanswered, and so may have been carried out.
+  // True if a write of the job's result has failed in a way that leaves its outcome unknown.
   bool is_result_in_doubt() const { return result_in_doubt_; }
-  // Whether the user has lacked the rights for a reinstatement. The keeper then tries once more.
+  // True if the user lacked the rights to write the permit back. The keeper then tries once more.
   bool was_denied() const { return was_denied_; }
 
  private:
@@ -128,8 +116,8 @@ class PermitKeeper {
 
   Goal goal_;
   Request pending_ = Request::none;
-  bool stale_ = false;    // the permit was deleted after the pending read was sent
-  bool revoked_ = false;  // according to the latest read
+  bool stale_ = false;  // the permit was deleted after the pending read was sent
+  bool revoked_ = false;
   bool result_in_doubt_ = false;
   bool has_reinstated_ = false;
   bool has_sent_result_ = false;
@@ -137,7 +125,7 @@ class PermitKeeper {
   bool ended_ = false;
   std::string watched_{};
   std::optional<Error> outage_{};
-  // Short, so that the permit is back within kReinstatementGrace.
+  // The pauses are short, so that a lost permit is restored before kReinstatementGrace ends.
   Backoff backoff_{kPollInterval / 10, kPollInterval / 2};
   Instant read_at_ = Instant::max();
   std::stop_source lost_{};

@@ -63,6 +63,6 @@ inline constexpr summary::Recipe kSemaphoreRecipe{
     .gauges = kSemaphoreGauges,
     .read = read_semaphore_summary,
     .names = Semaphore::names,
-    .data_folder = "c/"};  // the checkpoints
+    .data_folder = "c/"};  // checkpoints may be large, so the console does not read them
 
 }  // namespace conclave
