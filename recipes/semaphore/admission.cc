@@ -132,13 +132,18 @@ std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_cl
     const bool overdue = holder != nullptr && holder->is_overdue(wall_clock_ms);
     if (run.state == Run::State::running && holder != nullptr && !overdue) continue;
     if (run.state == Run::State::running) {
-      run.reason = overdue ? "past its deadline" : "its holder died";
+      run.reason = overdue ? "past its deadline" : Run::kHolderDied;
     }
     run.counted = true;
     failures.push_back(std::move(run));
     if (failures.size() == kMostFailures) break;
   }
   return failures;
+}
+
+std::vector<Run> failures_to_count(const Picture& picture, std::int64_t wall_clock_ms) {
+  if (!picture.limit || picture.limit->limit.failure_budget == 0) return {};
+  return uncounted_failures(picture, wall_clock_ms);
 }
 
 std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_t wall_clock_ms) {
@@ -160,7 +165,7 @@ StoredLimit with_failures(StoredLimit limit, const std::vector<Run>& failures) {
   std::string last;
   if (!failures.empty()) {
     const Run& run = failures.back();
-    last = run.id.starts_with('+') ? run.info.host : run.id;
+    last = is_generated_id(run.id) ? run.info.host : run.id;
   }
   if (limit.failures == 1) {
     limit.reason = (last.empty() ? "1" : last) + " has failed";
@@ -196,7 +201,7 @@ void store_counted(Txn& txn, const Keys& keys, const std::vector<Run>& failures)
     const std::string key = keys.run(run.id);
     txn.compares.push_back(modified_at(key, run.mod_revision));
     // Nobody can take up a run without an id.
-    if (run.id.starts_with('+')) {
+    if (is_generated_id(run.id)) {
       txn.success.emplace_back(Delete{.key = key});
     } else {
       txn.success.emplace_back(Put{.key = key, .value = run.encode()});

@@ -68,6 +68,8 @@ std::int64_t free_slot(const std::vector<Holder>& holders);
 // passed its deadline.
 inline constexpr std::size_t kMostFailures = 32;
 std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_clock_ms);
+// Like uncounted_failures(), but returns none if the semaphore has no failure budget.
+std::vector<Run> failures_to_count(const Picture& picture, std::int64_t wall_clock_ms);
 // The next deadline of a holder that has no timer; nullopt: none.
 std::optional<std::int64_t> next_deadline_ms(const Picture& picture, std::int64_t wall_clock_ms);
 

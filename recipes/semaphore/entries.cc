@@ -12,6 +12,8 @@ namespace {
 
 using session::Fields;
 
+constexpr const char* kFailedState = "failed";
+
 std::optional<Share> share_of(const Fields& fields, std::string_view name) {
   const Result<Share> share = Share::parse(name, fields.text(name));
   if (!share) return std::nullopt;
@@ -28,37 +30,16 @@ Keys::Keys(std::string_view name)
       timers(root + "o/"),
       runs(root + "r/") {}
 
-std::string Keys::queue(std::string_view zone) const {
-  return root + "z/" + encode_part(zone) + "/";
-}
-std::string Keys::zone_holders(std::string_view zone) const {
-  return holders + encode_part(zone) + "/";
-}
-std::string Keys::checkpoint(std::string_view id) const {
-  return root + "c/" + encode_part(id);
-}
 std::string Keys::run(std::string_view id) const {
-  return runs + (id.starts_with('+') ? std::string(id) : encode_part(id));
+  return runs + (is_generated_id(id) ? std::string(id) : encode_part(id));
 }
 
 std::string Keys::receipt(std::string_view id, const PermitPin& pin) const {
-  return root + "e/" + encode_part(id) + "+" + encode_part(pin.token);
-}
-
-std::string Keys::latest_pin(std::string_view id) const {
-  return root + "e/" + encode_part(id);
-}
-
-std::string Keys::timer(std::string_view id) const {
-  return timers + encode_part(id);
-}
-
-std::string Keys::user_lock(std::string_view id) const {
-  return root + "a/" + encode_part(id);
+  return latest_pin(id) + "+" + encode_part(pin.token);
 }
 
 Result<void> check_id(std::string_view id) {
-  if (id.starts_with('+')) return Error{Errc::invalid_argument, "id must not begin with +"};
+  if (is_generated_id(id)) return Error{Errc::invalid_argument, "id must not begin with +"};
   return check_part("id", id);
 }
 
@@ -156,7 +137,7 @@ std::int64_t weight_of(std::string_view value) {
 
 std::string Run::encode() const {
   Fields fields = Fields::of(info.encode());
-  fields.set("state", std::string(state == State::running ? "running" : "failed"));
+  fields.set("state", std::string(state == State::running ? "running" : kFailedState));
   if (!reason.empty()) fields.set("reason", reason);
   if (counted) fields.set("counted", 1);
   return fields.encode();
@@ -168,9 +149,9 @@ std::optional<Run> Run::decode(const Keys& keys, const KeyValue& kv) {
   if (!fields) return std::nullopt;
   Run run;
   const std::string_view rest = std::string_view(kv.key).substr(keys.runs.size());
-  run.id = rest.starts_with('+') ? std::string(rest) : decode_part(rest);
+  run.id = is_generated_id(rest) ? std::string(rest) : decode_part(rest);
   run.mod_revision = kv.mod_revision;
-  run.state = fields->text("state") == "failed" ? State::failed : State::running;
+  run.state = fields->text("state") == kFailedState ? State::failed : State::running;
   run.reason = fields->text("reason");
   run.counted = is_counted(kv.value);
   run.info = HolderInfo::decode(kv.value).value_or(HolderInfo());

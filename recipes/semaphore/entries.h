@@ -15,23 +15,15 @@
 
 namespace conclave::semaphore {
 
-// The keys of a semaphore, below "+sem/<name>/", and their values. `t` is a ticket. Older tickets
-// sort later, so a waiter's predecessor is the first key after its own.
-//
-//   limit                       the limit, and whether the semaphore is frozen
-//   z/<zone>/<t>                a waiter in the queue of its zone (the session's lease)
-//   g/<t>                       a waiter at the gate, through which all zones go (the same)
-//   h/<zone>/<id>+<nonce>       a holder (the same; a durable one has no lease)
-//   r/<id>                      a run: holders with an id have one, and all if failures are counted
-//   o/<id>                      the timer of a holder's deadline; see machine/store_timer.h
-//   c/<id>                      the checkpoint of a run
-//   a/<id>/…                    a lock for those who use the same durable permit, one at a time
-//   e/<id>+<token>              the receipt for a pinned permit, which only its holder deletes
-//   e/<id>                      the latest pin of this id, which nobody deletes
+// The keys of a semaphore and their values. KEYS.md describes each key.
 //
 // Without a zone, the holder's <zone> is empty. Without an id, a run's <id> is "+<nonce>". Nothing
 // lies below "<name>/", since a lock of that name would wait for it.
 inline constexpr std::string_view kAllSemaphores = "+sem/";
+
+using session::check_part;
+using session::decode_part;
+using session::encode_part;
 
 struct Keys {
   explicit Keys(std::string_view name);
@@ -43,21 +35,23 @@ struct Keys {
   std::string timers{};   // "…/o/"
   std::string runs{};     // "…/r/"
 
-  std::string queue(std::string_view zone) const;
-  std::string zone_holders(std::string_view zone) const;
-  std::string checkpoint(std::string_view id) const;
+  std::string queue(std::string_view zone) const { return root + "z/" + encode_part(zone) + "/"; }
+  std::string zone_holders(std::string_view zone) const {
+    return holders + encode_part(zone) + "/";
+  }
+  std::string checkpoint(std::string_view id) const { return root + "c/" + encode_part(id); }
   std::string run(std::string_view id) const;
-  std::string timer(std::string_view id) const;
+  std::string timer(std::string_view id) const { return timers + encode_part(id); }
   std::string receipt(std::string_view id, const PermitPin& pin) const;
-  std::string latest_pin(std::string_view id) const;
-  std::string user_lock(std::string_view id) const;  // the lock's name
+  std::string latest_pin(std::string_view id) const { return root + "e/" + encode_part(id); }
+  std::string user_lock(std::string_view id) const { return root + "a/" + encode_part(id); }
 };
 
-using session::check_part;
-using session::decode_part;
-using session::encode_part;
 // Like check_part(), but also rejects ids that look like the generated "+<nonce>" ids.
 Result<void> check_id(std::string_view id);
+inline bool is_generated_id(std::string_view id) {
+  return id.starts_with('+');
+}
 
 // Tickets of waiters that have read the store at `revision`.
 std::string ticket(std::int64_t revision, std::uint64_t nonce);
@@ -118,6 +112,8 @@ struct Run {
     running,  // if the run has no holder, its holder has died
     failed,   // its holder reported a failure
   };
+  static constexpr std::string_view kHolderDied = "its holder died";  // stored as a `reason`
+
   std::string id{};
   std::int64_t mod_revision = 0;
   State state = State::running;

@@ -134,6 +134,7 @@ Result<std::optional<std::string>> read_checkpoint(GuardedTxn txn, const std::st
 }
 
 Result<void> check_checkpoint(const std::string& bytes) {
+  constexpr std::size_t kLargestCheckpoint = 1 << 20;
   if (bytes.size() > kLargestCheckpoint) {
     return Error{Errc::invalid_argument, "checkpoint must not be larger than 1 MiB, and has " +
                                              std::to_string(bytes.size()) + " bytes"};

@@ -32,6 +32,12 @@ Error busy(const std::string& name) {
   return {Errc::mismatch, "others keep changing " + name + ": try again"};
 }
 
+Result<void> commit_unless_changed(Store& store, const std::string& name, Txn txn) {
+  const Result<TxnResult> answer = commit(store, std::move(txn));
+  if (!answer) return answer.error();
+  return answer->succeeded ? Result<void>() : busy(name);
+}
+
 // An operator's change of the stored limit.
 struct Change {
   std::function<void(StoredLimit&)> apply;
@@ -42,22 +48,17 @@ struct Change {
   };
 };
 
-std::vector<Run> failures_to_count(const Picture& picture) {
-  if (!picture.limit || picture.limit->limit.failure_budget == 0) return {};
-  return semaphore::uncounted_failures(picture, session::wall_clock_ms());
-}
-
 // Adds the change to the transaction. Returns false if the transaction has no room for all of it,
 // because failed runs have to be counted first.
 bool add_change(Txn& txn, const Keys& keys, const Change& change, const Picture& picture) {
   StoredLimit limit = picture.limit.value_or(StoredLimit());
   txn.compares.push_back(modified_at(keys.limit, limit.mod_revision));
+  const std::int64_t now_ms = session::wall_clock_ms();
   if (change.forgives(limit)) {
-    const std::vector<Run> failures =
-        semaphore::uncounted_failures(picture, session::wall_clock_ms());
+    const std::vector<Run> failures = semaphore::uncounted_failures(picture, now_ms);
     semaphore::store_counted(txn, keys, failures);
     if (failures.size() == semaphore::kMostFailures) return false;
-  } else if (const std::vector<Run> failures = failures_to_count(picture); !failures.empty()) {
+  } else if (const auto failures = failures_to_count(picture, now_ms); !failures.empty()) {
     txn = semaphore::counting(keys, limit, failures);
     return false;
   }
@@ -104,7 +105,7 @@ Result<void> semaphore::count_failures(Store& store, const std::string& name, Du
     const Result<Picture> picture = picture_of(keys, stored->kvs);
     // A limit that cannot be read has no budget.
     if (!picture || !picture->limit) return {};
-    const std::vector<Run> failures = failures_to_count(*picture);
+    const std::vector<Run> failures = failures_to_count(*picture, session::wall_clock_ms());
     if (failures.empty()) return {};
     const Result<TxnResult> answer =
         commit(store, counting(keys, *picture->limit, failures), left());
@@ -162,17 +163,14 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
   for (const KeyValue& kv : holders->kvs) {
     const std::optional<Holder> holder = Holder::decode(keys, kv);
     if (!holder || holder->run != id) continue;
-    Txn txn;
-    txn.compares.push_back(created_at(kv.key, kv.create_revision));
-    txn.success.emplace_back(Delete{.key = kv.key});
+    Txn txn{.compares = {created_at(kv.key, kv.create_revision)}, .success = {Delete{kv.key}}};
     if (!holder->timer.empty())
       txn.success.emplace_back(Delete{.key = keys.timer(id), .prev_kv = true});
     // The run is not a failure, but somebody else may have to finish it.
     Run run{.id = id, .state = Run::State::failed, .reason = "released by an operator"};
     run.counted = true;
     run.info = holder->info;
-    Txn if_there;
-    if_there.compares.push_back(exists(keys.run(id)));
+    Txn if_there{.compares = {exists(keys.run(id))}};
     if (holder->id.empty()) {
       if_there.success.emplace_back(Delete{.key = keys.run(id)});
     } else {
@@ -205,15 +203,10 @@ Result<void> Semaphore::forget(Store& store, const std::string& name, const std:
   if (run == picture->runs.end()) {
     return Error{Errc::not_found, name + " has no unfinished run " + id};
   }
-  Txn txn;
   // A holder that was admitted with this id meanwhile has written the run again.
-  txn.compares.push_back(modified_at(keys.run(id), run->mod_revision));
-  txn.success.emplace_back(Delete{.key = keys.run(id)});
-  txn.success.emplace_back(Delete{.key = keys.checkpoint(id)});
-  const Result<TxnResult> answer = commit(store, std::move(txn));
-  if (!answer) return answer.error();
-  if (!answer->succeeded) return busy(name);
-  return {};
+  Txn txn{.compares = {modified_at(keys.run(id), run->mod_revision)},
+          .success = {Delete{.key = keys.run(id)}, Delete{.key = keys.checkpoint(id)}}};
+  return commit_unless_changed(store, name, std::move(txn));
 }
 
 Result<void> Semaphore::remove(Store& store, const std::string& name) {
@@ -223,9 +216,9 @@ Result<void> Semaphore::remove(Store& store, const std::string& name) {
     return Error{Errc::refused, name + " has holders or waiters: remove it when they have ended"};
   }
   if (state->frozen) return Error{Errc::refused, name + " is frozen: unfreeze it first"};
-  for (const UnfinishedRun& run : state->unfinished) {
-    if (run.id.starts_with('+')) continue;
-    return Error{Errc::refused, name + " has the unfinished run " + run.id + ": forget it first"};
+  if (!state->unfinished.empty()) {
+    const std::string& id = state->unfinished.front().id;
+    return Error{Errc::refused, name + " has the unfinished run " + id + ": forget it first"};
   }
   const Keys keys(name);
   Txn txn;
@@ -236,10 +229,7 @@ Result<void> Semaphore::remove(Store& store, const std::string& name) {
                           .number = state->revision + 1});
   // Receipts and pins stay. Without them, a host would put back a permit that was taken from it.
   txn.success.emplace_back(Delete{.key = keys.limit, .range_end = prefix_end(keys.runs)});
-  const Result<TxnResult> answer = commit(store, std::move(txn));
-  if (!answer) return answer.error();
-  if (!answer->succeeded) return busy(name);
-  return {};
+  return commit_unless_changed(store, name, std::move(txn));
 }
 
 }  // namespace conclave

@@ -61,14 +61,6 @@ void add_waiter(Waiters& waiters, const Keys& keys, const KeyValue& kv, std::int
   waiter.age = age_of(waiter.info, now_ms);
 }
 
-// The limit as the next contender will find it, once it has counted the failures that are not
-// counted yet.
-StoredLimit after_next_count(const Picture& picture, std::int64_t now_ms) {
-  if (picture.limit->limit.failure_budget == 0) return *picture.limit;
-  const auto failures = semaphore::uncounted_failures(picture, now_ms);
-  return failures.empty() ? *picture.limit : semaphore::with_failures(*picture.limit, failures);
-}
-
 Result<SemaphoreState> read_state(Store& store, const std::string& name, bool with_queue) {
   if (Result<void> good = semaphore::check_part("name", name); !good) return good.error();
   const Keys keys(name);
@@ -81,7 +73,10 @@ Result<SemaphoreState> read_state(Store& store, const std::string& name, bool wi
   if (!picture) return picture.error();
   if (!picture->limit) return Error{Errc::not_found, "there is no semaphore " + name};
   const std::int64_t now_ms = wall_clock_ms();
-  const StoredLimit limit = after_next_count(*picture, now_ms);
+  // Show the limit as it will be once the next contender has counted the new failures.
+  const std::vector<Run> failures = semaphore::failures_to_count(*picture, now_ms);
+  const StoredLimit limit =
+      failures.empty() ? *picture->limit : semaphore::with_failures(*picture->limit, failures);
   SemaphoreState state{.revision = read->revision,
                        .limit = limit.limit,
                        .frozen = limit.frozen,
@@ -92,9 +87,9 @@ Result<SemaphoreState> read_state(Store& store, const std::string& name, bool wi
     const bool held =
         std::ranges::find(state.holders, run.id, &PermitHolder::id) != state.holders.end();
     // Nobody can take up a run without an id.
-    if (held || run.id.starts_with('+')) continue;
+    if (held || semaphore::is_generated_id(run.id)) continue;
     // A holder that leaves while the store is full can only delete, which looks like its death.
-    const bool has_no_result = run.reason.empty() || run.reason == "its holder died";
+    const bool has_no_result = run.reason.empty() || run.reason == Run::kHolderDied;
     const std::string reason =
         has_no_result ? "its holder died, or could not store its result" : run.reason;
     state.unfinished.push_back({.id = run.id, .reason = reason, .info = std::move(run.info)});
