@@ -1,6 +1,7 @@
 conclave_room(semaphore
-  SOURCES admission.cc entries.cc limit.cc permit.cc permit_machine.cc permit_requests.cc
-          semaphore.cc semaphore_operator.cc semaphore_state.cc permit_keeper.cc
+  SOURCES admission.cc admitter.cc entries.cc limit.cc own_keys.cc permit.cc permit_keeper.cc
+          permit_machine.cc permit_requests.cc permit_watches.cc semaphore.cc semaphore_operator.cc
+          semaphore_state.cc shortcuts.cc
   DEPENDS base store machine session
   PUBLIC_HEADERS limit.h permit.h semaphore.h semaphore_state.h)
 conclave_optimize_lightly(conclave_semaphore)

@@ -4,106 +4,85 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "conclave/base/result.h"
-#include "conclave/semaphore/admission.h"
-#include "conclave/semaphore/entries.h"
-#include "conclave/store/types.h"
+#include "conclave/semaphore/permit_terms.h"
+#include "conclave/semaphore/step.h"
 
 namespace conclave::semaphore {
 
-// The queue in which a contender stands.
-enum class Level : std::uint8_t {
-  outside,  // it has no key yet
-  zone,     // in the queue of its zone
-  gate,
-};
-
-// The part of the semaphore's state that look() has read, at one revision.
-//
-// The first contender reads all holders and runs, or only its zone's holders at Level::zone. A
-// contender with an id that is at Level::outside and not first reads all holders and its own run.
-// A try that is not first reads all holders and runs, and the waiters.
+// The semaphore's state at one revision, as far as the contender has read it. Most waiters read no
+// holders or runs until they are first; PermitRequests::read_state() has the exceptions.
 struct Reading : Picture {
+  Level level = Level::outside;
   std::int64_t revision = 0;
-  std::optional<Holder> own_holder{};  // the contender's own
-  // Create revisions of its other keys; 0: it does not exist.
+  std::optional<Holder> own_holder{};
+  // The create revisions of the contender's keys in the two queues, or 0 for a missing key.
   std::int64_t own_zone = 0;
   std::int64_t own_gate = 0;
-  // No older waiter is at this level. At Level::outside: the gate and the zone have no waiters.
-  bool first = false;
-  std::string older{};  // the predecessor's key, unless `first`; not read at Level::outside
+  bool first = false;   // no waiter is ahead of the contender
+  std::string older{};  // the key of the next older waiter in the contender's queue
   std::int64_t older_count = 0;
   LeaseId older_lease = 0;
-  std::vector<KeyValue> timers{};  // of those holders, at least
-  std::int64_t latest_pin_ms = 0;  // of the contender's id; read only by a pinned contender
-  // For a try: the older waiters at the gate and in its zone, by ticket, as the holders that they
-  // will become. Only the weight is known, and the zone if it is the contender's.
+  std::vector<KeyValue> timers{};
+  std::int64_t latest_pin_ms = 0;  // when a permit with the contender's id was last pinned
+  // Only try_acquire() reads all older waiters, newest first, to see if there is room after them.
   std::map<std::string, Holder> ahead{};
 };
 
-// The transactions of one contender. If the conditions of a transaction do not hold, it reads the
-// state instead of writing; a transaction that changes the contender's place reads the state in any
-// case. So every answer tells the machine how to go on.
-//
-// The store may apply any of them late or twice. That is safe: either its conditions fail, or the
-// session finds and removes the key that it creates.
+// Builds the transactions of one contender, and parses their responses. Each transaction except a
+// successful admission also reads the semaphore's state, so the next step needs no separate read.
+// The store may apply a transaction late or twice. That is safe, because either its compares fail,
+// or the session finds and removes the key that it creates.
 class PermitRequests {
  public:
-  PermitRequests(Demand demand, LeaseId lease, std::uint64_t nonce, bool is_try = false);
+  explicit PermitRequests(const PermitConfig& config);
 
-  // Names the contender's keys. `revision`: that of the first reading.
+  // Names the contender's keys in the queues. A lower `revision` gives an earlier place.
   void draw_ticket(std::int64_t revision);
+  // Makes look(Level::zone) read the runs, too. Returns false if it does so already.
+  bool start_reading_runs_in_zone() { return !std::exchange(runs_in_zone_, true); }
 
-  // From now on the first of a zone reads the runs, too.
-  void read_runs_in_zone() { runs_in_zone_ = true; }
-  bool reads_runs_in_zone() const { return runs_in_zone_; }
-
-  Txn look(Level level) const;
-  // Admits a contender that has no key yet, because nobody waits. It becomes the holder `own`.
-  Txn admit_at_once(const Reading& seen, const StoredLimit& limit, const Holder& own) const;
-  Txn enter() const;
-  Txn go_to_gate(const Reading& seen) const;
-  Txn leave_gate(const Reading& seen) const;
-  Txn admit(const Reading& seen, const StoredLimit& limit, const Holder& own) const;
-  // The same after events have shown that the holders `left` have gone since the reading, which
-  // lacks them. It compares that they have, and that no older waiter has come to the gate.
-  Txn admit_after(const std::vector<std::string>& left, const Reading& seen,
-                  const StoredLimit& limit, const Holder& own) const;
+  Request look(Level level) const { return {Request::Kind::read, level, read_state(level)}; }
+  Request look_at_holder() const { return {.txn = {.success = {Get{.key = holder_key_}}}}; }
+  Request enter() const;
+  Request go_to_gate(const Reading& seen) const;
+  Request leave_gate(const Reading& seen) const;
+  // Stores the new holder, unless the limit has changed or somebody was admitted since `seen`.
+  // So the holders' total weight never exceeds the limit in force at the latest admission.
+  Request admit(const Reading& seen, const StoredLimit& limit, const PermitTerms& terms) const;
   // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
   // guarded by the old key then have no effect.
-  Txn take_over(const Holder& earlier, Run run, const Holder& own) const;
-  // Stores the failures as counted.
-  Txn count(Level level, const Reading& seen, const StoredLimit& limit,
-            const std::vector<Run>& failures) const;
-  Txn look_at_holder() const;
+  Request take_over(const Holder& earlier, Run run, const Holder& own) const;
+  Request count(const Reading& seen, const StoredLimit& limit,
+                const std::vector<Run>& failed) const;
+  Compare no_older_waiter(Level level) const;
 
-  // Parses the response to look(level). Pass the store's `revision`, since nested responses carry
-  // none. Errc::refused: the response or the stored limit is malformed.
-  Result<Reading> read(Level level, const TxnResult& answer, std::int64_t revision) const;
+  // Fails with Errc::refused if the response or the stored limit is malformed.
+  Result<Reading> read(Request::Kind kind, Level level, const TxnResult& response) const;
+  const Run* own_run(const Reading& seen) const;
 
-  Level entry_level() const { return demand_.zone.empty() ? Level::gate : Level::zone; }
   const std::string& holder_key() const { return holder_key_; }
   const std::string& zone_key() const { return zone_key_; }  // empty without a zone
   const std::string& gate_key() const { return gate_key_; }
-  const std::string& run_id() const { return run_id_; }
+  const std::string& waiter_key(Level at) const {
+    return at == Level::gate ? gate_key_ : zone_key_;
+  }
   const std::string& receipt_key() const { return receipt_key_; }  // empty without a pin
   const Keys& keys() const { return keys_; }
 
  private:
-  std::vector<Compare> as_read(const Reading& seen) const;
-  std::vector<Op> admission(const StoredLimit& limit, const Holder& own) const;
+  Txn read_state(Level level) const;
+  void add_nobody_waits(std::vector<Compare>& compares) const;
   void add_pin_and_timer(std::vector<Op>& writes, const Holder& own, bool starts_timer) const;
-  std::string waiting() const;
-  void note_waiter(Level level, const KeyValue& kv, Reading& reading) const;
-  Txn or_look(Level level, std::vector<Compare> compares, std::vector<Op> success) const;
+  Put put_waiter(Level level) const;
+  void note_key(const KeyValue& kv, Reading& reading) const;
+  Request or_look(Request::Kind kind, Level level, Txn txn) const;
 
-  Demand demand_;
-  LeaseId lease_;
-  std::uint64_t nonce_;
-  bool is_try_;
-  Keys keys_;
+  const PermitConfig& config_;
+  const Demand& demand_ = config_.demand;
+  Keys keys_{demand_.name};
   std::string run_id_{};
   std::string holder_key_{};
   std::string zone_key_{};

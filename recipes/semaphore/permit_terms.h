@@ -2,19 +2,21 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
+#include "conclave/base/clock.h"
 #include "conclave/semaphore/admission.h"
 
 namespace conclave::semaphore {
 
-// What happens to a run when its permit is released.
+// What happens to the stored record of a run (the holder's job) when its permit is released.
 enum class RunEnd : std::uint8_t {
   finished,             // the release deletes the run and its checkpoint
-  finished_if_in_time,  // the same while the deadline's timer runs, and otherwise `unfinished`
-  unfinished,           // both stay for the next holder of its id
-  unused,               // it has not begun, so what an earlier holder has left stays as it was
+  finished_if_in_time,  // `finished` before the deadline, and `unfinished` after the deadline
+  unfinished,           // the run and its checkpoint stay for the next holder with this id
+  unused,               // the job has not begun, so a previous holder's record is restored
 };
 
 // The data that a PermitMachine shares with the handle that users have. The machine writes all but
@@ -23,20 +25,32 @@ enum class RunEnd : std::uint8_t {
 struct PermitTerms {
   Demand demand{};
   Holder own{};                                 // the value of the permit's key
-  bool taken_up = false;                        // an earlier holder has left a run of this id
-  std::optional<HolderInfo> taken_over_from{};  // … and its durable permit
-  bool uncounted = false;  // … and a failure of that run, which nobody has counted
-  std::string ticket_end;  // the suffix of the contender's queue keys
+  bool taken_up = false;                        // a previous holder with this id did not finish
+  std::optional<HolderInfo> taken_over_from{};  // the process whose durable permit was taken over
+  bool uncounted = false;             // that process's run has failed, and is not counted yet
+  bool has_run = false;               // the admission stores a record of the run
+  std::optional<Run> replaced_run{};  // the record that the admission overwrites
+  std::string ticket_end;             // the suffix of the contender's queue keys
   std::string run_key;
   std::string checkpoint_key;                     // empty: the permit has no id
   std::atomic<std::int64_t> ticket_revision = 0;  // see ticket(); 0: none is drawn yet
-  std::atomic<bool> store_full = false;           // the wait goes on only because of that
+  std::atomic<bool> store_full = false;           // only a full store delays the admission
   std::atomic<RunEnd> run_end = RunEnd::finished;
 
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {
     return uncounted || (own.timer.empty() && own.is_overdue(wall_clock_ms));
   }
+};
+
+struct PermitConfig {
+  Demand demand;
+  LeaseId lease = 0;
+  std::uint64_t nonce = 0;
+  bool only_if_free = false;          // fail with would_block instead of waiting for a release
+  Instant deadline = Instant::max();  // when the wait times out
+  Duration hold_for{};                // a durable permit is overdue after this time; 0 means never
+  std::shared_ptr<PermitTerms> terms = std::make_shared<PermitTerms>();
 };
 
 }  // namespace conclave::semaphore

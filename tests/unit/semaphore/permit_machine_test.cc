@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/semaphore/permit_watches.h"
 #include "conclave/session/turn/key_removal.h"
 
 #include "tests/sim/rollout/direct_commit.h"
@@ -33,8 +35,10 @@ const Error kLost{Errc::unknown_outcome, "no answer"};
 class Contender {
  public:
   Contender(sim::ModelStore& store, PermitConfig config)
-      : store_(store), config_(prepared(std::move(config))), machine_(config_) {
-    machine_.start(moment);
+      : store_(store),
+        config_(prepared(std::move(config))),
+        machine_(make_permit_machine(config_)) {
+    machine_->start(moment);
   }
 
   // The request under way, if the machine waits for an answer.
@@ -43,7 +47,7 @@ class Contender {
     return std::exchange(request_, std::nullopt);
   }
   void answer(const SendTxn& request, const Result<TxnResult>& result) {
-    machine_.on_txn(moment, request.request, result);
+    machine_->on_txn(moment, request.request, result);
   }
   // Carries out and answers all requests, until the machine has nothing to ask.
   void run() {
@@ -52,26 +56,26 @@ class Contender {
       answer(*next, store_.txn(sim::with_timer_leases(next->txn, grant).value()));
     }
   }
-  void wake(session::WatchId watch = PermitMachine::kAhead) {
+  void wake(session::WatchId watch = PermitWatches::kAhead) {
     WatchNotice notice;
     notice.revision = store_.revision();
-    machine_.on_watch(moment, watch, notice);
+    machine_->on_watch(moment, watch, notice);
   }
   void hear_of_deletion(const std::string& key) {
     WatchNotice notice;
     notice.revision = store_.revision() + 1;
     notice.events.push_back({Event::Type::erase, {.key = key}, {}});
-    machine_.on_watch(moment, session::kFollowed, notice);
+    machine_->on_watch(moment, session::kFollowed, notice);
   }
   void ask_again() {
     moment.now += 10s;
-    machine_.on_timer(moment);
+    machine_->on_timer(moment);
   }
 
-  bool holds() const { return machine_.phase() == session::ClaimMachine::Phase::holding; }
+  bool holds() const { return machine_->phase() == session::ClaimMachine::Phase::holding; }
   std::int64_t slot() const { return config_.terms->own.slot; }  // as the process is told
   std::optional<Holder> holder() const {
-    const KeyValue* kv = store_.find(machine_.key());
+    const KeyValue* kv = store_.find(machine_->key());
     return kv == nullptr ? std::nullopt : Holder::decode(Keys(config_.demand.name), *kv);
   }
   // Removes the next key that the machine has asked to be removed; false if there is none.
@@ -88,7 +92,7 @@ class Contender {
     while (remove_one_key()) {
     }
   }
-  PermitMachine& machine() { return machine_; }
+  session::ClaimMachine& machine() { return *machine_; }
   std::optional<Errc> ended() {
     collect();
     return ended_;
@@ -106,7 +110,7 @@ class Contender {
     return config;
   }
   void collect() {
-    for (ClaimAction& action : machine_.take_actions()) {
+    for (ClaimAction& action : machine_->take_actions()) {
       if (auto* send = std::get_if<SendTxn>(&action)) request_ = std::move(*send);
       if (auto* removal = std::get_if<RemoveKey>(&action)) removals_.push_back(std::move(*removal));
       if (auto* end = std::get_if<session::Ended>(&action)) ended_ = end->error.code;
@@ -116,7 +120,7 @@ class Contender {
 
   sim::ModelStore& store_;
   PermitConfig config_;
-  PermitMachine machine_;
+  std::unique_ptr<session::ClaimMachine> machine_;
   std::optional<SendTxn> request_;
   std::vector<RemoveKey> removals_;
   std::optional<Errc> ended_;
@@ -147,7 +151,7 @@ TEST_F(PermitMachineTest, AHolderThatWasPausedPastItsLeaseHasLostItsSession) {
     txn.success.emplace_back(Delete{.key = holder.machine().key()});
     ASSERT_TRUE(store_.txn(txn));
     if (has_expired) holder.moment.valid_until = holder.moment.now;
-    holder.wake(PermitMachine::kOwnKey);
+    holder.wake(PermitWatches::kOwnKey);
     holder.run();
     EXPECT_EQ(holder.ended(), has_expired ? Errc::session_lost : Errc::not_held);
   }

@@ -1,0 +1,93 @@
+#include "conclave/semaphore/admitter.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/semaphore/planted_bugs.h"
+
+namespace conclave::semaphore {
+
+// An operator may change the limit during the wait, which must not fail the waiter. So the user's
+// limit is compared with the stored limit only until the two have matched once.
+Result<StoredLimit> Admitter::limit_in_force(const Reading& seen) {
+  if (limit_has_matched_ && seen.limit) config_.demand.limit = seen.limit->limit;
+  Result<StoredLimit> limit = limit_for(config_.demand, seen.limit);
+  if (limit && seen.limit) {
+    limit_has_matched_ = true;
+    config_.demand.limit = seen.limit->limit;
+  }
+  return limit;
+}
+
+Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms) {
+  PermitTerms& terms = *config_.terms;
+  const Run* previous = requests_.own_run(seen);
+  terms.has_run = !config_.demand.id.empty() || limit.limit.failure_budget > 0;
+  terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
+  terms.taken_up = previous != nullptr;
+  terms.taken_over_from.reset();  // a takeover may have failed because that permit was released
+  terms.own = new_holder(seen, now_ms, now_ms);
+  const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
+  if (carries_limit) terms.own.transient_limit = limit.encode();
+  return requests_.admit(seen, limit, terms);
+}
+
+Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64_t now_ms) {
+  const Demand& demand = config_.demand;
+  const std::string holds = " holds a durable permit of " + demand.name;
+  const auto refusal = [](const std::string& what, const std::string& remedy) {
+    return Error{Errc::invalid_argument, what + ": " + remedy + ", or release the permit first"};
+  };
+  if (!demand.durable) {
+    return refusal("id " + demand.id + holds, "ask for a durable one to take it up");
+  }
+  if (auto ours = check_pin(demand, previous.pin, previous.info); !ours) return ours.error();
+  if (previous.zone != demand.zone) {
+    const auto text = [](const std::string& zone) { return zone.empty() ? "none" : zone; };
+    return refusal("zone of " + demand.id + " is " + text(demand.zone) + ", but it" + holds +
+                       " in " + text(previous.zone),
+                   "ask with that zone");
+  }
+  PermitTerms& terms = *config_.terms;
+  terms.has_run = true;
+  terms.taken_up = true;
+  terms.taken_over_from = previous.info;
+  // The deadline counts from the first holder's start, so that repeated reboots cannot extend it.
+  Holder& own = terms.own = new_holder(seen, previous.info.since_ms, now_ms);
+  own.slot = previous.slot;
+  own.weight = previous.weight;
+  const Run* stored = requests_.own_run(seen);
+  Run run = stored == nullptr ? Run{} : *stored;
+  const bool may_count = seen.limit && seen.limit->limit.failure_budget > 0 && !run.counted;
+  terms.uncounted = may_count && run.state == Run::State::failed;
+  if (previous.is_overdue(now_ms)) {
+    // Keep the missed deadline, or a failure that status() has shown would never be counted.
+    if (may_count) own.deadline_ms = previous.deadline_ms;
+  } else if (run.counted) {
+    run = Run{.mod_revision = run.mod_revision};  // a failure of this new attempt counts again
+  }
+  // If the deadline is unchanged, keep the previous holder's timer, and add none if it had none.
+  if (own.deadline_ms == previous.deadline_ms) {
+    own.timer = previous.timer.empty() ? "" : requests_.keys().timer(demand.id);
+  }
+  return requests_.take_over(previous, std::move(run), own);
+}
+
+Holder Admitter::new_holder(const Reading& seen, std::int64_t since_ms, std::int64_t now_ms) const {
+  constexpr Duration kShortestLease = std::chrono::seconds(1);
+  const auto hold_for = std::chrono::duration_cast<std::chrono::milliseconds>(config_.hold_for);
+  Holder own{.weight = config_.demand.weight,
+             .slot = free_slot(seen.holders),
+             .info = config_.demand.info,
+             .pin = config_.demand.pin,
+             .pinned_ms = std::max(now_ms, seen.latest_pin_ms + 1)};
+  own.info.since_ms = since_ms;
+  if (config_.hold_for != Duration::zero()) own.deadline_ms = since_ms + hold_for.count();
+  if (config_.hold_for >= kShortestLease && !CONCLAVE_PLANTED(deadline_by_wall_clock)) {
+    own.timer = requests_.keys().timer(config_.demand.id);
+  }
+  return own;
+}
+
+}  // namespace conclave::semaphore

@@ -1,0 +1,75 @@
+#include "conclave/semaphore/own_keys.h"
+
+#include <string>
+#include <utility>
+
+#include "conclave/semaphore/planted_bugs.h"
+
+namespace conclave::semaphore {
+
+void OwnKeys::note_admitted(std::int64_t create_revision) {
+  holder_revision_ = create_revision;
+  queued_ = false;  // the admission has deleted the contender's keys in the queues
+}
+
+void OwnKeys::note_error(Request::Kind request, const Error& error) {
+  if (request == Request::Kind::read || request == Request::Kind::other_write) return;
+  // Only `unavailable` guarantees that the store will never apply the request.
+  if (error.code != Errc::unavailable) unanswered_.insert(request);
+}
+
+void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& answer) {
+  if (!answer) return note_error(request, answer.error());
+  if (!answer->succeeded) return;
+  if (request == Request::Kind::admission) return note_admitted(answer->revision);
+  note_queued();
+}
+
+void OwnKeys::remove_all() {
+  if (CONCLAVE_PLANTED(leave_keys)) return;
+  const bool may_hold = holder_revision_ != 0 || unanswered_.contains(Request::Kind::admission);
+  // A durable permit that was taken over must stay, because the previous holder's work is not done.
+  if (may_hold && !config_.terms->taken_over_from) remove_holder(RunEnd::unused);
+  remove_from_queues();
+}
+
+void OwnKeys::remove_from_queues() {
+  const auto remove = [this](const std::string& key, Request::Kind created_by) {
+    const bool late = unanswered_.contains(created_by);
+    if (!queued_ && !late) return;
+    actions_.emplace_back(session::RemoveKey{
+        .key = key, .uncertain = late && !CONCLAVE_PLANTED(forget_late_requests)});
+  };
+  const bool has_zone = !requests_.zone_key().empty();
+  if (has_zone) remove(requests_.zone_key(), Request::Kind::entry);
+  remove(requests_.gate_key(), has_zone ? Request::Kind::gate : Request::Kind::entry);
+}
+
+void OwnKeys::remove_holder(RunEnd run_end) {
+  const bool late =
+      unanswered_.contains(Request::Kind::admission) && !CONCLAVE_PLANTED(forget_late_requests);
+  const bool durable = config_.demand.durable;
+  session::RemoveKey removal{.key = requests_.holder_key(),
+                             .create_revision = holder_revision_,
+                             .uncertain = late && !durable,
+                             .outlives_session = durable,
+                             .prerequisite = late && durable ? requests_.gate_key() : ""};
+  if (!requests_.receipt_key().empty()) {
+    removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
+  }
+  const PermitTerms& terms = *config_.terms;
+  const std::string timer = requests_.keys().timer(config_.demand.id);
+  if (terms.has_run && run_end == RunEnd::unused && terms.replaced_run) {
+    removal.with.emplace_back(Put{.key = terms.run_key, .value = terms.replaced_run->encode()});
+  } else if (terms.has_run && run_end != RunEnd::unfinished) {
+    Txn in_time{.compares = {exists(timer)}};
+    auto& deletes = run_end == RunEnd::finished_if_in_time ? in_time.success : removal.with;
+    deletes.emplace_back(Delete{.key = terms.run_key});
+    if (!terms.checkpoint_key.empty()) deletes.emplace_back(Delete{.key = terms.checkpoint_key});
+    if (!in_time.success.empty()) removal.with.emplace_back(std::move(in_time));
+  }
+  if (!terms.own.timer.empty()) removal.with.emplace_back(Delete{.key = timer, .prev_kv = true});
+  actions_.emplace_back(std::move(removal));
+}
+
+}  // namespace conclave::semaphore

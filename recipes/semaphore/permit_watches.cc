@@ -1,0 +1,114 @@
+#include "conclave/semaphore/permit_watches.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/semaphore/planted_bugs.h"
+
+namespace conclave::semaphore {
+
+using session::WatchId;
+
+void PermitWatches::begin_hold(Instant now) {
+  stop_all();
+  fast_path_end_ = now + session::kFastPathHold;
+}
+
+bool PermitWatches::leave_fast_path_if_due(Instant now) {
+  if (now < fast_path_end_) return false;
+  mode_ = Mode::all_own_watches;
+  fast_path_end_ = Instant::max();
+  return true;
+}
+
+void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
+  constexpr std::int64_t kShortQueueWaiters = 3;
+  if (obstacle.key.empty()) return stop(kAhead);
+  Watch ahead{.key = obstacle.key, .no_put = true};
+  if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
+  const bool is_behind_own_session = seen.older_lease == config_.lease;
+  // In a long queue, the session's watch would deliver every release, most of them needlessly.
+  const bool is_long_queue = seen.older_count > kShortQueueWaiters && !is_behind_own_session;
+  if (mode_ == Mode::session_watch && is_long_queue) mode_ = Mode::one_own_watch;
+  if (mode_ != Mode::session_watch) return watch(kAhead, std::move(ahead), seen.revision);
+  stop(kAhead);
+  following_ = true;
+  std::string only_key;
+  if (is_behind_own_session) {
+    // The waiters of one session share a watch of the whole queue.
+    only_key = std::exchange(ahead.key, seen.older.substr(0, seen.older.rfind('/') + 1));
+    ahead.range_end = prefix_end(ahead.key);
+  }
+  actions_.emplace_back(session::Follow{std::move(ahead), seen.revision, std::move(only_key)});
+}
+
+void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& obstacle,
+                              bool may_be_at_gate) {
+  constexpr WatchId kLimit{2}, kGateKey{3}, kTimers{4};
+  constexpr Duration kLongestUnwatchedLimit = std::chrono::milliseconds(100);
+  const auto watch_if = [&](bool is_needed, WatchId id, Watch wanted) {
+    is_needed ? watch(id, std::move(wanted), seen.revision) : stop(id);
+  };
+  const bool all = mode_ == Mode::all_own_watches;
+  const bool needs_limit = obstacle.kind == Obstacle::Kind::limit;
+  // The fast path does not watch the limit, so end it early, or a raised limit would go unnoticed.
+  if (needs_limit && !all) fast_path_end_ = std::min(fast_path_end_, now + kLongestUnwatchedLimit);
+  watch_ahead(seen, obstacle);
+  if (all && seen.level != Level::outside) {
+    watch(kOwnKey, {.key = requests_.waiter_key(seen.level)}, seen.revision);
+  }
+  // A delayed request may still put this waiter into the shared queue, where it would block others.
+  watch_if(may_be_at_gate && seen.level == Level::zone, kGateKey, {.key = requests_.gate_key()});
+  const Keys& keys = requests_.keys();
+  watch_if(all && needs_limit && !CONCLAVE_PLANTED(sleep_through_new_limit), kLimit,
+           {.key = keys.limit});
+  // The first waiter must notice when a holder misses its deadline, in order to count the failure.
+  watch_if(all && !seen.timers.empty() && obstacle.recheck_at != Instant::max(), kTimers,
+           {.key = keys.timers, .range_end = prefix_end(keys.timers), .no_put = true});
+}
+
+bool PermitWatches::on_notice(WatchId id, const WatchNotice& notice, std::int64_t read_revision) {
+  using Kind = WatchNotice::Kind;
+  if (id == session::kFollowed && !following_) return false;
+  if (notice.kind == Kind::compacted || notice.kind == Kind::failed) {
+    stop(id);
+    return true;
+  }
+  if (notice.kind == Kind::progress || notice.revision <= read_revision) return false;
+  // If the session's watch was created after the read, it may have missed a release.
+  if (notice.kind == Kind::created) return id == session::kFollowed;
+  event_revision_ = std::max(event_revision_, notice.revision);
+  return true;
+}
+
+bool PermitWatches::give_up_if_late(WatchId id, const WatchNotice& notice,
+                                    std::int64_t read_revision) {
+  if (id != kAhead || notice.kind != WatchNotice::Kind::created) return false;
+  if (mode_ == Mode::all_own_watches || notice.revision <= read_revision) return false;
+  mode_ = Mode::session_watch;
+  return true;
+}
+
+void PermitWatches::watch(WatchId id, Watch watch, std::int64_t after) {
+  // Keep an existing watch on the same key, because that watch has missed no events.
+  if (std::exchange(watched_keys_[id], watch.key) == watch.key) return;
+  watch.start_revision = after + 1;
+  watch.seen_revision = after;
+  actions_.emplace_back(session::StartWatch{id, std::move(watch)});
+}
+
+void PermitWatches::stop(WatchId id) {
+  if (watched_keys_.erase(id) > 0) actions_.emplace_back(session::StopWatch{id});
+}
+
+void PermitWatches::stop_following() {
+  if (std::exchange(following_, false)) actions_.emplace_back(session::StopFollowing{});
+}
+
+void PermitWatches::stop_all() {
+  stop_following();
+  while (!watched_keys_.empty()) stop(watched_keys_.begin()->first);
+}
+
+}  // namespace conclave::semaphore

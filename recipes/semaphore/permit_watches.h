@@ -1,0 +1,62 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "conclave/semaphore/permit_requests.h"
+#include "conclave/session/turn/claim_machine.h"
+
+namespace conclave::semaphore {
+
+// Opens and closes the watches of one contender. A new watch costs more than a short wait or hold.
+// So the contender begins on a fast path, on which it watches only the keys that it waits for, if
+// possible through a watch that its session keeps open (session/turn/kept_watches.h).
+class PermitWatches {
+ public:
+  static constexpr session::WatchId kAhead{0};  // the next older waiter, or the holders
+  static constexpr session::WatchId kOwnKey{1};
+  static constexpr Duration kLateWatchGrace = std::chrono::milliseconds(2);
+
+  PermitWatches(const PermitConfig& config, const PermitRequests& requests,
+                std::vector<session::ClaimAction>& actions)
+      : config_(config), requests_(requests), actions_(actions) {}
+
+  void begin_wait(Instant now) { fast_path_end_ = now + session::kFastPathWait; }
+  void begin_hold(Instant now);
+  bool leave_fast_path_if_due(Instant now);
+  Instant timer() const { return fast_path_end_; }
+
+  void watch_ahead(const Reading& seen, const Obstacle& obstacle);
+  void watch_all(Instant now, const Reading& seen, const Obstacle& obstacle, bool may_be_at_gate);
+  void watch_holder(std::int64_t after) { watch(kOwnKey, {.key = requests_.holder_key()}, after); }
+  void stop_following();
+  void stop_all();
+
+  // Returns true if the notice means that the state read at `read_revision` may be out of date.
+  bool on_notice(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
+  // etcd delivers events up to 100 ms late to a watch that starts at a past revision. For such a
+  // watch, this switches to the session's watch and returns true. The caller should then read the
+  // store again, unless an event arrives within kLateWatchGrace.
+  bool give_up_if_late(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
+  bool has_event_after(std::int64_t revision) const { return event_revision_ > revision; }
+
+ private:
+  enum class Mode : std::uint8_t { session_watch, one_own_watch, all_own_watches };
+
+  void watch(session::WatchId id, Watch watch, std::int64_t after);
+  void stop(session::WatchId id);
+
+  const PermitConfig& config_;
+  const PermitRequests& requests_;
+  std::vector<session::ClaimAction>& actions_;
+  Mode mode_ = Mode::session_watch;
+  Instant fast_path_end_ = Instant::max();
+  bool following_ = false;  // the contender is subscribed to a watch of its session
+  std::map<session::WatchId, std::string> watched_keys_{};
+  std::int64_t event_revision_ = 0;
+};
+
+}  // namespace conclave::semaphore
