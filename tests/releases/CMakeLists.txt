@@ -9,6 +9,7 @@ target_compile_definitions(release_samples_test PRIVATE CONCLAVE_BIN_DIR="${CMAK
 add_dependencies(release_samples_test conclaved conclave)
 
 conclave_python_test(release_transcripts processes transcripts_test)
+conclave_python_test(release_site processes sample_site_test)
 conclave_python_test(release_python processes python_test)
 conclave_python_test(release_declarations processes declarations_test)
 conclave_python_test(release_hooks long hooks_of_release_test)
@@ -20,7 +21,8 @@ add_test(NAME release_build_0.1 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_releas
 add_test(NAME release_build_0.2 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 020a579 ${releases}/0.2)
 add_test(NAME release_build_0.3 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 84baceed ${releases}/0.3)
 add_test(NAME release_build_0.4 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh ce914dc2 ${releases}/0.4)
-set_tests_properties(release_build_0.1 release_build_0.2 release_build_0.3 release_build_0.4
+add_test(NAME release_build_0.5 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh af5918ea ${releases}/0.5)
+set_tests_properties(release_build_0.1 release_build_0.2 release_build_0.3 release_build_0.4 release_build_0.5
   PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
 
 conclave_test(release_upgrade_test SOURCES upgrade_test.cc LINKS conclave_faults_support conclave_shards

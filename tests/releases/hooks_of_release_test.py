@@ -48,3 +48,7 @@ class HooksOfRelease03(hooks_test.Hooks):
 
 class HooksOfRelease04(HooksOfRelease03):
     release = "0.4"
+
+
+class HooksOfRelease05(HooksOfRelease03):
+    release = "0.5"

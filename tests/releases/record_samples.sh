@@ -16,6 +16,9 @@ work=$(mktemp -d)
 # shellcheck disable=SC2046  # a word for each process
 trap 'kill -9 $(jobs -p) 2> /dev/null || true; rm -rf "$work"' EXIT
 cd "$work"
+# State files name the machine's boot. With a made-up one, every test finds the host rebooted since the recording.
+echo 00000000-0000-4000-8000-000000000000 > boot-of-sample
+mount --bind boot-of-sample /proc/sys/kernel/random/boot_id
 
 await() {
   for _ in $(seq 300); do
@@ -168,6 +171,54 @@ store_recipes_of_0_4() {
   await grep -r shop-2 registry-copy
 }
 
+store_recipes_of_0_5() {
+  in_background transient-permit semaphore order-7 --limit 1 --transient --label transient-permit -- sleep 60
+
+  # The leader's promotion has begun a new history, which counts from 10. The other candidate has followed it there.
+  local candidates=()
+  for value in first second; do
+    # shellcheck disable=SC2016  # the hook's shell has the variable
+    echo 'echo history old >> "$CONCLAVE_REPORT"; echo 5000' > "renumbered-$value"
+    conclave elect renumbered "$value" --ttl 24h --stay --max-lag 100 --priority-from "sh renumbered-$value" --on-demote true \
+      --on-leader "sed -i s/old/new/\;s/5000/10/ renumbered-$value" --on-follower "cp renumbered-first renumbered-$value" &
+    candidates=($! "${candidates[@]}")
+    await shows "\"value\":\"$value\"" elect renumbered --list -w json
+  done
+  conclave elect renumbered --hand-over first
+  await sh -c 'conclave get --prefix +elect/renumbered/m/ | grep -c ^history=new | grep -x 2'
+  for process in "${candidates[@]}"; do
+    kill "$process"
+    wait "$process" || true
+  done
+
+  # The election has forgotten the candidate of the host that reboots, so only the permit says that it belongs there.
+  for host in 1 2 3; do
+    conclave elect grouped "127.0.4.$host:5432" --ttl 24h --stay --priority-from "echo $((5000 - host))" --on-leader true \
+      --on-demote true --on-follower true &
+    await shows "127.0.4.$host:5432" elect grouped --list
+  done
+  local run=(conclave rollout run --state-dir host --boot-id-file boot-id)
+  conclave rollout start kernels --version v1 --fleet 3 --limit 3
+  "${run[@]}" kernels --id k3 --drain-host 127.0.4.3 --drain-time 10ms --reboot -- true
+  kill $!
+  await conclave elect grouped --forget 127.0.4.3:5432
+  # A value that is no address stands for this machine, so the drains have moved this leader.
+  conclave elect db --hand-over ranked-leader --force
+  conclave rollout start standing --limit 1 --ignore-groups
+  "${run[@]}" standing --id succeeded -- true
+  "${run[@]}" standing --id postponed -- sh -c 'exit 75' || true
+
+  # Only a large copy has a journal. This one adds an instance and removes another.
+  for id in $(seq 120); do printf 'address=127.0.5.%d:80\nzone=%0250d\n' "$id" 0 | conclave put "+svc/many/$id/instance"; done
+  conclave discover many --watch --copy large-copy &
+  await grep 127.0.5.120 large-copy
+  conclave del +svc/many/1/instance
+  conclave put +svc/many/121/instance $'address=127.0.5.121:80\n'
+  await grep 127.0.5.121 .large-copy.changes
+  kill -9 $!
+  conclave del --prefix +svc/many/
+}
+
 store_accounts() {
   conclave user add root:secret
   conclave user add ann:secret
@@ -196,6 +247,10 @@ if ((minor >= 3)); then parts=(keys recipes recipes_of_0_2 recipes_of_0_3 accoun
 if ((minor >= 4)); then
   files+=(agent registry-copy)
   parts=(keys recipes recipes_of_0_{2,3,4} accounts)
+fi
+if ((minor >= 5)); then
+  files+=(large-copy .large-copy.changes)
+  parts=(keys recipes recipes_of_0_{2,3,4,5} accounts)
 fi
 for part in "${parts[@]}"; do "store_$part" > /dev/null; done
 conclave snapshot save snapshot > /dev/null
@@ -237,6 +292,13 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record elect --list copied
     record rollout status patches
     record discover shop
+  fi
+  if ((minor >= 5)); then
+    record semaphore order-7 --status
+    record elect --list renumbered
+    record elect --history renumbered
+    record rollout status kernels
+    record rollout status standing
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

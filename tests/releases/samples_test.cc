@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <map>
 #include <set>
 #include <sstream>
 #include <string>
@@ -27,9 +28,17 @@ namespace {
 using namespace std::chrono_literals;
 using nlohmann::json;
 using ::testing::Combine;
+using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Not;
+using ::testing::UnorderedElementsAreArray;
 using ::testing::Values;
+using ::testing::ValuesIn;
+
+// Each release, with the number of answers that it has recorded.
+std::map<std::string, int> answer_counts() {
+  return {{"0.1", 14}, {"0.2", 21}, {"0.3", 28}, {"0.4", 31}, {"0.5", 36}};
+}
 
 std::vector<std::string> words_of(const std::string& line) {
   std::istringstream stream(line);
@@ -131,10 +140,7 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
       expect_has_all_of(recorded, json::parse(ended.output), varying, line + ": ");
       ++compared;
     }
-    EXPECT_EQ(compared, release() == "0.1"   ? 14
-                        : release() == "0.2" ? 21
-                        : release() == "0.3" ? 28
-                                             : 31);
+    EXPECT_EQ(compared, answer_counts().at(release()));
   }
 
   void revoke_leases_below(const std::string& prefix) {
@@ -209,29 +215,33 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
 class SamplesSince02 : public Samples {};
 class SamplesSince03 : public Samples {};
 class SamplesSince04 : public Samples {};
+class SamplesSince05 : public Samples {};
 
+// The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
-  return std::get<1>(info.param);
+  const auto& [release, store] = info.param;
+  return "Release0" + release.substr(2) + "_" + store;
 }
-auto stores() {
-  return Values("killed", "stopped", "snapshot");
+
+auto releases_since(const std::string& first) {
+  std::vector<std::string> releases;
+  for (const auto& [release, count] : answer_counts()) {
+    if (release >= first) releases.push_back(release);
+  }
+  return ValuesIn(releases);
 }
-INSTANTIATE_TEST_SUITE_P(Release01, Samples, Combine(Values("0.1"), stores()), name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release02, Samples, Combine(Values("0.2"), stores()), name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release03, Samples, Combine(Values("0.3"), stores()), name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release04, Samples, Combine(Values("0.4"), stores()), name_of_sample);
+
+INSTANTIATE_TEST_SUITE_P(Of, Samples,
+                         Combine(releases_since("0.1"), Values("killed", "stopped", "snapshot")),
+                         name_of_sample);
 // A rollout in a restored cluster is another matter, which has tests of its own.
-INSTANTIATE_TEST_SUITE_P(Release02, SamplesSince02, Combine(Values("0.2"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince02, Combine(releases_since("0.2"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release03, SamplesSince02, Combine(Values("0.3"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince03, Combine(releases_since("0.3"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release03, SamplesSince03, Combine(Values("0.3"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince04, Combine(releases_since("0.4"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release04, SamplesSince02, Combine(Values("0.4"), Values("killed")),
-                         name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release04, SamplesSince03, Combine(Values("0.4"), Values("killed")),
-                         name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Release04, SamplesSince04, Combine(Values("0.4"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince05, Combine(releases_since("0.5"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -373,12 +383,72 @@ TEST_P(SamplesSince04, TheAgentAnnouncesItsServicesAgain) {
   const Ended ended = run_on_host(R"sh(
       conclave catalog --listen 127.0.0.1:0 --agent agent --advertise 127.0.3.1 \
         --copy registry-copy &
-      while kill -0 $! && [ "$(conclave discover shop | grep -c shop-)" != 2 ]; do sleep 0.1; done
-      conclave discover shop -w json && kill -9 $!)sh");
+      for _ in $(seq 600); do
+        kill -0 $! && [ "$(conclave discover shop 2>&1 | grep -c shop-)" != 2 ] || break
+        sleep 0.1
+      done
+      conclave discover shop -w json
+      kill -9 $!)sh");
   for (const char* part : {"shop-1@127.0.3.1:81", R"("weight":7)", R"(["blue"])", "colour",
                            "shop-2@127.0.3.2:82", "draining"}) {
     EXPECT_THAT(ended.output, HasSubstr(part));
   }
+}
+
+TEST_P(SamplesSince05, ATransientLimitLastsAsLongAsItsHolder) {
+  EXPECT_EQ(run("semaphore order-7 --limit 1 --transient --timeout 0", "true").status, 120);
+  revoke_leases_below("+sem/order-7/");
+  EXPECT_EQ(run("semaphore order-7 --limit 2 --transient --timeout 60", "true").status, 0);
+}
+
+TEST_P(SamplesSince05, OnlyACandidateOfTheLastLeadersHistoryLeads) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const auto campaign = [](const std::string& history) {
+    return "conclave elect renumbered second --ttl 10 --max-lag 100 --on-follower true "
+           "--timeout 60 --priority-from 'echo history " +
+           history + " >> $CONCLAVE_REPORT; echo 10' -- true";
+  };
+  const Ended other = run_on_host(campaign("old") + R"sh( &
+      until conclave get --prefix +elect/renumbered/c/ | grep reason=out-of-sync; do
+        kill -0 $! || exit
+        sleep 0.1
+      done
+      kill $! && wait)sh");
+  EXPECT_EQ(other.status, 0) << other.output;
+  const Ended same = run_on_host(campaign("new"));
+  EXPECT_EQ(same.status, 0) << same.output;
+}
+
+TEST_P(SamplesSince05, APermitKeepsItsGroupBusyUntilItsHostIsRetired) {
+  const std::string upgrade =
+      "rollout run kernels --id k2 --drain-host 127.0.4.2 --drain-time 10ms --state-dir " +
+      sample("k2") + " --timeout ";
+  const Ended refused = run(upgrade + "0", "true");
+  EXPECT_EQ(refused.status, 120);
+  EXPECT_THAT(refused.output, HasSubstr("while k3 holds a permit"));
+  ASSERT_EQ(run("rollout retire kernels k3").status, 0);
+  const Ended admitted = run(upgrade + "60", "true");
+  EXPECT_EQ(admitted.status, 0) << admitted.output;
+}
+
+TEST_P(SamplesSince05, ACopyIsReadWithItsJournalAndThenReplaced) {
+  const std::string discover = "discover many -w addr --copy " + sample("large-copy");
+  const auto listed_in_outage = [&] {
+    cluster_.kill(0);
+    std::vector<std::string> words = words_of(run(discover).output);
+    std::erase_if(words, [](const std::string& word) { return !word.starts_with("127.0.5."); });
+    return words;
+  };
+  // The file has the instances 1 to 120. Its journal removes the first, and adds another.
+  std::vector<std::string> addresses;
+  for (int id = 2; id <= 121; ++id) addresses.push_back("127.0.5." + std::to_string(id) + ":80");
+  EXPECT_THAT(listed_in_outage(), UnorderedElementsAreArray(addresses));
+
+  ASSERT_NO_FATAL_FAILURE(start());
+  ASSERT_EQ(run("put +svc/many/200/instance address=127.0.5.200:80").status, 0);
+  // On a busy machine, the command may answer from its copy before the cluster has answered.
+  ASSERT_TRUE(wait_until([&] { return run(discover).output == "127.0.5.200:80\n"; }));
+  EXPECT_THAT(listed_in_outage(), ElementsAre("127.0.5.200:80"));
 }
 
 }  // namespace

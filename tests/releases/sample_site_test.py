@@ -1,0 +1,87 @@
+"""Today's programs go on from what `conclave setup` of a release has written: the CA's folder, bundles and settings."""
+import json
+import pathlib
+import subprocess
+
+from rig import BIN, Rig
+from sample_site import ADDRESSES, AUTHORITY, Site
+
+
+class SiteOfRelease05(Rig):
+    release = "0.5"
+
+    def setUp(self) -> None:
+        super().setUp()
+        try:
+            self.site = self.enterContext(Site(BIN))
+        except PermissionError as error:
+            self.skipTest(str(error))
+        archive = pathlib.Path(__file__).resolve().parent / self.release / "site.tar.gz"
+        subprocess.run(["tar", "--extract", "--file", archive], cwd=self.site.folder, check=True)
+
+    def files_in(self, name: str) -> dict[str, bytes]:
+        folder = self.site.folder / name
+        return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+    def expect_working_site(self, members: str = "abd") -> None:
+        line = "conclave endpoint health --cluster || true"
+        self.until("healthy members", lambda: self.site.administer(line).count("is healthy") == len(members))
+        listed = json.loads(self.site.administer("conclave member list -w json"))["members"]
+        self.assertEqual({each["name"]: each["clientURLs"] for each in listed},
+                         {name: [f"https://{ADDRESSES[name]}:2379"] for name in members})
+        # The command finds /etc/conclave/connection.conf by itself, and the units load /etc/default/conclave.
+        for settings in "", "set -a; . /etc/default/conclave;":
+            self.assertEqual(self.site.run("app", f"{settings} conclave lock deploy -- conclave get deploy/version"), "deploy/version\n7\n")
+        self.assertIn("permission denied", self.site.run("app", "conclave lock other -- /bin/true", 1))
+        self.assertIn("app", self.site.run("a", ". /etc/conclave/admin.env; conclave user list").split())
+
+    def test_the_machines_run_with_the_settings_that_they_have(self) -> None:
+        self.site.start(*"abd")
+        self.expect_working_site()
+
+    def test_the_bundles_install_on_new_machines(self) -> None:
+        for machine in "a", "b", "d", "app":
+            (self.site.folder / machine).rename(self.site.folder / f"former-{machine}")
+        for name in "abd":
+            self.site.install(name)
+            (self.site.folder / f"former-{name}/data").rename(self.site.folder / name / "data")
+            self.site.start(name)
+        self.assertIn("accepts app", self.site.install("app"))
+        self.site.install("a", "root")
+        self.expect_working_site()
+        for machine in "a", "b", "d", "app":
+            now = self.files_in(f"{machine}/etc")
+            for name, recorded in self.files_in(f"former-{machine}/etc").items():
+                with self.subTest(machine=machine, file=name):
+                    self.assertLessEqual(set(recorded.splitlines()), set(now[name].splitlines()))
+
+    def test_the_authority_renews_the_certificates_of_its_members_and_clients(self) -> None:
+        self.site.start(*"abd")
+        before = self.files_in(AUTHORITY)
+        self.site.run("workstation", "conclave setup cluster; conclave setup client app; conclave setup admin")
+        after = self.files_in(AUTHORITY)
+        self.assertEqual({name for name in before if name.endswith(".bundle") and after[name] != before[name]},
+                         {f"{name}.bundle" for name in ("a", "b", "d", "app", "root")})
+        for name in "ca.pem", "ca.key":
+            self.assertEqual(after[name], before[name])
+        # The site works while some machines have the release's certificates, and others today's.
+        for machines in ("a", "app"), ("b", "d"):
+            for machine in machines:
+                self.assertRegex(self.site.install(machine), r"write /etc/conclave/(member|client)\.pem")
+            self.expect_working_site()
+
+    def test_the_authority_remembers_its_cluster(self) -> None:
+        self.site.start(*"abd")
+        first = " ".join(f"{name}={ADDRESSES[name]}" for name in "abc")
+        self.assertIn("other members", self.site.run("workstation", f"conclave setup cluster {first}", 1))
+        # With a CA that `setup` has not made, this would need --enable-auth.
+        self.site.administer("conclave auth disable; conclave setup client web --for services")
+        self.assertIn("accepts web", self.site.install("web"))
+        # A member was replaced, so one without data must not found a cluster.
+        self.site.run("workstation", "conclave setup cluster")
+        self.site.install("empty", "d")
+        self.assertIn(b"CONCLAVE_INITIAL_CLUSTER_STATE=existing", self.files_in("empty/etc")["default/conclaved"])
+        self.site.run("workstation", f"conclave setup member e={ADDRESSES['e']}")
+        self.site.install("e")
+        self.site.start("e")
+        self.expect_working_site("abde")
