@@ -27,7 +27,7 @@ from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
 from ._link import Changes
 from ._registry import Instance, Registration, Service
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 __all__ = [
     "Campaign",
