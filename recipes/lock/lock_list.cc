@@ -114,7 +114,8 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
   std::ranges::sort(read.kvs, {}, &KeyValue::create_revision);
   ListedQueue listed{.name = name, .queue = session::queue_state(name, read)};
   const bool locks = std::ranges::any_of(listed.queue.contenders, [&](const Contender& one) {
-    return one.ours ? one.key.find("+lock-", name.size()) != std::string::npos : one.value.empty();
+    const auto kind = session::kind_of_key(session::queue_prefix(name), one.key);
+    return kind ? *kind == session::TurnKind::lock : one.value.empty();
   });
   const std::size_t around_job = kJobLockBegin.size() + kJobLockEnd.size();
   if (name.starts_with(kJobLockBegin) && name.ends_with(kJobLockEnd) && name.size() > around_job) {

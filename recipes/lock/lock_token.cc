@@ -267,8 +267,8 @@ Result<Guard> guard_of_token(std::string_view name, std::string_view token) {
                  "that is not the token of a lock, which looks like "
                  "41-694d77aa9e38260f-5c1e0b7d93a2f648"};
   }
-  return Guard(session::contender_key(name, static_cast<LeaseId>(*lease), "lock", *nonce),
-               {*fence});
+  const auto id = static_cast<LeaseId>(*lease);
+  return Guard(session::contender_key(name, id, session::TurnKind::lock, *nonce), {*fence});
 }
 
 void start_token_call(Store& store, TokenRequest request, Handler<Instant> done) {

@@ -1,3 +1,4 @@
+// Mutex only starts and ends waits. The lock's algorithm is in ../session/turn/turn_machine.cc.
 #include "conclave/lock/mutex.h"
 
 #include <algorithm>

@@ -46,6 +46,7 @@ struct MutexOptions {
 };
 
 // A fair lock that all machines share: the first to ask is the first to get it.
+// Its algorithm is in the source file recipes/session/turn/turn_machine.cc.
 //
 // Promises: two handles of one name are never both valid(), provided that clocks drift by less than
 // the session's margin and no operator intervenes. Even without those conditions, txn() and

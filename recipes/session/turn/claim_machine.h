@@ -49,7 +49,7 @@ struct RemoveKey {
 };
 
 // A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more
-// than a short wait or hold. It settles, and opens them, after these times.
+// than a short wait or hold. It leaves the fast path, and opens them, after these times.
 constexpr Duration kFastPathWait = std::chrono::seconds(1);
 constexpr Duration kFastPathHold = std::chrono::milliseconds(25);
 

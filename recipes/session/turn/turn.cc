@@ -32,7 +32,6 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
     config.name = names.front();
     config.also.assign(names.begin() + 1, names.end());
   }
-  config.kind = "lock";
   config.shared = shared;
   HolderInfo info = HolderInfo::of_this_process(label);
   info.shared = shared;
@@ -42,9 +41,7 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
 }
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
-  // A term is long, and a hand-over deletes waiters' keys, which they have to notice at once.
-  config.has_fast_path = config.kind != "elect";
-  const bool reuses_keys = config.has_fast_path && !config.needs_new_key;
+  const bool reuses_keys = config.is_lock() && !config.needs_new_key;
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
     config.lease = lease;
     config.nonce = nonce;

@@ -7,41 +7,36 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/store/types.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::session {
 
-// How many names one contender may take. Stores allow 128 operations in a transaction.
+// The most locks that one contender may take, since a transaction is limited to 128 operations.
 constexpr std::size_t kMostNames = 32;
 
 struct TurnConfig {
   std::string name;
-  std::string kind;   // "lock", "elect"
-  std::string value;  // of the key
+  TurnKind kind = TurnKind::lock;
+  std::string value;
   LeaseId lease = 0;
   std::uint64_t nonce = 0;
-  // Take the turn only if nobody holds or waits; else end with would_block.
-  bool only_if_free = false;
-  Instant deadline = Instant::max();  // of the wait
-  bool shared = false;                // a reader; `value` has to say so (turn_key.h)
-  std::vector<std::string> also{};    // further names, to be held together with `name`
-  std::string enters_with{};          // if set: ends with mismatch unless this key exists
+  bool only_if_free = false;          // fail with would_block instead of waiting
+  Instant deadline = Instant::max();  // when the wait times out
+  bool shared = false;                // take the lock as a reader; `value` needs "mode=shared" too
+  std::vector<std::string> also{};    // further locks to take together with `name`
+  std::string enters_with{};          // if set, the wait fails with mismatch unless this key exists
+  bool needs_new_key = false;         // do not reuse the key of an earlier contender
 
-  bool has_fast_path = false;  // see TurnMachine; make_turn() sets it for locks
-  bool needs_new_key = false;  // one that no earlier contender has had
-
-  // `name` and `also`, each once.
-  std::vector<std::string> names() const;
-};
-
-inline std::vector<std::string> TurnConfig::names() const {
-  std::vector<std::string> all{name};
-  for (const std::string& other : also) {
-    // One too many is enough to be refused.
-    if (all.size() > kMostNames) break;
-    if (std::ranges::find(all, other) == all.end()) all.push_back(other);
+  bool is_lock() const { return kind == TurnKind::lock; }
+  // Returns `name` and `also` without duplicates. The list stops at one name more than kMostNames.
+  std::vector<std::string> names() const {
+    std::vector<std::string> all{name};
+    for (const std::string& other : also) {
+      if (all.size() > kMostNames) break;
+      if (std::ranges::find(all, other) == all.end()) all.push_back(other);
+    }
+    return all;
   }
-  return all;
-}
+};
 
 }  // namespace conclave::session

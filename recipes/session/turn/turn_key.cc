@@ -1,35 +1,39 @@
 #include "conclave/session/turn/turn_key.h"
 
-#include <algorithm>
+#include "conclave/base/text/split.h"
 
 namespace conclave::session {
 namespace {
 
+constexpr const char* kLockTag = "lock";
+constexpr const char* kElectionTag = "elect";
+
 bool is_hex(std::string_view text) {
-  return !text.empty() && std::ranges::all_of(text, [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-  });
+  return !text.empty() && text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
 }  // namespace
 
-bool has_our_tag(std::string_view prefix, std::string_view key) {
-  if (!is_directly_below(prefix, key)) return false;
-  const std::string_view rest = key.substr(prefix.size());
-  const std::size_t plus = rest.find('+');
-  if (plus == std::string_view::npos) return false;
-  const std::string_view tag = rest.substr(plus + 1);
-  const std::size_t dash = tag.find('-');
-  if (dash == std::string_view::npos) return false;
-  const std::string_view kind = tag.substr(0, dash);
-  return is_hex(rest.substr(0, plus)) && is_hex(tag.substr(dash + 1)) &&
-         (kind == "lock" || kind == "elect");
+std::string contender_key(std::string_view name, LeaseId lease, TurnKind kind,
+                          std::uint64_t nonce) {
+  return queue_prefix(name) + hex(static_cast<std::uint64_t>(lease)) + "+" +
+         (kind == TurnKind::lock ? kLockTag : kElectionTag) + "-" + hex(nonce);
+}
+
+std::optional<TurnKind> kind_of_key(std::string_view prefix, std::string_view key) {
+  if (!is_directly_below(prefix, key)) return std::nullopt;
+  std::string_view rest = key.substr(prefix.size());
+  const std::string_view lease = take_until(rest, '+');
+  const std::string_view tag = take_until(rest, '-');
+  if (!is_hex(lease) || !is_hex(rest)) return std::nullopt;
+  if (tag == kLockTag) return TurnKind::lock;
+  return tag == kElectionTag ? std::optional(TurnKind::election) : std::nullopt;
 }
 
 bool is_reader(std::string_view prefix, const KeyValue& kv) {
   // "host" comes before "mode", and no field has a line end within it.
-  return kv.value.find("\nmode=shared\n") != std::string::npos && has_our_tag(prefix, kv.key) &&
-         kv.key.find("+lock-", prefix.size()) != std::string::npos;
+  return kv.value.find("\nmode=shared\n") != std::string::npos &&
+         kind_of_key(prefix, kv.key) == TurnKind::lock;
 }
 
 Get read_queue(std::string_view name, SortOrder order, std::int64_t limit) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,6 +22,8 @@ namespace conclave::session {
 // the first attempt. So a key that a delayed request may create is never needed again, and it is
 // always safe to remove.
 
+enum class TurnKind : std::uint8_t { lock, election };
+
 inline std::string queue_prefix(std::string_view name) {
   return std::string(name) + "/";
 }
@@ -29,8 +32,12 @@ inline bool is_directly_below(std::string_view prefix, std::string_view key) {
   return key.starts_with(prefix) && key.find('/', prefix.size()) == std::string_view::npos;
 }
 
-// Whether the key has the form that contender_key() makes.
-bool has_our_tag(std::string_view prefix, std::string_view key);
+// Returns the kind that contender_key() has put into the key, or nullopt for any other key.
+std::optional<TurnKind> kind_of_key(std::string_view prefix, std::string_view key);
+
+inline bool has_our_tag(std::string_view prefix, std::string_view key) {
+  return kind_of_key(prefix, key).has_value();
+}
 
 inline bool is_contender(std::string_view prefix, std::string_view key, LeaseId lease) {
   return is_directly_below(prefix, key) && lease != 0;
@@ -52,11 +59,7 @@ inline std::string sibling_key(std::string_view name, std::string_view key) {
   return queue_prefix(name) + std::string(key.substr(key.rfind('/') + 1));
 }
 
-inline std::string contender_key(std::string_view name, LeaseId lease, std::string_view kind,
-                                 std::uint64_t nonce) {
-  return queue_prefix(name) + hex(static_cast<std::uint64_t>(lease)) + "+" + std::string(kind) +
-         "-" + hex(nonce);
-}
+std::string contender_key(std::string_view name, LeaseId lease, TurnKind kind, std::uint64_t nonce);
 
 // Reads all keys below "<name>/" by create revision; `limit` 0: no limit.
 Get read_queue(std::string_view name, SortOrder order, std::int64_t limit);

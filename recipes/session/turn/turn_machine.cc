@@ -1,467 +1,279 @@
+// The lock's algorithm, which elections use too. The keys directly below "<name>/" form a queue in
+// the order of their create revisions, as in etcd's concurrency package. A contender
+//
+//   1. creates its key, attached to its session's lease,
+//   2. finds its predecessor, which is the key just ahead of its own,
+//   3. watches the predecessor, and goes back to step 2 when that key is deleted,
+//   4. holds the lock once it has no predecessor, and deletes its key to release the lock.
+//
+// These steps come first in this file, and the handling of failures follows. On a first reading,
+// skip `fast_path_`, which only saves requests, and CONCLAVE_PLANTED, which is only for tests.
+
 #include "conclave/session/turn/turn_machine.h"
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
-#include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/session/planted_bugs.h"
 #include "conclave/session/session_machine.h"
-#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::session {
-namespace {
 
-// So many waiters at most watch the whole queue, and hear of each release.
-constexpr std::size_t kFirstInLine = 4;
-// Each read walks the whole queue, and the fast path needs one read more. Behind
-// so many contenders, its wait outlasts kFastPathWait anyway.
-constexpr std::int64_t kLongQueue = 2000;
-
-Watch watch_of_key(std::string key, std::int64_t after) {
-  return {.key = std::move(key), .start_revision = after + 1, .seen_revision = after};
-}
-
-// A key that was overwritten without its lease no longer stands for a contender.
-bool ends_contender(const Event& event) {
-  return event.type == Event::Type::erase || event.kv.lease == 0;
-}
-
-bool is_deletion(const Event& event) {
-  return event.type == Event::Type::erase;
-}
-
-// A turn that enters with its own key adopts that key from a holder who still relies on it, such
-// as a paused leader. It must not remove the key because of a refusal, so it asks again.
-bool outlasts(const Error& error, const TurnConfig& config, const std::string& key) {
-  return is_transient(error.code) || (config.enters_with == key && error.code != Errc::not_found);
-}
-
-}  // namespace
-
-TurnMachine::TurnMachine(TurnConfig config)
-    : ClaimMachine(config.name, config.deadline),
-      config_(std::move(config)),
-      entries_(config_),
-      plain_entry_(!config_.only_if_free) {
-  settled_ = !config_.has_fast_path;
-}
-
+// Step 1: create the key. The same transaction reads the queue, so a free lock costs one request.
 void TurnMachine::start(Moment moment) {
   CONCLAVE_CHECK(phase_ == Phase::idle, "a turn starts once");
-  if (std::ranges::any_of(entries_, [](const QueueEntry& entry) { return entry.name.empty(); })) {
-    return end({Errc::invalid_argument, "a name must not be empty"});
-  }
-  if (entries_.size() > kMostNames) {
-    return end({Errc::invalid_argument,
-                "at most " + std::to_string(kMostNames) + " locks can be taken at once"});
-  }
+  if (const Result<void> valid = keys_.check_names(); !valid) return end(valid.error());
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
-  if (!settled_) settle_at_ = moment.now + kFastPathWait;
-  send_enter(moment.now);
-}
-
-void TurnMachine::send_enter(Instant now) {
-  send(now, entries_.enter_txn(config_, plain_entry_));
-}
-
-void TurnMachine::send_read(Instant now, const std::string& debris) {
-  stop_following();
-  send(now, entries_.read_txn(create_revision_, debris));
+  fast_path_.start(moment.now);
+  create_key(moment.now);
 }
 
 void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
-  if (answer) {
-    answered_ = true;
-    backoff_.reset();
-  }
-  if (phase_ == Phase::entering) return on_entered(moment, answer);
-  return on_read(moment, answer);
+  if (!answer) return on_request_failed(moment.now, answer.error());
+  answered_ = true;
+  backoff_.reset();
+  if (phase_ != Phase::entering) return on_queue_read(moment, *answer);
+  if (!answer->succeeded) return on_key_not_created(moment.now, *answer);
+  on_key_created(moment, *answer);
 }
 
-void TurnMachine::on_entered(Moment moment, const Result<TxnResult>& answer) {
-  if (!answer) {
-    const Error& error = answer.error();
-    if (!outlasts(error, config_, key())) {
-      const bool lease_gone = error.code == Errc::not_found;
-      spoilt_ = true;
-      if (uncertain_ || error.code == Errc::resource_exhausted) remove_own_keys();
-      return end(lease_gone ? Error{Errc::session_lost, error.message} : error);
-    }
-    if (error.code != Errc::unavailable) uncertain_ = true;
-    return retry(moment.now, error);
-  }
-  if (!answer->succeeded) return on_refused_entry(moment, *answer);
-  const QueueEntries::Reads pages = entries_.reads_at(*answer, 0);
-  create_revision_ = answer->revision;
-  if (pages.empty()) {
-    remove_own_keys();
-    return end(malformed_answer());
-  }
-  watch_own(answer->revision);
-  decide(moment, pages);
+void TurnMachine::on_key_created(Moment moment, const TxnResult& answer) {
+  keys_.note_create_answer(answer);
+  const Reads queues = keys_.reads_at(answer, 0);
+  if (queues.empty()) return leave(malformed_answer());
+  watch_own_key(answer.revision);
+  find_predecessor(moment, queues);
 }
 
-// A restore can bring back the key of an earlier contender that had our nonce, and that one may
-// have been a reader. Returns whether the entry has found such a key.
-bool TurnMachine::remove_earlier_keys(const TxnResult& answer) {
-  if (!config_.has_fast_path || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
-  bool found = false;
-  for (const OpResult& own : entries_.reads_at(answer, 0)) {
-    for (const KeyValue& kv : page_of(own).kvs) {
-      if (uncertain_ && kv.value == config_.value) continue;
-      actions_.emplace_back(RemoveKey{kv.key, kv.create_revision});
-      found = spoilt_ = true;
-    }
-  }
-  return found;
+// Anybody can delete a contender's key, so the contender watches that key until it releases.
+void TurnMachine::watch_own_key(std::int64_t revision) {
+  read_revision_ = revision;
+  if (!fast_path_.is_on()) keys_.start_watches(revision);
 }
 
-void TurnMachine::on_refused_entry(Moment moment, const TxnResult& answer) {
-  if (remove_earlier_keys(answer)) {
-    return retry(moment.now, {Errc::unavailable, "the store has brought back " + key()});
-  }
-  create_revision_ = entries_.found_revision(answer);
-  if (create_revision_ != 0) {
-    // An earlier attempt, whose answer was lost, has created the key.
-    watch_own(answer.revision);
-    phase_ = Phase::waiting;
-    return send_read(moment.now);
-  }
-  const QueueEntries::Reads pages = entries_.reads_at(answer, entries_.size());
-  if (plain_entry_ || pages.empty()) {
-    if (uncertain_) remove_own_keys();
-    if (config_.enters_with.empty()) return end(malformed_answer());
-    return end({Errc::mismatch, config_.enters_with + " is gone"});
-  }
-  for (std::size_t i = 0; i < entries_.size(); ++i) {
-    if (entries_.find_ahead(entries_[i], page_of(pages[i])) == nullptr) continue;
-    if (uncertain_) remove_own_keys();
-    return end({Errc::would_block, entries_[i].name + " is taken"});
-  }
-  // Only keys of nested names exist, or readers beside a reader. They are not in the way, but they
-  // make the compare fail.
-  plain_entry_ = true;
-  send_enter(moment.now);
-}
-
-void TurnMachine::on_read(Moment moment, const Result<TxnResult>& answer) {
-  if (!answer) {
-    // etcd 3.4 refuses all transactions while it is full, also those that only read.
-    if (outlasts(answer.error(), config_, key()) || machine::is_store_full(answer.error()) ||
-        phase_ == Phase::holding) {
-      return retry(moment.now, answer.error());
-    }
-    remove_own_keys();
-    return end(answer.error());
-  }
-  // The reads are the last operations, after a deletion perhaps.
-  const std::size_t count = answer->results.size();
-  const QueueEntries::Reads own = entries_.reads_at(*answer, count - 2 * entries_.size());
-  const QueueEntries::Reads pages = entries_.reads_at(*answer, count - entries_.size());
-  if (own.empty() || pages.empty()) return retry(moment.now, malformed_answer());
-  for (std::size_t i = 0; i < entries_.size(); ++i) {
-    const std::vector<KeyValue>& found = page_of(own[i]).kvs;
-    const bool deleted = found.empty() || found.front().create_revision != create_revision_;
-    if (deleted && config_.has_fast_path && underway() && answer->revision < read_revision_) {
-      spoilt_ = true;
-      remove_own_keys();
-      return end({Errc::session_lost, "the store was wiped or restored"});
-    }
-    if (deleted || found.front().lease == 0) taken_away(moment, entries_[i], !deleted);
-    if (phase_ == Phase::ended) return;
-  }
-  watch_own(answer->revision);
-  if (phase_ == Phase::waiting) decide(moment, pages);
-}
-
-// Decides who is next: at some revision our keys exist, and each page has the keys of its queue
-// that are older, the nearest first.
-void TurnMachine::decide(Moment moment, QueueEntries::Reads pages) {
+// Step 2: find the predecessor. `queues` has the keys that are older than ours, the nearest first.
+void TurnMachine::find_predecessor(Moment moment, Reads queues) {
   phase_ = Phase::waiting;
-  for (std::size_t i = 0; i < entries_.size(); ++i) {
-    const KeyValue* ahead = entries_.find_ahead(entries_[i], page_of(pages[i]));
-    if (ahead != nullptr) return wait_behind(moment.now, entries_[i], *ahead, page_of(pages[i]));
+  if (const auto predecessor = keys_.find_predecessor(queues)) {
+    return wait_behind(moment.now, *predecessor);
   }
-  bool more = false;
-  for (std::size_t i = 0; i < entries_.size(); ++i) {
-    QueueEntry& entry = entries_[i];
-    const GetResult& page = page_of(pages[i]);
-    const auto debris = std::ranges::find_if(page.kvs, [&](const KeyValue& kv) {
-      return kv.key != entry.key && is_debris(entry.prefix, kv.key, kv.lease);
-    });
-    if (debris != page.kvs.end() && !CONCLAVE_PLANTED(pass_over_debris)) {
-      return send_read(moment.now, debris->key);
-    }
-    if (config_.shared && !page.kvs.empty()) entry.horizon = page.kvs.back().create_revision;
-    more = more || page.more;
-  }
-  if (more && !(config_.shared && CONCLAVE_PLANTED(reader_reads_one_page))) {
-    entries_.enlarge_pages();
-    return send_read(moment.now);
-  }
+  if (keys_.needs_another_read(queues)) return reread_queue(moment.now);
+  // If the lease has expired, the next contender may already hold the lock.
   if (!moment.session_valid() && !CONCLAVE_PLANTED(ignore_expiry)) {
     return end({Errc::session_lost, "the session ran out while waiting"});
   }
-  grant(moment.now);
+  hold(moment.now);
 }
 
-void TurnMachine::grant(Instant now) {
-  phase_ = Phase::holding;
-  if (!settled_) settle_at_ = now + kFastPathHold;
-  stop_following();
-  actions_.emplace_back(StopWatch{kPredecessor});
-  actions_.emplace_back(Granted{{create_revision_}});
-}
-
-void TurnMachine::wait_behind(Instant now, QueueEntry& entry, const KeyValue& ahead,
-                              const GetResult& page) {
-  if (config_.only_if_free) {
-    remove_own_keys();
-    return end({Errc::would_block, entry.name + " is taken"});
-  }
-  if (config_.shared) {
-    entry.horizon = ahead.create_revision;
-    awaited_prefix_ = entry.prefix;
-  }
-  const bool moved = std::exchange(predecessor_, ahead.key) != ahead.key;
-  if (settled_) {
+// Step 3: watch the predecessor until it is deleted.
+void TurnMachine::wait_behind(Instant now, const Predecessor& predecessor) {
+  if (config_.only_if_free) return leave({Errc::would_block, predecessor.own.name + " is taken"});
+  const bool is_new = std::exchange(predecessor_, predecessor.key) != predecessor.key;
+  if (!fast_path_.is_on()) {
     watch_predecessor();
-  } else if (page.more && page.count > kLongQueue) {
-    settle(now);
-  } else if (!following_) {
-    follow(entry, page);
+  } else if (!fast_path_.follow(predecessor, read_revision_)) {
+    leave_fast_path(now);
   }
-  const auto in_the_way = [&](const KeyValue& kv) { return entries_.is_ahead(entry, kv); };
-  const bool far = std::ranges::count_if(page.kvs, in_the_way) > 1;
-  if (moved || settled_) actions_.emplace_back(Waiting{ahead.key, far});
-}
-
-void TurnMachine::follow(const QueueEntry& entry, const GetResult& page) {
-  // Only a reader is freed by a put: the downgrade.
-  Watch watch{.key = predecessor_, .no_put = !config_.shared};
-  const bool complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
-  // A reader's page leaves out the readers between it and the writer.
-  const auto keys = config_.shared ? static_cast<std::size_t>(page.count) : page.kvs.size();
-  older_.reset();
-  if (complete && keys <= kFirstInLine + (config_.shared ? 1 : 0) && entries_.size() == 1) {
-    watch.key = entry.prefix;
-    watch.range_end = prefix_end(entry.prefix);
-    older_ = GetResult();
-    older_->kvs = page.kvs;
-  }
-  following_ = true;
-  actions_.emplace_back(Follow{std::move(watch), read_revision_});
-}
-
-void TurnMachine::on_followed(Moment moment, const WatchNotice& notice) {
-  if (!following_) return;
-  const bool began = notice.kind == WatchNotice::Kind::created;
-  if (moment.now >= settle_at_ || (!began && notice.kind != WatchNotice::Kind::events)) {
-    settled_ = true;
-    settle_at_ = Instant::max();
-    return send_read(moment.now);
-  }
-  if (began && (notice.revision <= read_revision_ || CONCLAVE_PLANTED(follower_overlooks_gap))) {
-    return;
-  }
-  if (began || !older_) return send_read(moment.now);
-  judge(moment, std::exchange(older_, std::nullopt).value(), notice.events);
-}
-
-// `events` are whole revisions: a hand-over deletes the holder's key and ours in the same one.
-void TurnMachine::judge(Moment moment, GetResult older, const std::vector<Event>& events) {
-  QueueEntry& entry = entries_.front();
-  for (const Event& event : events) {
-    if (event.kv.key == entry.key && ends_contender(event)) {
-      return taken_away(moment, entry, !is_deletion(event));
-    }
-    const auto known = std::ranges::find(older.kvs, event.kv.key, &KeyValue::key);
-    if (known == older.kvs.end()) continue;
-    if (!is_deletion(event)) {
-      *known = event.kv;
-    } else if (known == older.kvs.begin() && CONCLAVE_PLANTED(predecessor_stands_for_all)) {
-      older.kvs.clear();
-    } else {
-      older.kvs.erase(known);
-    }
-    if (older.kvs.empty() && CONCLAVE_PLANTED(judges_single_events)) break;
-  }
-  const OpResult page = older;
-  older_ = std::move(older);
-  decide(moment, QueueEntries::Reads(&page, 1));
-  granted_unread_ = phase_ == Phase::holding;
-}
-
-void TurnMachine::settle(Instant now) {
-  settled_ = true;
-  settle_at_ = Instant::max();
-  stop_following();
-  // The answer to a request starts the watches.
-  if (phase_ == Phase::entering || pending_ || retry_at_ != Instant::max()) return;
-  if (phase_ == Phase::holding && CONCLAVE_PLANTED(holder_never_watches)) return;
-  if (granted_unread_) return send_read(now);
-  watch_own(read_revision_);
-  if (phase_ == Phase::waiting) watch_predecessor();
+  if (is_new || !fast_path_.is_on()) actions_.emplace_back(Waiting{predecessor_, predecessor.far});
 }
 
 void TurnMachine::watch_predecessor() {
   actions_.emplace_back(StartWatch{kPredecessor, watch_of_key(predecessor_, read_revision_)});
 }
 
-void TurnMachine::watch_own(std::int64_t after) {
-  read_revision_ = after;
-  if (!settled_) return;
-  for (QueueEntry& entry : entries_) {
-    if (entry.gone || std::exchange(entry.watched, true)) continue;
-    actions_.emplace_back(StartWatch{entry.watch, watch_of_key(entry.key, after)});
-  }
-}
-
-void TurnMachine::stop_own_watches() {
-  for (const QueueEntry& entry : entries_) actions_.emplace_back(StopWatch{entry.watch});
-}
-
 void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
   if (phase_ != Phase::waiting && phase_ != Phase::holding) return;
-  if (watch == kFollowed) return on_followed(moment, notice);
-  const auto entry = std::ranges::find(entries_, watch, &QueueEntry::watch);
-  const bool own = entry != entries_.end();
-  if (own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return;
-  switch (notice.kind) {
-    case WatchNotice::Kind::created:
-    case WatchNotice::Kind::progress:
-      return;
-    case WatchNotice::Kind::events: {
-      const bool erased = std::ranges::any_of(notice.events, is_deletion);
-      const bool gone = std::ranges::any_of(notice.events, ends_contender);
-      if (own && gone) return taken_away(moment, *entry, !erased);
-      const bool downgraded = !own && config_.shared && !notice.events.empty() &&
-                              is_reader(awaited_prefix_, notice.events.back().kv) &&
-                              !CONCLAVE_PLANTED(reader_misses_downgrade);
-      if (!gone && !downgraded) return;
-      break;
-    }
-    case WatchNotice::Kind::compacted:
-    case WatchNotice::Kind::failed:
-      break;
+  if (watch == kFollowed) return on_fast_path_notice(moment, notice);
+  if (notice.kind == Kind::created || notice.kind == Kind::progress) return;
+  if (notice.kind != Kind::events) return on_watch_ended(moment.now, watch, notice);
+  if (OwnKey* own = keys_.watched_by(watch)) {
+    const auto loss = key_loss_in(notice.events);
+    if (loss && !CONCLAVE_PLANTED(wait_on_predecessor_only)) on_key_lost(moment, *own, *loss);
+  } else if (keys_.predecessor_has_left(notice.events)) {
+    actions_.emplace_back(StopWatch{kPredecessor});
+    if (CONCLAVE_PLANTED(wait_on_predecessor_only)) return hold(moment.now);
+    reread_queue(moment.now);
   }
-  // The predecessor is gone, or the watch has ended and we may have missed something: read again.
-  if (own) entry->watched = false;
-  actions_.emplace_back(StopWatch{watch});
-  if (notice.kind == WatchNotice::Kind::failed) {
-    if (!pending_) retry(moment.now, notice.error);
-    return;
-  }
-  if (!own && CONCLAVE_PLANTED(wait_on_predecessor_only)) return grant(moment.now);
-  send_read(moment.now);
 }
 
-void TurnMachine::taken_away(Moment moment, QueueEntry& entry, bool overwritten) {
-  if (std::exchange(entry.gone, true)) return;
-  spoilt_ = true;
-  if (overwritten || uncertain_) {
-    actions_.emplace_back(RemoveKey{entry.key, create_revision_, uncertain_});
-  }
-  Error gone{
-      Errc::not_held,
-      (overwritten ? "somebody else has overwritten " : "somebody else has deleted ") + entry.key};
-  // When a lease expires, the store deletes its keys. If this process was paused, the machine may
-  // see the deletion before the session notices the expiry.
-  const bool has_expired = !moment.session_valid();
-  if (phase_ == Phase::holding) {
-    if (has_expired) gone = overdue_renewal_error();
-    if (std::ranges::all_of(entries_, &QueueEntry::gone)) phase_ = Phase::ended;
-    actions_.emplace_back(StopWatch{entry.watch});
-    if (!std::exchange(lost_, true)) actions_.emplace_back(ClaimLost{gone});
-    if (CONCLAVE_PLANTED(set_drops_all_on_loss)) release();
-    return;
-  }
-  remove_own_keys();
-  if (has_expired) return end({Errc::session_lost, "the session ran out while waiting"});
-  end(gone);
+// The deletion of the predecessor does not grant the lock. Older contenders may be left, and our
+// own key may be gone too, because the events of two watches arrive in no particular order.
+void TurnMachine::reread_queue(Instant now) {
+  fast_path_.stop_following();
+  send(now, keys_.read_txn());
 }
 
-void TurnMachine::on_session_lost(const Error& reason) {
-  if (CONCLAVE_PLANTED(wait_on_predecessor_only) && phase_ == Phase::waiting) return;
-  const Error error{Errc::session_lost, reason.message, reason.reason};
-  if (phase_ == Phase::holding) {
-    phase_ = Phase::ended;
-    stop_own_watches();
-    if (!lost_) actions_.emplace_back(ClaimLost{error});
-    return;
-  }
-  if (underway()) return end(error);
-  // The store deletes the keys when the lease ends.
-  phase_ = Phase::ended;
+void TurnMachine::on_queue_read(Moment moment, const TxnResult& answer) {
+  const auto [own_keys, queues] = keys_.split_read(answer);
+  if (own_keys.empty() || queues.empty()) return retry(moment.now, malformed_answer());
+  check_own_keys(moment, own_keys, answer.revision);
+  if (phase_ == Phase::ended) return;
+  watch_own_key(answer.revision);
+  if (phase_ == Phase::waiting) find_predecessor(moment, queues);
 }
 
-void TurnMachine::leave(Error error) {
-  if (phase_ == Phase::entering && pending_) {
-    end(std::move(error));
-    phase_ = Phase::abandoned;
-    return;
-  }
-  if (create_revision_ != 0 || uncertain_) remove_own_keys();
-  end(std::move(error));
-}
-
-void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
-  if (!answer) {
-    spoilt_ = true;
-    const Errc code = answer.error().code;
-    if (code == Errc::resource_exhausted) return remove_own_keys();
-    if (is_transient(code) && code != Errc::unavailable) uncertain_ = true;
-  } else if (answer->succeeded) {
-    create_revision_ = answer->revision;
-  } else {
-    create_revision_ = entries_.found_revision(*answer);
-  }
-  if (create_revision_ != 0 || uncertain_) remove_own_keys();
+// Step 4: hold the lock until release(). The key's create revision is the fence.
+void TurnMachine::hold(Instant now) {
+  phase_ = Phase::holding;
+  fast_path_.on_granted(now);
+  actions_.emplace_back(StopWatch{kPredecessor});
+  actions_.emplace_back(Granted{{keys_.create_revision()}});
 }
 
 void TurnMachine::release() {
   if (phase_ != Phase::holding) return;
   phase_ = Phase::ended;
-  stop_own_watches();
-  remove_keys();
+  keys_.stop_watches();
+  keys_.remove();
 }
 
-void TurnMachine::remove_keys() {
-  for (const QueueEntry& entry : entries_) {
-    if (!entry.gone) actions_.emplace_back(RemoveKey{entry.key, create_revision_, uncertain_});
-    if (CONCLAVE_PLANTED(set_leaves_keys)) return;
+// The rest of this file handles failed requests, lost keys, timeouts and the fast path.
+
+void TurnMachine::on_request_failed(Instant now, const Error& error) {
+  // A contender that adopts its key from a paused leader retries even after a refusal. If it gave
+  // up, it would delete the key on which that leader still relies.
+  const bool retries =
+      is_transient(error.code) || (config_.enters_with == key() && error.code != Errc::not_found);
+  if (phase_ == Phase::entering && !retries) {
+    keys_.note_create_error(error);
+    return leave(error.code == Errc::not_found ? Error{Errc::session_lost, error.message} : error);
+  }
+  if (phase_ == Phase::entering && error.code != Errc::unavailable) keys_.note_unanswered_create();
+  // etcd 3.4 refuses all transactions while it is full, even those that only read.
+  if (phase_ == Phase::waiting && !retries && !machine::is_store_full(error)) return leave(error);
+  retry(now, error);
+}
+
+void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
+  if (keys_.remove_restored(answer)) {
+    return retry(now, {Errc::unavailable, "the store has brought back " + key()});
+  }
+  keys_.note_create_answer(answer);
+  if (keys_.create_revision() != 0) {
+    // An earlier attempt, whose response was lost, has created the key.
+    watch_own_key(answer.revision);
+    phase_ = Phase::waiting;
+    return reread_queue(now);
+  }
+  const Reads queues = keys_.reads_at(answer, keys_.size());
+  if (!needs_empty_queue_ || queues.empty()) {
+    if (config_.enters_with.empty()) return leave(malformed_answer());
+    return leave({Errc::mismatch, config_.enters_with + " is gone"});
+  }
+  if (const auto predecessor = keys_.find_predecessor(queues)) {
+    return leave({Errc::would_block, predecessor->own.name + " is taken"});
+  }
+  // The queue is not empty, but it has only keys of nested names, or readers beside a reader.
+  needs_empty_queue_ = false;
+  create_key(now);
+}
+
+// The watch may have missed events, so only a new read shows the state of the queue.
+void TurnMachine::on_watch_ended(Instant now, WatchId watch, const WatchNotice& notice) {
+  if (OwnKey* own = keys_.watched_by(watch)) own->state = OwnKey::State::unwatched;
+  actions_.emplace_back(StopWatch{watch});
+  if (notice.kind == WatchNotice::Kind::compacted) return reread_queue(now);
+  if (!pending_) retry(now, notice.error);
+}
+
+void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t revision) {
+  for (std::size_t i = 0; i < keys_.size() && phase_ != Phase::ended; ++i) {
+    const auto loss = keys_.loss_shown_by(own_keys[i]);
+    if (loss == KeyLoss::deleted && config_.is_lock() && underway() && revision < read_revision_) {
+      keys_.forbid_reuse();
+      return leave({Errc::session_lost, "the store was wiped or restored"});
+    }
+    if (loss) on_key_lost(moment, keys_[i], *loss);
   }
 }
 
-// For a wait that ends.
-void TurnMachine::remove_own_keys() {
-  if (!CONCLAVE_PLANTED(forget_cancelled_key)) remove_keys();
+// A holder of several locks keeps the others until release(), since it may still be using them.
+void TurnMachine::on_key_lost(Moment moment, OwnKey& own, KeyLoss loss) {
+  if (own.state == OwnKey::State::lost) return;
+  const Error error = keys_.note_loss(own, loss);
+  // The store deletes the keys of an expired lease. A process that was paused may see the deletion
+  // before its session reports the expiry, which is the real cause.
+  const bool has_expired = !moment.session_valid();
+  if (phase_ != Phase::holding) {
+    return leave(has_expired ? Error{Errc::session_lost, "the session ran out while waiting"}
+                             : error);
+  }
+  if (keys_.lost_count() == keys_.size()) phase_ = Phase::ended;
+  actions_.emplace_back(StopWatch{own.watch});
+  if (keys_.lost_count() == 1) {
+    actions_.emplace_back(ClaimLost{has_expired ? overdue_renewal_error() : error});
+  }
+  if (CONCLAVE_PLANTED(set_drops_all_on_loss)) release();
+}
+
+// The store deletes the keys with the lease, so nothing has to be removed here.
+void TurnMachine::on_session_lost(const Error& reason) {
+  if (CONCLAVE_PLANTED(wait_on_predecessor_only) && phase_ == Phase::waiting) return;
+  const Error error{Errc::session_lost, reason.message, reason.reason};
+  if (underway()) return end(error);
+  if (std::exchange(phase_, Phase::ended) != Phase::holding) return;
+  keys_.stop_watches();
+  if (keys_.lost_count() == 0) actions_.emplace_back(ClaimLost{error});
+}
+
+void TurnMachine::leave(Error error) {
+  // While the request that creates the key is in flight, only its response tells what to remove.
+  const bool awaits_create = phase_ == Phase::entering && pending_;
+  if (!awaits_create) keys_.remove_if_created();
+  end(std::move(error));
+  if (awaits_create) phase_ = Phase::abandoned;
+}
+
+void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
+  if (answer) keys_.note_create_answer(*answer);
+  if (!answer) keys_.note_create_error(answer.error());
+  keys_.remove_if_created();
 }
 
 void TurnMachine::end(Error error) {
   phase_ = Phase::ended;
   retry_at_ = Instant::max();
-  stop_following();
+  fast_path_.stop_following();
   actions_.emplace_back(StopWatch{kPredecessor});
-  stop_own_watches();
+  keys_.stop_watches();
   actions_.emplace_back(Ended{std::move(error)});
 }
 
-void TurnMachine::on_timer(Moment moment) {
-  if (underway() && moment.now >= config_.deadline) return leave(timeout_error());
-  if (moment.now >= settle_at_ && (underway() || phase_ == Phase::holding)) settle(moment.now);
-  if (moment.now < retry_at_) return;
-  if (phase_ == Phase::entering) return send_enter(moment.now);
-  if (phase_ == Phase::waiting || phase_ == Phase::holding) send_read(moment.now);
+Instant TurnMachine::timer() const {
+  if (!underway() && phase_ != Phase::holding) return Instant::max();
+  return std::min(ClaimMachine::timer(), fast_path_.ends_at());
 }
 
-bool TurnMachine::ended_cleanly() const {
-  if (phase_ != Phase::ended) return false;
-  if (CONCLAVE_PLANTED(reuses_uncertain_key)) return true;
-  // A read that is under way may delete debris, but only a key without a lease.
-  return !uncertain_ && !spoilt_;
+void TurnMachine::on_timer(Moment moment) {
+  if (!underway() && phase_ != Phase::holding) return;
+  if (underway() && moment.now >= config_.deadline) return leave(timeout_error());
+  if (moment.now >= fast_path_.ends_at()) leave_fast_path(moment.now);
+  if (moment.now < retry_at_) return;
+  if (phase_ == Phase::entering) return create_key(moment.now);
+  reread_queue(moment.now);
+}
+
+void TurnMachine::on_fast_path_notice(Moment moment, const WatchNotice& notice) {
+  const FastPath::Outcome outcome = fast_path_.on_notice(moment.now, notice);
+  if (std::holds_alternative<FastPath::NeedsRead>(outcome)) reread_queue(moment.now);
+  if (const auto* queue = std::get_if<Reads>(&outcome)) find_predecessor(moment, *queue);
+  if (const auto* loss = std::get_if<KeyLoss>(&outcome)) on_key_lost(moment, keys_[0], *loss);
+}
+
+// Starts the watches that the fast path has left out.
+void TurnMachine::leave_fast_path(Instant now) {
+  const bool needs_read = fast_path_.was_granted_without_read();
+  fast_path_.turn_off();
+  // If a request is in flight or about to be retried, its response will start the watches.
+  if (phase_ == Phase::entering || pending_ || retry_at_ != Instant::max()) return;
+  if (phase_ == Phase::holding && CONCLAVE_PLANTED(holder_never_watches)) return;
+  if (needs_read) return reread_queue(now);
+  watch_own_key(read_revision_);
+  if (phase_ == Phase::waiting) watch_predecessor();
 }
 
 }  // namespace conclave::session

@@ -42,7 +42,6 @@ struct Racer {
 
   void lock(session::TurnConfig config = {}) {
     if (config.name.empty()) config.name = "a";
-    config.kind = "lock";
     outcome.reset();
     claim = session::make_turn(session, std::move(config));
     claim->start([this](const Result<void>& result) { outcome = result; }, nullptr);
@@ -125,7 +124,7 @@ class Race final : public Simulation {
         takes_permits
             ? semaphore::make_permit(
                   racer.session, {.demand = {.name = "s", .limit = SemaphoreLimit{.total = {1}}}})
-            : session::make_turn(racer.session, {.name = "a", .kind = "lock", .value = ""});
+            : session::make_turn(racer.session, {.name = "a", .value = ""});
     racer.claim->start([this, &racer](const Result<void>& result) { work(racer, result); },
                        nullptr);
   }
@@ -266,7 +265,7 @@ TEST(Handover, AWriterDoesNotAdoptAReadersKeyFromABackup) {
     session::planted_bugs.adopts_earlier_key = planted;
     Race race(1, 1);
     Racer& racer = race.racers.front();
-    racer.lock({.name = "a", .kind = "", .value = "host=\nmode=shared\n", .shared = true});
+    racer.lock({.name = "a", .value = "host=\nmode=shared\n", .shared = true});
     race.advance(10ms);
     const ModelStore backup = race.server.store();
     racer.release();
@@ -285,7 +284,7 @@ TEST(Handover, ADetachedLockGetsANewKey) {
   Racer& racer = race.racers.front();
   std::vector<std::string> keys;
   for (const bool needs_new_key : {false, true, false}) {
-    racer.lock({.name = "a", .kind = "", .value = "", .needs_new_key = needs_new_key});
+    racer.lock({.name = "a", .value = "", .needs_new_key = needs_new_key});
     race.advance(10ms);
     keys.push_back(racer.claim->key());
     racer.release();

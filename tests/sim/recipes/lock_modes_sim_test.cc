@@ -155,7 +155,7 @@ class ModesProcess final : public RecipeProcess {
     const auto hold = std::make_shared<ModesHold>();
     hold->shared = world_.chance(2, 3);
     session::TurnConfig config;
-    config.kind = "lock";
+    config.kind = session::TurnKind::lock;
     config.name = world_.chance(3, 4) ? "a" : "b";
     if (world_.chance(1, 3)) config.also = {"b", world_.chance(1, 2) ? "a" : "c"};
     config.shared = hold->shared;

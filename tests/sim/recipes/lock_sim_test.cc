@@ -124,7 +124,7 @@ class LockSimulation final : public Simulation {
     weather_ = {};
     // These keys stay. The second looks like a copied key of ours.
     put_stray(session::queue_prefix(names_[0]) + "notes");
-    put_stray(session::contender_key(names_[0], 1, "lock", 1));
+    put_stray(session::contender_key(names_[0], 1, session::TurnKind::lock, 1));
     const int before = report.counts["granted"];
     add_process();
     advance(10s);

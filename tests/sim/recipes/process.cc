@@ -42,7 +42,7 @@ void Process::act(Worker& worker) {
 
   session::TurnConfig config;
   config.name = worker.name = setting_.names[world_.chance(4, 5) ? 0 : 1];
-  config.kind = "lock";
+  config.kind = session::TurnKind::lock;
   const std::uint64_t kind = world_.random().below(10);
   config.only_if_free = kind == 0;
   if (kind <= 2) {

@@ -33,7 +33,7 @@ class Locker final : public SupervisedProcess {
 
  private:
   void attempt(Instant /*opened_at*/) override {
-    lock_ = session::make_turn(session_, {.name = "l", .kind = "lock", .value = {}});
+    lock_ = session::make_turn(session_, {.name = "l", .value = {}});
     lock_->start(
         [this](const Result<void>& granted) {
           if (!granted) return on_no_turn(granted.error());

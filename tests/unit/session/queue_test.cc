@@ -42,7 +42,7 @@ TEST(TurnKey, AContenderHasALease) {
 }
 
 TEST(TurnKey, KnowsItsOwn) {
-  const std::string key = session::contender_key("a", 0x1f, "lock", 0xabc);
+  const std::string key = session::contender_key("a", 0x1f, session::TurnKind::lock, 0xabc);
   EXPECT_EQ(key, "a/1f+lock-abc");
   EXPECT_TRUE(session::has_our_tag("a/", key));
   for (const char* foreign : {"a/1f", "a/1f+lock", "a/1f+other-1", "a/+lock-1", "a/xy+lock-1"}) {
@@ -72,6 +72,18 @@ TEST(QueueState, NumbersContendersAndSkipsDeeperNames) {
   EXPECT_EQ(state.contenders[1].info->label, "x");
   EXPECT_GT(*state.contenders[1].age, std::chrono::hours(1));
   EXPECT_EQ(state.contenders[1].fence, Fence{5});
+}
+
+TEST(TurnKey, TellsLocksFromElections) {
+  using session::kind_of_key;
+  using session::TurnKind;
+  EXPECT_EQ(session::contender_key("a", 0x1f, TurnKind::election, 0xabc), "a/1f+elect-abc");
+  EXPECT_EQ(kind_of_key("a/", "a/1f+elect-abc"), TurnKind::election);
+  EXPECT_EQ(kind_of_key("a/", "a/1f+lock-abc"), TurnKind::lock);
+  for (const char* other : {"a/1f", "a/1f+lock", "a/1f+lock-", "a/+lock-1", "a/1f+sem-1",
+                            "a/1f+lock-1-2", "a/b/1f+lock-1"}) {
+    EXPECT_EQ(kind_of_key("a/", other), std::nullopt) << other;
+  }
 }
 
 }  // namespace

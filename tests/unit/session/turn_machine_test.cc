@@ -20,9 +20,10 @@ using Phase = TurnMachine::Phase;
 
 class TurnMachineTest : public ::testing::Test {
  protected:
-  void start(TurnConfig config = {}) {
+  // An election runs the lock's algorithm without the fast path.
+  void start(TurnConfig config = {}, TurnKind kind = TurnKind::election) {
     config.name = "n";
-    config.kind = "lock";
+    config.kind = kind;
     config.lease = 1;
     config.nonce = 2;
     machine_.emplace(std::move(config));
@@ -105,11 +106,9 @@ TEST_F(TurnMachineTest, WatchesPredecessorAndOwnKeyFromTheRevisionAfter) {
   EXPECT_EQ(watched, (std::vector<std::string>{machine_->key(), "n/9"}));
 }
 
-TEST_F(TurnMachineTest, BehindThousandsItSettlesAtOnce) {
+TEST_F(TurnMachineTest, BehindThousandsItLeavesTheFastPathAtOnce) {
   for (const std::int64_t queued : {100, 5000}) {
-    TurnConfig config;
-    config.has_fast_path = true;
-    start(config);
+    start({}, TurnKind::lock);
     TxnResult entry = entered({{.key = "n/9", .create_revision = 5, .lease = 9}}, true);
     std::get<GetResult>(entry.results.front()).count = queued;
     answer(entry);
@@ -118,6 +117,23 @@ TEST_F(TurnMachineTest, BehindThousandsItSettlesAtOnce) {
     EXPECT_EQ(last<Follow>().has_value(), queued == 100);
     EXPECT_TRUE(last<Waiting>());
   }
+}
+
+TEST_F(TurnMachineTest, AHolderThatEventsHaveGrantedReadsWhenItLeavesTheFastPath) {
+  start({}, TurnKind::lock);
+  answer(entered({{.key = "n/9", .create_revision = 5, .lease = 9}}));
+  EXPECT_EQ(last<Follow>().value().watch.range_end, "n0");
+  reset();
+  machine_->on_watch(now(), kFollowed, {.events = {{Event::Type::erase, {.key = "n/9"}, {}}}});
+  collect();
+  EXPECT_TRUE(last<Granted>());
+  EXPECT_FALSE(last<SendTxn>());
+  now_ = machine_->timer();
+  EXPECT_EQ(now_, kStart + kFastPathHold);
+  machine_->on_timer(now());
+  collect();
+  answer(both({own()}, {}));
+  EXPECT_EQ(last<StartWatch>().value().watch.key, machine_->key());
 }
 
 TEST_F(TurnMachineTest, KeysOfDeeperNamesAreNotAhead) {
@@ -165,7 +181,7 @@ TEST_F(TurnMachineTest, AnOwnKeyThatIsGoneNeverHolds) {
 
 // The command queues again after session_lost, and gives up after not_held.
 TEST_F(TurnMachineTest, AnOwnKeyThatAWipedStoreLacksIsALostSession) {
-  start({.name = "", .kind = "", .value = "", .has_fast_path = true});
+  start({}, TurnKind::lock);
   answer(entered({{.key = "n/9", .create_revision = 5, .lease = 9}}));
   machine_->on_watch(now(), kFollowed, {.kind = WatchNotice::Kind::compacted, .revision = 1});
   collect();
@@ -424,9 +440,7 @@ TEST_F(TurnMachineTest, ATurnIsTakenWhenTheKeyIsOverwrittenWithoutItsLease) {
 }
 
 TEST_F(TurnMachineTest, ANameIsNeeded) {
-  TurnConfig config;
-  config.kind = "lock";
-  TurnMachine machine(config);
+  TurnMachine machine(TurnConfig{});
   machine.start(now());
   const std::vector<ClaimAction> actions = machine.take_actions();
   EXPECT_EQ(std::get<Ended>(actions.back()).error.code, Errc::invalid_argument);

@@ -1,0 +1,116 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/turn_config.h"
+
+namespace conclave::session {
+
+// The results of a transaction's reads: one GetResult for each of the contender's queues.
+using Reads = std::span<const OpResult>;
+
+struct OwnKey {
+  enum class State : std::uint8_t { unwatched, watched, lost };
+
+  std::string name;
+  std::string prefix;
+  std::string key;
+  WatchId watch;
+  State state = State::unwatched;
+  // A reader skips the keys above this create revision, which belong to other readers. 0: unknown.
+  std::int64_t skip_above = 0;
+};
+
+// The nearest older key that a contender has to wait for.
+struct Predecessor {
+  const std::string& key;
+  const OwnKey& own;  // the contender's key in the same queue
+  const GetResult& older_keys;
+  bool far;  // the contender has to wait for further keys as well
+};
+
+// How a key stops being a contender's. An overwritten key still exists, but has no lease.
+enum class KeyLoss : std::uint8_t { deleted, overwritten };
+std::optional<KeyLoss> key_loss_in(std::span<const Event> events);
+
+inline Watch watch_of_key(std::string key, std::int64_t after) {
+  return {.key = std::move(key), .start_revision = after + 1, .seen_revision = after};
+}
+
+// The keys of one contender, one for each lock that it takes. This class builds the requests that
+// create, read, watch and remove them, and interprets the responses. TurnMachine decides when.
+class ContenderKeys {
+ public:
+  ContenderKeys(const TurnConfig& config, std::vector<ClaimAction>& actions);
+
+  std::size_t size() const { return keys_.size(); }
+  OwnKey& operator[](std::size_t index) { return keys_[index]; }
+  const OwnKey& front() const { return keys_.front(); }
+  Result<void> check_names() const;
+
+  // Reads the queues and creates the keys, or only reads the keys if they exist. So the transaction
+  // can be retried when its response was lost.
+  Txn create_txn(bool needs_empty_queue) const;
+  void note_create_answer(const TxnResult& answer);
+  void note_create_error(const Error& error);
+  void note_unanswered_create() { creation_ = Creation::unanswered; }
+  // A restored backup can contain the keys of an earlier contender with the same nonce, which may
+  // have been a reader. Removes those that create_txn() has found, and returns true if it did.
+  bool remove_restored(const TxnResult& answer);
+  std::int64_t create_revision() const { return create_revision_; }  // 0: unknown
+
+  // Reads the contender's keys, and the older keys of each queue. split_read() returns both parts.
+  Txn read_txn();
+  std::pair<Reads, Reads> split_read(const TxnResult& answer) const;
+  // Returns the reads from index `first` on, or an empty span if the response lacks them.
+  Reads reads_at(const TxnResult& answer, std::size_t first) const;
+  std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
+  std::optional<Predecessor> find_predecessor(Reads queues);
+  // Call this if there is no predecessor. Returns true, and prepares the next read_txn(), if older
+  // keys are still unread, or if a former holder's key must be deleted first (see is_debris()).
+  bool needs_another_read(Reads queues);
+  bool predecessor_has_left(const std::vector<Event>& events) const;
+
+  void start_watches(std::int64_t after);
+  void stop_watches() {
+    for (const OwnKey& own : keys_) actions_.emplace_back(StopWatch{own.watch});
+  }
+  OwnKey* watched_by(WatchId watch);
+
+  // Marks the key as lost, removes what may be left of it, and returns the error for the user.
+  Error note_loss(OwnKey& own, KeyLoss loss);
+  std::size_t lost_count() const { return lost_count_; }
+  void remove();
+  void remove_if_created();
+  void forbid_reuse() { keys_not_reusable_ = true; }
+  // Whether the session's next contender may use the same keys.
+  bool are_reusable() const;
+
+ private:
+  // `unanswered` is final, because a request without a response can create the keys at any time.
+  enum class Creation : std::uint8_t { not_created, created, unanswered };
+
+  bool is_uncertain() const { return creation_ == Creation::unanswered; }
+  Get read_older_keys(const OwnKey& own, std::int64_t max_create_revision) const;
+  bool must_wait_for(const OwnKey& own, const KeyValue& kv) const;
+
+  const TurnConfig& config_;
+  std::vector<ClaimAction>& actions_;
+  std::vector<OwnKey> keys_;
+  Creation creation_ = Creation::not_created;
+  std::int64_t create_revision_ = 0;
+  std::size_t lost_count_ = 0;
+  bool keys_not_reusable_ = false;
+  // A read fetches several keys, since keys of nested names may lie before the predecessor.
+  std::int64_t page_size_ = 4;
+  std::string debris_;  // a key that the next read deletes first
+};
+
+}  // namespace conclave::session

@@ -1,0 +1,96 @@
+#include "conclave/session/turn/fast_path.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/session/planted_bugs.h"
+
+namespace conclave::session {
+namespace {
+
+// At most this many waiters follow the whole queue, because each release wakes all of them.
+constexpr std::int64_t kMostQueueFollowers = 4;
+// The fast path can cost an extra read, for which the store scans the whole queue. In a queue of
+// more keys than this, the wait outlasts kFastPathWait anyway.
+constexpr std::int64_t kLongQueue = 2000;
+
+}  // namespace
+
+// Elections have no fast path. Their terms are long, and a hand-over deletes the keys of waiting
+// candidates, which must notice that at once.
+void FastPath::start(Instant now) {
+  if (config_.is_lock()) state_ = State::not_following;
+  ends_at_ = now + kFastPathWait;
+}
+
+bool FastPath::follow(const Predecessor& predecessor, std::int64_t revision) {
+  const GetResult& page = predecessor.older_keys;
+  if (page.more && page.count > kLongQueue) return false;
+  if (is_following()) return true;
+  // A put can only free a reader, when the writer ahead of it downgrades.
+  Watch watch{.key = predecessor.key, .no_put = !config_.shared};
+  state_ = State::following_predecessor;
+  const bool is_complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
+  // A reader's page leaves out the readers just ahead of it, so a reader goes by the queue's size.
+  const std::int64_t ahead = config_.shared ? page.count - 1 : std::ssize(page.kvs);
+  if (is_complete && ahead <= kMostQueueFollowers && keys_.size() == 1) {
+    watch.key = predecessor.own.prefix;
+    watch.range_end = prefix_end(watch.key);
+    std::get<GetResult>(older_keys_).kvs = page.kvs;
+    state_ = State::following_queue;
+  }
+  read_revision_ = revision;
+  actions_.emplace_back(Follow{std::move(watch), revision});
+  return true;
+}
+
+FastPath::Outcome FastPath::on_notice(Instant now, const WatchNotice& notice) {
+  if (!is_following()) return {};
+  const bool has_begun = notice.kind == WatchNotice::Kind::created;
+  if (now >= ends_at_ || (!has_begun && notice.kind != WatchNotice::Kind::events)) {
+    turn_off();
+    return NeedsRead();
+  }
+  if (has_begun) {
+    // A watch that began after the last read has missed the events in between.
+    const bool has_gap = notice.revision > read_revision_;
+    return has_gap && !CONCLAVE_PLANTED(follower_overlooks_gap) ? NeedsRead() : Outcome();
+  }
+  return state_ == State::following_queue ? apply_queue_events(notice.events) : NeedsRead();
+}
+
+// All events are applied before the contender may take the lock, because one revision can delete
+// both the holder's key and ours.
+FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events) {
+  std::vector<KeyValue>& older = std::get<GetResult>(older_keys_).kvs;
+  for (const Event& event : events) {
+    if (const auto loss = key_loss_in({&event, 1}); loss && event.kv.key == keys_.front().key) {
+      return *loss;
+    }
+    const auto known = std::ranges::find(older, event.kv.key, &KeyValue::key);
+    if (known == older.end()) continue;
+    if (event.type == Event::Type::put) {
+      *known = event.kv;
+    } else if (known == older.begin() && CONCLAVE_PLANTED(predecessor_stands_for_all)) {
+      older.clear();
+    } else {
+      older.erase(known);
+    }
+    if (older.empty() && CONCLAVE_PLANTED(judges_single_events)) break;
+  }
+  return Reads(&older_keys_, 1);
+}
+
+void FastPath::on_granted(Instant now) {
+  ends_at_ = now + kFastPathHold;
+  // A contender stops following before each read. If it still follows, it has seen only events.
+  if (is_following()) unfollow(State::granted_without_read);
+}
+
+void FastPath::unfollow(State next) {
+  if (is_following()) actions_.emplace_back(StopFollowing{});
+  if (is_on()) state_ = next;
+}
+
+}  // namespace conclave::session

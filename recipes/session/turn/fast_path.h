@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <variant>
+#include <vector>
+
+#include "conclave/session/turn/contender_keys.h"
+
+namespace conclave::session {
+
+// Saves requests while a lock is awaited or held only briefly. The contender starts no watch of its
+// own, but follows a watch that its session keeps open (kept_watches.h). The first few waiters
+// follow the whole queue, so they can take the lock without another read. The others follow their
+// predecessor. ../README.md explains why late events do no harm.
+class FastPath {
+ public:
+  struct NeedsRead {};
+  // What a notice means for the contender: nothing, that it must read the queue again, that the
+  // older keys are now those in `Reads`, or that its own key is lost.
+  using Outcome = std::variant<std::monostate, NeedsRead, Reads, KeyLoss>;
+
+  FastPath(const TurnConfig& config, const ContenderKeys& keys, std::vector<ClaimAction>& actions)
+      : config_(config), keys_(keys), actions_(actions) {}
+
+  void start(Instant now);
+  // Follows the events after `revision`. Returns false if the queue is too long for the fast path.
+  bool follow(const Predecessor& predecessor, std::int64_t revision);
+  Outcome on_notice(Instant now, const WatchNotice& notice);
+  void on_granted(Instant now);
+  void stop_following() { unfollow(State::not_following); }
+  void turn_off() { unfollow(State::off); }
+
+  bool is_on() const { return state_ != State::off; }
+  bool was_granted_without_read() const { return state_ == State::granted_without_read; }
+  Instant ends_at() const { return is_on() ? ends_at_ : Instant::max(); }
+
+ private:
+  enum class State : std::uint8_t {
+    off,
+    not_following,
+    following_predecessor,
+    following_queue,
+    granted_without_read,
+  };
+
+  bool is_following() const {
+    return state_ == State::following_predecessor || state_ == State::following_queue;
+  }
+  void unfollow(State next);
+  Outcome apply_queue_events(const std::vector<Event>& events);
+
+  const TurnConfig& config_;
+  const ContenderKeys& keys_;
+  std::vector<ClaimAction>& actions_;
+  State state_ = State::off;
+  Instant ends_at_{};
+  std::int64_t read_revision_ = 0;
+  OpResult older_keys_ = GetResult();  // kept up to date in the state following_queue
+};
+
+}  // namespace conclave::session
