@@ -92,7 +92,7 @@ class Contenders {
       permit_.reset();
       if (all_.stopping_ || all_.is_failed()) return;
       if (all_.permits_ == kLockInstead) {
-        permit_ = session::make_turn(session_, {.name = kName, .kind = "lock", .value = ""});
+        permit_ = session::make_turn(session_, {.name = kName, .value = ""});
       } else {
         semaphore::PermitConfig config;
         config.demand.name = kName;

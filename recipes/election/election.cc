@@ -48,7 +48,7 @@ Result<Leadership> Election::try_campaign(std::string value) {
 session::TurnConfig Election::turn_config(std::string value) const {
   session::TurnConfig config;
   config.name = name_;
-  config.kind = "elect";
+  config.kind = session::TurnKind::election;
   config.value = std::move(value);
   return config;
 }

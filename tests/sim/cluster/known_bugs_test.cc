@@ -258,7 +258,7 @@ struct Contender {
         ASSERT_TRUE(opened);
         session::TurnConfig config;
         config.name = "job";
-        config.kind = "lock";
+        config.kind = session::TurnKind::lock;
         turn = session::make_turn(session, std::move(config));
         turn->start([this](const Result<void>& result) { granted = result.has_value(); }, nullptr);
       });

@@ -113,7 +113,7 @@ Instant RunnerProcess::attempt_deadline() const {
 }
 
 void RunnerProcess::lock_id() {
-  session::TurnConfig config{.name = machine_.id_lock(), .kind = "lock", .value = {}};
+  session::TurnConfig config{.name = machine_.id_lock(), .value = {}};
   config.only_if_free = wait_.tries_once();
   config.deadline = attempt_deadline();
   lock_ = session::make_turn(session_, std::move(config));

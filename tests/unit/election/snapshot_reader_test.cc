@@ -29,7 +29,7 @@ class SnapshotReaderTest : public testing::Test {
     ASSERT_TRUE(reader_.on_get({}, std::get<machine::SendGet>(actions[0]).request, result));
   }
 
-  KeyValue key_{.key = session::contender_key("db", 1, "elect", 2), .lease = 1};
+  KeyValue key_{.key = session::contender_key("db", 1, session::TurnKind::election, 2), .lease = 1};
   SnapshotReader reader_{"db"};
 };
 

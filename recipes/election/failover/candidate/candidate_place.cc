@@ -19,7 +19,7 @@ namespace {
 constexpr Duration kGivingTimeout = std::chrono::seconds(1);
 
 session::TurnConfig turn_of(const CandidateConfig& config) {
-  return {.name = config.name, .kind = "elect", .value = config.value};
+  return {.name = config.name, .kind = session::TurnKind::election, .value = config.value};
 }
 
 }  // namespace

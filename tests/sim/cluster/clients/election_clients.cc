@@ -75,7 +75,7 @@ void Candidate::campaign() {
   World& world = cluster_.world();
   session::TurnConfig config;
   config.name = TurnChecker::election();
-  config.kind = "elect";
+  config.kind = session::TurnKind::election;
   config.value = new_value();
   config.only_if_free = world.chance(1, 6);
   if (world.chance(1, 4)) config.deadline = executor_.now() + world.between(10ms, 5s);

@@ -25,7 +25,7 @@ void LockProcess::contend() {
   World& world = cluster_.world();
   session::TurnConfig config;
   config.name = name_ = TurnChecker::locks()[world.chance(3, 4) ? 0 : 1];
-  config.kind = "lock";
+  config.kind = session::TurnKind::lock;
   if (world.chance(1, 3)) config.deadline = executor_.now() + world.between(10ms, 5s);
   turn_ = session::make_turn(session_, std::move(config));
   turn_->start(
