@@ -22,7 +22,7 @@
 #include "conclave/election/failover/host/running_mark.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
-#include "conclave/session/requeue_delay.h"
+#include "conclave/session/session_machine.h"
 #include "conclave/store/patience.h"
 
 namespace conclave {

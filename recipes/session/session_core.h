@@ -3,12 +3,14 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -18,7 +20,6 @@
 #include "conclave/session/session.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/session/turn/claim_machine.h"
-#include "conclave/session/turn/entry_gate.h"
 #include "conclave/session/turn/kept_watches.h"
 #include "conclave/session/turn/key_removal.h"
 #include "conclave/store/store.h"
@@ -43,6 +44,41 @@ class SessionMember {
 // How much a claim depends on frequent renewals. One that is far back in a queue has no work that
 // an outage would interrupt.
 enum class RenewalNeed : std::uint8_t { none, low, full };
+
+// Limits how many of a session's claims join their queues at the same time. A program can start
+// thousands of waits in a millisecond. If all their requests were sent at once, the backlog would
+// make them time out, along with the renewal of the session's lease.
+class EntryGate {
+ public:
+  // Calls `begin` when a slot is free, in first-come order. The caller must then call leave() once.
+  void enter(std::function<void()> begin) {
+    queued_.push_back(std::move(begin));
+    admit();
+  }
+  void leave() {
+    --inside_;
+    admit();
+  }
+
+ private:
+  static constexpr int kMostInside = 32;
+
+  void admit() {
+    // `begin` may call leave(). Without this check, a long backlog would overflow the stack.
+    if (std::exchange(admitting_, true)) return;
+    while (inside_ < kMostInside && !queued_.empty()) {
+      const std::function<void()> begin = std::move(queued_.front());
+      queued_.pop_front();
+      ++inside_;
+      begin();
+    }
+    admitting_ = false;
+  }
+
+  std::deque<std::function<void()>> queued_;
+  int inside_ = 0;
+  bool admitting_ = false;
+};
 
 // Runs a SessionMachine, and removes keys for the session's members. No call blocks.
 //

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <variant>
@@ -28,6 +29,14 @@ struct SessionConfig {
 // The default for SessionOptions::margin: a tenth of the TTL, at least 200 ms. No working clock
 // drifts by a tenth; the 200 ms allow for the coarse timers of some stores.
 Duration default_margin(Duration ttl);
+
+// How long a waiter that has lost its session pauses before it queues again with a new session.
+//
+// If the store was wiped or restored, the holder's key may be gone as well. The pause gives that
+// holder time to notice and stop its work, before a waiter takes the lock that now seems free.
+inline Duration requeue_delay(Duration ttl) {
+  return std::min<Duration>(ttl / 2, std::chrono::seconds(5));
+}
 
 // Why a session is lost when its validity has run out.
 Error overdue_renewal_error();

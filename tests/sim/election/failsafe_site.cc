@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/session/requeue_delay.h"
+#include "conclave/session/session_machine.h"
 
 #include "tests/sim/election/election_checker.h"
 #include "tests/sim/recipes/seeds.h"

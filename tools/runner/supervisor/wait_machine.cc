@@ -5,7 +5,7 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/runner/planted_bugs.h"
-#include "conclave/session/requeue_delay.h"
+#include "conclave/session/session_machine.h"
 
 namespace conclave::runner {
 namespace {
