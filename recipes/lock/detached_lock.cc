@@ -21,15 +21,15 @@ using locks::TokenRequest;
 constexpr Duration kDetachTimeout = std::chrono::seconds(10);
 constexpr std::chrono::hours kLongestDetachedTtl(8760);
 
-// The id follows from the key's nonce, so that a token finds its lease also without that key.
+// The lease id is derived from the nonce, so a token can find its lease even if the key is deleted.
 LeaseId detached_lease_of(const Guard& held) {
   const auto nonce =
       leading_integer<std::uint64_t>(held.key().substr(held.key().rfind('-') + 1), 16);
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
-// After a success the claim is dropped, not released. It stays with its session for as long as its
-// keys are there, and then removes what a late request may create.
+// On success the claim is not released, since that would delete the keys. The session keeps the
+// claim while the keys exist, so that it can remove a key which a delayed request creates again.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Guard held = turn->guard();
   const Result<Instant> valid_until = locks::token_call(turn->store(),
@@ -49,7 +49,7 @@ Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Du
   return !released && released.error().code == Errc::session_lost ? released.error() : error;
 }
 
-// `wait`: nullptr for a try.
+// If `wait` is null, the function only tries to take the lock, and does not wait.
 Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
                                       const DetachOptions& options, const AcquireOptions* wait) {
   if (options.ttl < std::chrono::seconds(1) || options.ttl > kLongestDetachedTtl) {
@@ -58,7 +58,7 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
   std::vector<std::string> names = options.also;
   names.insert(names.begin(), name);
   session::TurnConfig config = session::lock_config(names, options.label, options.shared);
-  config.needs_new_key = true;  // see detached_lease_of()
+  config.needs_new_key = true;  // a reused nonce would also reuse the lease id
   const auto turn = wait == nullptr
                         ? session::try_turn(session.core(), std::move(config))
                         : session::wait_for_turn(session.core(), std::move(config), *wait);
@@ -73,7 +73,7 @@ Result<Instant> call_with_token(Store& store, TokenRequest::Verb verb, const std
   return locks::token_call(store, {.verb = verb, .held = *std::move(held)}, timeout);
 }
 
-// A lock that was taken in one step with `name`, and is still held by the token; "": none.
+// Returns the name of another lock that the same token still holds, or "" if there is none.
 Result<std::string> surviving_name(Store& store, const std::string& name, const Guard& held,
                                    Instant deadline) {
   const Result<LeaseInfo> lease = session::await<Result<LeaseInfo>>(
@@ -91,7 +91,7 @@ Result<std::string> surviving_name(Store& store, const std::string& name, const 
   if (read->kvs.empty() || read->kvs.front().create_revision != held.fence().revision) {
     return std::string();
   }
-  // A mistyped name must free nothing.
+  // If `name` is not among the token's locks, it is probably mistyped, so release nothing.
   const HolderInfo info = HolderInfo::decode(read->kvs.front().value).value_or(HolderInfo());
   if (std::ranges::find(info.names, name) == info.names.end()) return std::string();
   return key.substr(0, key.rfind('/'));
@@ -121,7 +121,7 @@ Result<void> DetachedLock::release(Store& store, const std::string& name, const 
   const auto done = call_with_token(store, TokenRequest::Verb::release, name, token, timeout);
   if (done) return {};
   if (done.error().code != Errc::not_held) return done.error();
-  // If `name` is the lock that was taken away, the others would stay for the whole TTL.
+  // If only the lock `name` was broken, the token's other locks would stay for the whole TTL.
   const Result<std::string> other =
       surviving_name(store, name, locks::guard_of_token(name, token).value(), deadline);
   if (!other && machine::is_transient(other.error().code)) {

@@ -14,24 +14,24 @@
 namespace conclave {
 
 struct DetachOptions {
-  // How long the lock is held after acquire(), and after each renew(). From 1 s to a year.
+  // How long the lock stays held after acquire() or renew(). It must be from 1 s to a year.
   std::chrono::seconds ttl{0};
   std::string label{};
-  bool shared = false;              // as a reader; see shared_mutex.h
-  std::vector<std::string> also{};  // further locks under the same token; see multi_mutex.h
+  bool shared = false;              // take the lock as a reader; see shared_mutex.h
+  std::vector<std::string> also{};  // more locks to take with the same token; see multi_mutex.h
 };
 
-// A lock that no process holds: it stays until its token releases it or its TTL has passed. So one
-// step of a pipeline can take it, and another, on another machine, give it back. A plain value.
+// A lock that outlives the process which took it. It stays held until its TTL passes, or until
+// someone releases it with its token, such as a later step of a pipeline on another machine.
 //
-// Caveats. Nobody is told when the lock expires or is broken: renew() before each step, and use
-// `guard` or its fence for writes. The token is no secret: whoever can list the lock can make it.
-// etcd starts the TTL anew when its leader changes, so a lock may stay longer there.
+// Caveats. Nobody is notified when the lock expires or is broken, so call renew() before each step,
+// and protect writes with `guard` or its fence. The token is not a secret: anyone who can list the
+// lock can derive it. etcd restarts the TTL when its Raft leader changes.
 //
-// It waits in the queue of Mutex (mutex.h), on the session's lease, and moves to a lease of its own
-// only once it is held. So a waiter that dies holds up the others for the session's TTL only.
+// The caller waits in the same queue as a Mutex (mutex.h), with a key on its session's lease. So a
+// waiter that crashes delays the others only for the session's TTL, not for the lock's.
 //
-// Threads: any. `store` may be a Client.
+// Threads: any. The struct is a plain value. `store` may be a Client.
 //
 //   using namespace std::chrono_literals;
 //   Result<DetachedLock> lock = DetachedLock::acquire(session, "deploy", {.ttl = 30min});
@@ -40,32 +40,31 @@ struct DetachOptions {
 //   // Later, in any process:
 //   return DetachedLock::release(client, "deploy", load());
 struct [[nodiscard]] DetachedLock {
-  std::string token;    // begins with the fence and a "-"
-  Guard guard;          // of the first name
-  Instant valid_until;  // by this machine's clock, unless somebody releases or breaks it
+  std::string token;    // identifies this acquisition; begins with the fence and a "-"
+  Guard guard;          // makes a transaction conditional on holding the lock `name`
+  Instant valid_until;  // by this host's clock, unless someone releases or breaks the lock
 
-  // Blocks until the lock is held and detached. Errors: those of Mutex::acquire() and
-  // try_acquire(); invalid_argument: a wrong TTL. unknown_outcome: the store stopped answering at
-  // the last step; the session removes the lock, or else it expires after `ttl`.
+  // Blocks until the lock is held and detached. Errors: as for Mutex::acquire() and try_acquire().
+  // invalid_argument: the TTL is out of range. unknown_outcome: the cluster stopped responding in
+  // the last step; the session then removes the lock, or the lock expires after `ttl`.
   static Result<DetachedLock> acquire(Session& session, const std::string& name,
                                       const DetachOptions& options,
                                       const AcquireOptions& wait = {});
   static Result<DetachedLock> try_acquire(Session& session, const std::string& name,
                                           const DetachOptions& options);
 
-  // The calls below act on all locks of the token; `name` is any of them. Each tries until
-  // `timeout`. Errors: invalid_argument: that is no token. not_held: the token is stale, and
-  // nothing has changed. refused: the lock is not detached. unavailable, unknown_outcome: call
-  // again.
+  // The calls below act on all locks of the token, and `name` may be any of them. They retry until
+  // `timeout`. Errors: invalid_argument: the token is malformed. not_held: the token is stale, and
+  // nothing has changed. refused: the lock is not detached. unavailable, unknown_outcome: retry.
 
-  // Starts the TTL anew, and returns the new `valid_until`. Works on a full store.
+  // Restarts the TTL, and returns the new `valid_until`. This works even if the store is full.
   static Result<Instant> renew(Store& store, const std::string& name, const std::string& token,
                                Timeout timeout = std::chrono::seconds(5));
-  // Works on a full store. If another of the token's locks has been taken away, it releases those
-  // that are left, and returns not_held.
+  // Releases the locks, even if the store is full. If one of the token's locks has already been
+  // broken, the call releases the others and returns not_held.
   static Result<void> release(Store& store, const std::string& name, const std::string& token,
                               Timeout timeout = std::chrono::seconds(5));
-  // Makes a writer a reader, as ReadWriteLock::downgrade() does.
+  // Turns an exclusive lock into a shared lock, as ReadWriteLock::downgrade() does.
   static Result<void> downgrade(Store& store, const std::string& name, const std::string& token,
                                 Timeout timeout = std::chrono::seconds(5));
 };

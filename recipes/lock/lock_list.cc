@@ -21,17 +21,16 @@ namespace {
 
 constexpr std::int64_t kListPageKeys = 10'000;
 constexpr int kListAttempts = 3;
-// The lock of a job is "+once/<job>/lock" (once/entries.h).
 constexpr std::string_view kJobLockBegin = "+once/";
 constexpr std::string_view kJobLockEnd = "/lock";
 
-// The lease that the last part of a key names, in the form of etcdctl and Go; 0: none.
+// etcdctl and Go's client end their keys with the lease id in hex. Returns that id, or 0.
 LeaseId lease_named_by(std::string_view key) {
   const auto id = parse_integer<std::uint64_t>(key.substr(key.rfind('/') + 1), 16);
   return static_cast<LeaseId>(id.value_or(0));
 }
 
-// Collects the contenders below a prefix, by the names of their queues.
+// Collects the keys of all holders and waiters below a prefix, grouped by the name of the lock.
 class ContenderScan {
  public:
   explicit ContenderScan(Store& store) : store_(store) {}
@@ -55,7 +54,7 @@ class ContenderScan {
   std::map<std::string, GetResult>& queues() { return queues_; }
 
  private:
-  // Neighbours that may all be contenders are fetched by one request.
+  // Fetches the values of the keys that may be contenders, with one request for adjacent keys.
   Result<void> fetch_contenders(const std::vector<KeyValue>& keys) {
     const auto may_be = [this](const KeyValue& kv) { return may_be_contender(kv.key); };
     for (auto first = std::ranges::find_if(keys, may_be); first != keys.end();) {
@@ -87,7 +86,7 @@ class ContenderScan {
     return named != 0 && may_be_lease(named);
   }
 
-  // Data has keys such as "users/1234", too, and a read without values does not show leases.
+  // A data key such as "users/1234" also ends in hex digits, so check that the lease exists.
   bool may_be_lease(LeaseId id) {
     if (!std::exchange(asked_for_leases_, true)) {
       const Instant deadline = store_.executor().now() + std::chrono::seconds(5);
@@ -99,7 +98,7 @@ class ContenderScan {
           {.deadline = deadline});
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
-    // Not every user may list leases. The ids that a store chooses have more than 40 bits.
+    // If this user may not list leases, guess: lease ids that a server chooses have over 40 bits.
     return leases_ ? leases_->contains(id) : (static_cast<std::uint64_t>(id) >> 40) != 0;
   }
 

@@ -10,33 +10,32 @@
 
 namespace conclave {
 
-// What a queue is used for. The keys of this library say so. Those of etcdctl and Go's concurrency
-// do not: one without a value is taken for a lock's, one with a value for a candidate's.
+// What a queue is used for. This library's keys state their use. A key from etcdctl or Go's
+// concurrency package counts as a lock's if its value is empty, and as an election's otherwise.
 enum class QueueKind : std::uint8_t {
-  lock,      // at least one of its contenders is a lock's
-  election,  // none is
-  job,       // the lock of a job that runs once (once/once.h), while it runs
+  lock,      // at least one key in the queue belongs to a lock
+  election,  // no key in the queue belongs to a lock
+  job,       // the lock that a job of once/once.h holds while it runs
 };
 
 struct ListedQueue {
-  std::string name;  // of the lock, the election or the job
+  std::string name;
   QueueKind kind = QueueKind::lock;
-  QueueState queue;  // never without a contender; `strays` is empty
+  QueueState queue;  // has at least one contender; `strays` is always empty
 };
 
 struct LockList {
   std::int64_t revision = 0;
-  std::vector<ListedQueue> queues;  // by name
+  std::vector<ListedQueue> queues;  // sorted by name
 };
 
-// All locks and elections that somebody holds and whose names begin with `prefix`, at one revision.
+// Lists all held locks and elections whose names begin with `prefix`, as of a single revision.
 //
-// Caveats. Locks have no common prefix, so it walks all keys that begin with `prefix`, in pages,
-// and needs the right to read them. It fetches values only for keys that look like a contender's:
-// those of this library, and those that end in the id of a lease, as etcdctl's and Go's do. A
-// contender with a key of another form is shown only by Mutex::list().
+// Caveats. The call scans all keys that begin with `prefix`, and needs permission to read them. It
+// recognizes this library's keys, and keys that end in a lease id, as those of etcdctl and Go's
+// concurrency package do. Use Mutex::list() to see contenders with other kinds of keys.
 //
-// Blocks, 5 s at most for each request. `store` may be a Client. Errors: those of a read.
+// Blocks for at most 5 s per request. `store` may be a Client. Errors: as for any read.
 Result<LockList> list_locks(Store& store, const std::string& prefix = {});
 
 }  // namespace conclave

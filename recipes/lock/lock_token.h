@@ -11,28 +11,28 @@
 
 namespace conclave::locks {
 
-// A token names one acquisition of a lock: "<fence>-<lease-hex>-<nonce-hex>", the last two as in
-// its key (session/turn/turn_key.h). It needs no quotes in a shell, a URL or YAML.
+// Returns the token that identifies one acquisition of a lock: "<fence>-<lease-hex>-<nonce-hex>".
+// The lease and the nonce come from the key's name. A token needs no quoting in a shell or a URL.
 std::string token_of(const Guard& held);
 
-// The key and the fence that the token stands for under `name`. Errors: invalid_argument.
+// Returns the key and fence that `token` identifies in the lock `name`, or invalid_argument.
 Result<Guard> guard_of_token(std::string_view name, std::string_view token);
 
-// Something to be done to a lock that is held, by whoever knows its key and fence.
+// A request to change a held lock. Any process that knows the lock's key and fence can make it.
 struct TokenRequest {
   enum class Verb : std::uint8_t { detach, renew, release, downgrade };
 
   Verb verb = Verb::renew;
   Guard held{};
   Instant deadline{};
-  LeaseId new_lease = 0;  // for detach: an id that was never used
-  Duration ttl{};         // for detach
+  LeaseId new_lease = 0;  // only for detach; the id must never have been used
+  Duration ttl{};         // only for detach
 };
 
-// Carries the request out, and calls `done` once. After detach and renew, the result is the time
-// until which the lock is surely held. Only from the executor's tasks.
+// Carries out the request, and calls `done` once. After detach and renew, the result is the time
+// until which the lock is certainly held. Call this only on the executor's thread.
 void start_token_call(Store& store, TokenRequest request, Handler<Instant> done);
-// The same from any other thread. Blocks, `timeout` at most; sets the request's deadline.
+// The blocking form, for other threads. `timeout` replaces the request's deadline.
 Result<Instant> token_call(Store& store, TokenRequest request, Timeout timeout);
 
 }  // namespace conclave::locks

@@ -16,9 +16,9 @@
 
 namespace conclave {
 
-// Several locks that are held together, under one fence. session/holding.h has the calls; key() is
-// that of the first name. If one of the locks is taken away, lost() fires and valid() turns false.
-// The others stay until the handle is released, since work under them may still be going on.
+// Several locks that are held together and share a fence. session/holding.h documents the methods,
+// and key() returns the first lock's key. If any of the locks is lost, lost() fires and valid()
+// turns false. The other locks stay held until release, because the caller may still be using them.
 class [[nodiscard]] MultiLock : private Holding {
  public:
   using Holding::async_lost;
@@ -30,11 +30,11 @@ class [[nodiscard]] MultiLock : private Holding {
   using Holding::valid_until;
   using Holding::why_lost;
 
-  // One condition for each name, and a transaction that carries them all.
+  // guards() returns one condition per lock. txn() takes effect only while all the locks are held.
   std::vector<Guard> guards() const;
   GuardedTxn txn() const;
 
-  // As Lock::release().
+  // Releases all the locks. It blocks and fails as Lock::release() does.
   Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
@@ -46,18 +46,18 @@ class [[nodiscard]] MultiLock : private Holding {
 };
 
 struct MultiMutexOptions {
-  std::string label{};  // as in MutexOptions
+  std::string label{};  // tells waiters why the locks are held
   bool shared = false;  // takes each lock as a reader; see shared_mutex.h
 };
 
-// Takes up to 32 locks at once: all or none, and without deadlock, in whatever order contenders
-// name them. It joins all queues in one step, so it only ever waits for those who came before.
+// Takes up to 32 locks at once: either all of them or none. Two contenders cannot deadlock, in
+// whatever order they name the locks, because each joins all its queues in a single transaction.
 //
-// Caveats. While it waits for one lock, it keeps its place in the other queues, and later
-// contenders wait behind it. It cannot prevent a deadlock with somebody who holds one lock and then
-// asks for another. Otherwise mutex.h applies, and the queues are those of Mutex.
+// Caveats. While a MultiMutex waits for one lock, it keeps its place in the other queues, so later
+// contenders wait behind it. It can still deadlock with a process that holds one lock and then asks
+// for another. In all other respects it behaves like a Mutex (mutex.h), whose queues it shares.
 //
-// Threads: any. Lifetime: as a Mutex.
+// Threads: any. Lifetime: the Session should outlive the MultiMutex.
 //
 //   MultiMutex accounts(session, {"account-7", "account-12"});
 //   Result<MultiLock> lock = accounts.acquire(stop);
@@ -65,13 +65,13 @@ struct MultiMutexOptions {
 //   Result<TxnResult> done = lock->txn().then(debit).then(credit).commit();
 class MultiMutex {
  public:
-  // A name that is given twice counts once. With no name, an empty one or too many, every acquire
-  // fails with invalid_argument.
+  // Duplicate names are ignored. If `names` is empty, contains an empty name or has more than 32
+  // names, every attempt to acquire fails with invalid_argument.
   MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options = {});
 
   const std::vector<std::string>& names() const { return names_; }
 
-  // As those of Mutex. WaitStatus::name says which of the locks it is waiting for.
+  // These work like the methods of Mutex. WaitStatus::name is the lock that the caller waits for.
   Result<MultiLock> acquire(std::stop_token stop = {});
   Result<MultiLock> acquire(const AcquireOptions& options);
   Result<MultiLock> try_acquire();

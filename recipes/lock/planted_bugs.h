@@ -2,19 +2,19 @@
 
 #include "conclave/base/planted_bugs.h"
 
-// As session/planted_bugs.h, for this room.
+// Bugs that tests switch on to check that the simulation finds them; see session/planted_bugs.h.
 #ifdef CONCLAVE_PLANTED_BUGS
 
 namespace conclave::locks {
 
 struct PlantedBugs {
-  // A token whose key is gone stands for whoever is first in the queue now.
+  // A stale token acts on whoever holds the lock now.
   bool stale_token_takes_head = false;
-  // A detached lock stays on the lease of the session that has waited for it.
+  // A detached lock stays attached to the session's lease, so it ends with the session.
   bool detach_keeps_lease = false;
-  // A renewal succeeds although another of the token's locks has been taken away.
+  // A renewal succeeds although one of the token's other locks has been broken.
   bool renew_ignores_missing = false;
-  // Keys are rewritten without a compare, so a late request brings a released lock back.
+  // Keys are rewritten without a compare, so a delayed request recreates a released lock.
   bool rewrite_unguarded = false;
 };
 

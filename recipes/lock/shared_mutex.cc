@@ -94,7 +94,7 @@ bool SharedMutex::lock_for(bool shared, Timeout timeout) {
 }
 
 void SharedMutex::unlock() noexcept {
-  // Its destructor releases the lock, after the mutex.
+  // Declared first, so that the blocking release in its destructor runs after mutex_ is unlocked.
   decltype(held_)::node_type released;
   const std::lock_guard guard(mutex_);
   const auto [first, end] = held_.equal_range(std::this_thread::get_id());

@@ -18,9 +18,9 @@
 
 namespace conclave {
 
-// A SharedMutex that is held, by a writer or a reader. session/holding.h has the calls. A reader's
-// fence is higher than that of every earlier writer, and lower than that of every later one; the
-// fences of readers that hold together differ.
+// A held SharedMutex, for a writer or a reader. session/holding.h documents the methods. Each
+// reader has its own fence, which is higher than the fences of all earlier writers and lower than
+// those of all later writers.
 class [[nodiscard]] ReadWriteLock : private Holding {
  public:
   using Holding::async_lost;
@@ -34,20 +34,20 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 
   bool shared() const { return shared_; }
 
-  // Those that a writer has made fail after its downgrade, so that a write that is late cannot
-  // arrive among readers.
+  // A guard or transaction that a writer has created fails after downgrade(). This keeps a delayed
+  // write from taking effect while readers hold the lock.
   Guard guard() const;
   GuardedTxn txn() const;
 
   // Turns a writer into a reader, without letting another writer in between. The readers that wait
-  // directly behind it get in. There is no way back: two readers would wait for each other. Blocks,
-  // `timeout` at most; no other thread may use the handle meanwhile.
+  // directly behind it get the lock too. There is no upgrade, since two upgrading readers would
+  // deadlock. Blocks for at most `timeout`. No other thread may use the handle meanwhile.
   //
-  // Whatever it returns, the handle is a reader's afterwards. Errors: not_held: the lock is lost.
-  // unavailable, unknown_outcome, resource_exhausted: other readers may still wait; call it again.
+  // The handle becomes a reader even if the call fails. Errors: not_held: the lock is lost.
+  // unavailable, unknown_outcome, resource_exhausted: other readers may still be waiting, so retry.
   Result<void> downgrade(Timeout timeout = std::chrono::seconds(5));
 
-  // As Lock::release().
+  // Releases the lock. It blocks and fails as Lock::release() does.
   Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
@@ -58,18 +58,18 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   bool shared_;
 };
 
-// A lock for one writer or any number of readers, across all machines.
+// A distributed lock that either one writer or any number of readers can hold.
 //
-// Promises: those of Mutex (mutex.h), whose queue this is. A Mutex of the same name is a writer,
-// and so are etcdctl, Go's concurrency, v3lock and earlier releases of this library. It is fair: a
-// reader waits for every writer that has asked before it, and a writer for everybody who has. So
-// neither starves.
+// It gives the same guarantees as Mutex (mutex.h), and uses the same queue. A Mutex of the same
+// name counts as a writer, as do etcdctl, Go's concurrency package, v3lock and earlier releases of
+// this library. The lock is fair, so nobody starves: a reader waits for all earlier writers, and a
+// writer waits for all earlier readers and writers.
 //
-// Caveats. A reader that acquires again waits for itself if a writer has asked in between. A reader
-// that joins the queue reads the keys of all readers back to the nearest writer, so its cost grows
-// with their number.
+// Caveats. A reader that acquires the lock a second time deadlocks if a writer has queued in
+// between. A new reader reads the keys of all readers between it and the nearest writer, so
+// acquiring gets slower as their number grows.
 //
-// Threads: any. Lifetime: as a Mutex.
+// Threads: any. Lifetime: the Session should outlive the SharedMutex.
 //
 //   #include <shared_mutex>
 //
@@ -90,19 +90,19 @@ class SharedMutex {
 
   const std::string& name() const { return name_; }
 
-  // As those of Mutex, for a writer.
+  // These acquire the lock as a writer. They work like the methods of Mutex.
   Result<ReadWriteLock> acquire(std::stop_token stop = {});
   Result<ReadWriteLock> acquire(const AcquireOptions& options);
   Result<ReadWriteLock> try_acquire();
   void async_acquire(AsyncOptions options, Handler<ReadWriteLock> done);
 
-  // For a reader. A try returns would_block if a writer holds or waits.
+  // These acquire the lock as a reader. A try returns would_block if a writer holds or is waiting.
   Result<ReadWriteLock> acquire_shared(std::stop_token stop = {});
   Result<ReadWriteLock> acquire_shared(const AcquireOptions& options);
   Result<ReadWriteLock> try_acquire_shared();
   void async_acquire_shared(AsyncOptions options, Handler<ReadWriteLock> done);
 
-  // For std::unique_lock and std::shared_lock (std SharedTimedLockable). They throw as Mutex's do.
+  // The methods that std::unique_lock and std::shared_lock call. They throw as those of Mutex do.
   void lock();
   bool try_lock() { return lock_for(false, Duration(0)); }
   template <class Rep, class Period>
@@ -127,13 +127,13 @@ class SharedMutex {
   }
   void unlock_shared() noexcept { unlock(); }
 
-  // The handle of the lock that this thread has taken with one of std's calls, for its fence(),
-  // txn() and downgrade(). Either unlock call gives it back, whatever it is by then. Ends the
-  // process if the thread has taken none.
+  // Returns the handle of the lock that this thread has taken with the methods above, so that it
+  // can call fence(), txn() or downgrade(). Both unlock methods release it, even after a downgrade.
+  // Aborts the process if this thread holds no such lock.
   ReadWriteLock& held();
 
  private:
-  // `options`: nullptr for a try.
+  // If `options` is null, the call only tries to take the lock, and does not wait.
   Result<ReadWriteLock> take(bool shared, const AcquireOptions* options);
   void take_async(bool shared, AsyncOptions options, Handler<ReadWriteLock> done);
   bool lock_for(bool shared, Timeout timeout);
@@ -144,7 +144,7 @@ class SharedMutex {
   MutexOptions options_;
 
   std::mutex mutex_;
-  std::multimap<std::thread::id, ReadWriteLock> held_;  // under mutex_
+  std::multimap<std::thread::id, ReadWriteLock> held_;  // guarded by mutex_
 };
 
 }  // namespace conclave

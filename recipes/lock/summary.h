@@ -2,7 +2,7 @@
 
 #include <cstdint>
 #include <map>
-#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,8 +12,8 @@
 namespace conclave {
 
 struct LockRecord {
-  QueueState queue{};  // never empty
-  // When the leases of the detached holders expire, as far as that is known.
+  QueueState queue{};  // has at least one contender
+  // The expiry time of each detached holder's lease, where it is known.
   std::map<LeaseId, std::int64_t> expires_ms{};
 
   std::int64_t expiry_of(const Contender& contender) const {

@@ -33,7 +33,7 @@ class AsyncFollower::Host final : public Driver<Host> {
     reported_ = follower_.problem();
     report(Reachability{reported_});
   }
-  void report(const FollowFailed&) {}  // before_actions() has reported it
+  void report(const FollowFailed&) {}  // before_actions() has already reported this error
   void report(FollowUpdate update) {
     const std::lock_guard lock(mutex_);
     if (on_update_) on_update_(std::move(update));
@@ -42,7 +42,7 @@ class AsyncFollower::Host final : public Driver<Host> {
   PrefixFollower follower_;
   std::optional<Error> reported_;
   std::mutex mutex_;
-  std::function<void(FollowUpdate)> on_update_;  // under mutex_
+  std::function<void(FollowUpdate)> on_update_;  // guarded by mutex_
 };
 
 AsyncFollower::AsyncFollower(Store& store, FollowOptions options,
@@ -53,7 +53,7 @@ AsyncFollower::AsyncFollower(Store& store, FollowOptions options,
 
 AsyncFollower::~AsyncFollower() {
   host_->mute();
-  // The task takes the last reference along, because a watch must end on the executor.
+  // Move the last reference into the task, because a watch must be closed on the executor's thread.
   Executor& executor = host_->executor();
   executor.post([host = std::move(host_)] { host->stop(); });
 }

@@ -11,7 +11,7 @@
 
 namespace conclave::machine {
 
-// Carries values from the executor's tasks to a thread that waits for them. Share it between both.
+// A thread-safe queue that passes values from the executor's thread to a waiting thread.
 template <class T>
 class Inbox {
  public:
@@ -20,7 +20,7 @@ class Inbox {
     values_.push_back(std::move(value));
     changed_.notify_all();
   }
-  // nullopt: the deadline has passed, or a stop is requested.
+  // Waits for a value. Returns nullopt if the deadline passes or a stop is requested first.
   std::optional<T> pop(const Executor& executor, const std::stop_token& stop,
                        std::optional<Instant> deadline) {
     std::unique_lock lock(mutex_);

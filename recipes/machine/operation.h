@@ -18,45 +18,46 @@
 
 namespace conclave::machine {
 
-// An operation is a machine (driver.h) that works through outages until it has a result. It has
+// An operation is a state machine (see driver.h) that retries until it has a result. It provides:
 //
-//   Value, Fact                   the type of its result; a variant of its facts, including Ended
+//   Value                         the type of its result
+//   Fact                          a variant of the events that it reports, which includes Ended
 //   start(clocks)
-//   give_up(clocks, cancelled)    it must end soon, because of a stop request or at its deadline
+//   give_up(clocks, cancelled)    asks it to end soon, after a stop request or at its deadline
 
 struct Clocks {
   Instant now;
   std::int64_t wall_ms = 0;
-  std::uint64_t cluster_id = 0;  // Store::cluster_id()
+  std::uint64_t cluster_id = 0;
 };
 
-// Requests have begun to fail, and are repeated.
+// Reports that requests have started to fail, and are being retried.
 struct Outage {
   Error error;
 };
 struct OutageOver {};
-// The operation does nothing more.
+// Reports the operation's result. This is its last event.
 template <class Value>
 struct Ended {
   Result<Value> result;
 };
 
-// The error for a refusal that follows a write which may have arrived. Callers would take the
-// refusal itself to mean that nothing has changed.
+// Use this error if the store refuses a retry after a write got no response. That write may still
+// take effect, but callers would take a plain refusal to mean that nothing has changed.
 inline Error refused_after_write(const Error& refusal) {
   return {Errc::unknown_outcome,
           "the request may take effect, although the store now refuses: " + refusal.message,
           refusal.reason};
 }
 
-// Runs an operation on a store. No call blocks. Threads and lifetime: as in driver.h.
+// Runs an operation against a store, without blocking. See driver.h for threads and lifetime.
 template <class Operation>
 class OperationDriver final : public Driver<OperationDriver<Operation>> {
  public:
   using Fact = typename Operation::Fact;
   using Value = typename Operation::Value;
 
-  // `on_fact` gets all facts but Ended.
+  // `on_end` receives the result, and `on_fact` receives every other event.
   OperationDriver(Store& store, std::shared_ptr<Operation> operation,
                   std::function<void(Result<Value>)> on_end, std::function<void(Fact)> on_fact = {})
       : Base(store),
@@ -69,11 +70,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
     operation_->start(present());
     this->run();
   }
-  // Like start(), but the driver keeps itself alive until the operation has ended.
-  void start_detached() {
-    this->keep_alive();
-    start();
-  }
+  using Driver<OperationDriver>::keep_alive;
   void give_up(bool cancelled) {
     if (!has_started_ || this->stopped()) return;
     operation_->give_up(present(), cancelled);
@@ -102,7 +99,6 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   bool has_started_ = false;
 };
 
-// A thread's wait for an operation; see run_operation().
 template <class Operation>
 class OperationWait {
  public:
@@ -123,7 +119,7 @@ class OperationWait {
     });
   }
 
-  // nullopt: the deadline has passed, or a stop is requested.
+  // Waits for the result. Returns nullopt if the deadline passes or a stop is requested first.
   std::optional<Result<Value>> until(const std::stop_token& stop, std::optional<Instant> deadline,
                                      const OnFact& on_fact) {
     while (std::optional<Fact> fact = inbox_->pop(executor_, stop, deadline)) {
@@ -137,16 +133,16 @@ class OperationWait {
     executor_.post([driver = driver_, cancelled] { driver->give_up(cancelled); });
   }
 
-  // For an operation that is due to end.
+  // Waits for an operation that should end soon, and gives up if the executor does not respond.
   Result<Value> until_end(bool cancelled, const OnFact& on_fact) {
-    // An operation may still wait for a request that is under way.
+    // Allow extra time, because the operation may first wait for a request that is in flight.
     Patience patience(executor_, 3 * kRequestTimeout);
     for (std::optional<Duration> length = Duration(); length;
          length = patience.next_wait(Instant::min())) {
       if (auto result = until({}, executor_.now() + *length, on_fact)) return *std::move(result);
     }
     const bool has_begun = is_start_decided_->test_and_set();
-    // The task takes the last reference along, because a watch must end on the executor.
+    // Move the last reference into the task, because watches must be closed on the executor.
     executor_.post([driver = std::move(driver_)] { driver->give_up(/*cancelled=*/true); });
     if (cancelled && !has_begun) return Error{Errc::cancelled, "the wait was cancelled"};
     return no_reply_error(executor_, has_begun, /*is_write=*/true);
@@ -155,14 +151,14 @@ class OperationWait {
  private:
   Executor& executor_;
   std::shared_ptr<Inbox<Fact>> inbox_ = std::make_shared<Inbox<Fact>>();
-  // Set by the task that starts the operation, or by a thread that gives up before that.
+  // Decides the race between the task that starts the operation and a thread that gives up.
   std::shared_ptr<std::atomic_flag> is_start_decided_ = std::make_shared<std::atomic_flag>();
   std::shared_ptr<OperationDriver<Operation>> driver_;
 };
 
-// Blocks until the operation has ended. `on_fact` gets its other facts on the calling thread, so it
-// may block without holding up the client. If it throws, the operation is cancelled first. With
-// `keeps_deadline`, the operation knows the deadline and ends by itself.
+// Blocks until the operation has ended. `on_fact` runs on the calling thread, so it may block
+// without delaying the client. If `on_fact` throws, the operation is cancelled first. Set
+// `keeps_deadline` if the operation knows the deadline and ends by itself.
 template <class Operation>
 Result<typename Operation::Value> run_operation(
     Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,

@@ -8,32 +8,26 @@
 
 namespace conclave::machine {
 
-// Completion handlers run users' code in an executor's tasks, where a blocking call would wait for
-// itself. So blocking calls ask first. An executor that a user has written may not know its own
-// thread, so whatever takes a handler also marks it.
+// Users' completion handlers run on the executor's thread, where a blocking call would deadlock. So
+// each blocking call first checks is_own_thread(). A user's own Executor may not know its thread,
+// so code that accepts a handler also calls mark_own_thread() on the executor's thread.
 
-inline const Executor*& executor_of_this_thread() {
-  thread_local const Executor* executor = nullptr;
-  return executor;
-}
+inline thread_local const Executor* executor_of_this_thread = nullptr;
 
-// Only from a task of `executor`.
 inline void mark_own_thread(const Executor& executor) {
-  executor_of_this_thread() = &executor;
+  executor_of_this_thread = &executor;
 }
 
 inline bool is_own_thread(const Executor& executor) {
-  return executor.runs_on_this_thread() || executor_of_this_thread() == &executor;
+  return executor.runs_on_this_thread() || executor_of_this_thread == &executor;
 }
 
-using conclave::own_thread_error;
-
-// For a call that gives something up. On the executor's thread it begins that, and does not wait.
+// The error that a release or a close returns on the executor's thread, where it cannot wait.
 inline Error background_error(const std::string& what) {
   return {Errc::unknown_outcome, what + " goes on in the background", ErrorReason::would_deadlock};
 }
 
-// On the executor's thread a wait ends before its deadline. This names the real cause.
+// On the executor's thread, a wait times out at once. This replaces that error with the real cause.
 template <class T>
 Result<T> explain_early_timeout(const Executor& executor, std::optional<Instant> deadline,
                                 Result<T> result) {

@@ -2,15 +2,15 @@
 
 #include "conclave/base/planted_bugs.h"
 
-// As session/planted_bugs.h, for this room.
+// Bugs that tests switch on to check that the simulation finds them; see session/planted_bugs.h.
 #ifdef CONCLAVE_PLANTED_BUGS
 
 namespace conclave::machine {
 
 struct PlantedBugs {
-  // A wait that begins after the change has come waits for the next one.
+  // A wait does not check its condition when it starts, so it misses an earlier change.
   bool wait_misses_earlier_change = false;
-  // A wait that has failed stays on the list, and takes the next change.
+  // A wait stays on the list after it has failed, and consumes the next change.
   bool failed_wait_stays = false;
 };
 

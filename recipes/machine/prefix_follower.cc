@@ -8,10 +8,9 @@
 namespace conclave::machine {
 namespace {
 
-// The pause after a refused request, and after a probe that has failed.
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
-// To count keys, the store walks all of them. So a range with n times this many keys is counted in
-// every n-th probe, unless there is a reason to distrust the watch.
+// The store scans a range to count its keys. So a range with n times this many keys is counted only
+// in every n-th probe, or sooner after an error or a mismatch.
 constexpr std::int64_t kKeysPerProbe = 10'000;
 
 }  // namespace
@@ -24,7 +23,7 @@ PrefixFollower::PrefixFollower(FollowOptions options)
     : options_(std::move(options)),
       phase_(options_.after != 0 ? Phase::resuming : Phase::loading),
       revision_(options_.after),
-      // Only probes compare keys and values.
+      // Only probes need the checksums, so without probes the digest just counts keys.
       digest_(options_.key, options_.range_end,
               options_.probe_interval > Duration(0) ? options_.detail : Detail::count) {}
 
@@ -65,7 +64,6 @@ void PrefixFollower::read_page(Instant now) {
   retry_at_ = Instant::max();
   const bool counts =
       options_.detail == Detail::count || (phase_ == Phase::resuming && assumes_keys_);
-  // A page begins with the first key after the last one of the page before.
   Get get{.key = next_.kvs.empty() ? options_.key : next_.kvs.back().key + '\0',
           .range_end = options_.range_end,
           .limit = options_.page_size,
@@ -122,8 +120,8 @@ void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
   if (notice.kind != WatchNotice::Kind::failed) note_answer(now);
   switch (notice.kind) {
     case WatchNotice::Kind::created:
-      // A new watch needs time to catch up, so earlier mismatches say nothing about it. They do
-      // count while the store refuses the watch, or the owner's keys would never change again.
+      // A new watch needs time to catch up, so forget earlier mismatches. Do not do so before the
+      // store accepts the watch, or a refused watch would leave the caller's copy stale for ever.
       mismatch_revision_ = 0;
       return;
     case WatchNotice::Kind::progress:
@@ -211,7 +209,7 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
     retry_at_ = Instant::max();
     start_watch();
   }
-  // Events may be on their way. The store's past cannot change, so the same probe of it decides.
+  // The mismatch may be due to events in flight. Repeat the probe at our own revision to find out.
   mismatch_revision_ = sent.revision;
   probes_until_count_ = 0;
   Probe of_past = sent.probe;
@@ -229,7 +227,7 @@ void PrefixFollower::on_timer(Instant now) {
     if (phase_ != Phase::watching) {
       read_page(now);
     } else if (problem_ && options_.probe_interval == Duration(0)) {
-      // The store has refused the watch. Without probes, only a read shows what changes meanwhile.
+      // The store has refused the watch and probes are off, so only a read can show new changes.
       reload(now);
     } else {
       start_watch();
@@ -253,10 +251,6 @@ void PrefixFollower::resume() {
   if (!std::exchange(paused_, false)) return;
   mismatch_revision_ = 0;
   start_watch();
-}
-
-std::vector<FollowAction> PrefixFollower::take_actions() {
-  return std::exchange(actions_, {});
 }
 
 }  // namespace conclave::machine

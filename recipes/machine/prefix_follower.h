@@ -19,38 +19,38 @@
 namespace conclave::machine {
 
 struct FollowOptions {
-  // All keys that begin with `prefix`, which may be empty.
+  // Returns the options to follow all keys that begin with `prefix`, which may be empty.
   static FollowOptions of_prefix(const std::string& prefix);
 
   std::string key{};
   std::string range_end{};
-  // Resume from this revision, which the owner already knows. 0: start from the current state.
+  // The revision to resume from, if the caller already has it. 0 starts from the current state.
   std::int64_t after = 0;
-  // The number of keys per page; 0: no paging. All pages are read at the same revision.
+  // The number of keys per read, or 0 for a single read. All pages are read at the same revision.
   std::int64_t page_size = 0;
-  std::uint64_t cluster_id = 0;    // of the cluster that `after` is from; 0: not known
-  Detail detail = Detail::values;  // of Loaded; events always have their values
-  // Try again once a second after the store has refused a request, instead of ending.
+  std::uint64_t cluster_id = 0;    // the cluster that `after` refers to, or 0 if unknown
+  Detail detail = Detail::values;  // what Loaded contains; events always include values
+  // If the store refuses a request, retry once a second instead of ending.
   bool retries_refusals = false;
-  // If probes find changes that a silent watch has not delivered, start the watch again instead of
-  // reading the range. That suits an owner that needs every change more than the latest state.
+  // If probes find changes that the watch has not delivered, restart the watch instead of reading
+  // the range again. Set this if every single change matters more than having the latest state.
   bool waits_for_watch = false;
-  // 0: no probes. That suits an owner with a lease, which learns of a replaced store by losing it.
+  // 0 turns probes off. That suits a caller who would notice a wiped store by losing a lease.
   Duration probe_interval = std::chrono::seconds(5);
-  // How much the probes may read, on average, to compare keys and values.
+  // The average rate at which probes may read keys and values to compare them.
   std::int64_t sampled_bytes_per_s = 1000;
 };
 
-// The whole range at `revision`. It replaces what the owner knew.
+// The whole range at `revision`. It replaces the caller's copy.
 struct Loaded {
   std::int64_t revision = 0;
-  std::vector<KeyValue> kvs;  // by key
-  // This is the state at FollowOptions::after. `kvs` is empty if the owner has called assume().
+  std::vector<KeyValue> kvs;  // sorted by key
+  // True if this is the state at FollowOptions::after. `kvs` is then empty if assume() was called.
   bool resumed = false;
-  // Changes since the last state that the owner knew may be missing: the store had compacted them,
-  // or another store has taken its place, from a backup perhaps.
+  // True if the caller may have missed changes, because the store has compacted them, or because
+  // the store was wiped or restored from a backup.
   bool gap = false;
-  // The gap is that of a compaction, and nothing has pointed to another store.
+  // True if a compaction caused the gap, and nothing suggests that the store was wiped or restored.
   bool is_only_compacted = false;
 };
 // The next revision in which the range has changed, with all its events.
@@ -58,39 +58,37 @@ struct Advanced {
   std::int64_t revision = 0;
   std::vector<Event> events;
 };
-// The store refuses the read or the watch. Without `retries_refusals`, the follower has ended.
+// The store has refused the read or the watch. The follower ends unless `retries_refusals` is set.
 struct FollowFailed {
   Error error;
 };
 using FollowAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanced, FollowFailed>;
 
-// Keeps its owner in step with a range of keys, without clock or I/O. It reads the range at one
-// revision and watches it from the next one on. The owner keeps as much of the range as it wants.
+// A state machine that keeps its caller up to date with a range of keys. It reads the range at one
+// revision, and watches it from the next revision on. The caller stores whatever it needs.
 //
-// A watch is silent while the store is unreachable, and it simply goes on in a wiped or restored
-// store that has reached its revision again. So the follower also probes the store. It reads the
-// range again, and sets `gap`, when
+// A watch reports neither that the cluster is unreachable, nor that a wiped or restored store has
+// caught up with the watch's revision. So the follower also sends periodic reads, called probes. It
+// reads the range again, and sets `gap`, when
 //
-// - the watch ends because the store lacks its revisions,
+// - the watch ends because the store no longer has the revisions that it needs,
 // - the cluster id changes, or the store's revision is below the follower's,
-// - a probe at the follower's own revision finds other keys than the follower has,
-// - two probes of the present find other keys, and the watch has delivered nothing between them,
-//   unless `waits_for_watch` is set, or
-// - the watch does not deliver the owner's own write; see expect_write().
+// - a probe at the follower's own revision finds keys that differ from the follower's,
+// - two probes at the current revision find different keys, and the watch has delivered nothing
+//   between them (unless `waits_for_watch` is set), or
+// - the watch does not deliver the caller's own write; see expect_write().
 //
-// A host can run a follower directly (driver.h, blocking_follower.h), or a machine can derive from
-// FollowingMachine.
+// Run a follower with driver.h or blocking_follower.h, or derive a machine from FollowingMachine.
 class PrefixFollower {
  public:
   explicit PrefixFollower(FollowOptions options);
 
-  // An owner that already has the keys of revision `after` passes them before start(). They are not
-  // read again, unless the store has another number of keys at that revision.
+  // A caller that already has the keys of revision `after` passes them here, before start(). The
+  // follower then rereads them only if the store has a different number of keys at that revision.
   void assume(std::span<const KeyValue> kvs);
   void start(Instant now);
-  // Optional: call this before each response and notice with Store::cluster_id(). Otherwise a watch
-  // that is being created just when the id changes could wait for revisions of the old cluster.
-  // Returns whether the id has changed.
+  // Optional. Pass Store::cluster_id() before each response and notice, so that a new watch cannot
+  // wait for revisions of a cluster that has been replaced. Returns whether the id has changed.
   bool on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
@@ -99,31 +97,31 @@ class PrefixFollower {
   // the store has compacted meanwhile, the follower rereads the range and sets `gap`.
   void pause();
   void resume();
-  // Rereads the range and sets `gap`. The owner calls this when it suspects that its copy is wrong.
+  // Rereads the range and sets `gap`. Call this if the caller's copy seems to be wrong.
   void reload(Instant now);
-  // The store has acknowledged a write of the owner. If it goes back to a backup before the watch
-  // has delivered that write, the watch notices nothing. So the follower reloads after 10 s, unless
-  // the owner has seen the write in an update by then, and has called confirm_write().
+  // Call expect_write() after a successful write to the range, and confirm_write() when an update
+  // shows that write. Without the confirmation, the follower reloads after 10 s. This detects a
+  // restore that undoes the write before the watch has delivered it.
   void expect_write(Instant now) { reload_at_ = now + std::chrono::seconds(10); }
   void confirm_write() { reload_at_ = Instant::max(); }
 
-  std::vector<FollowAction> take_actions();
+  std::vector<FollowAction> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const;
-  // When the store last answered; Instant::min(): never.
+  // When the store last responded, or Instant::min() if it never has.
   Instant answered_at() const { return answered_at_; }
-  // The last error, until the store answers again. Meanwhile the owner's keys may be out of date.
+  // The latest error, until the store responds again. Meanwhile the caller's copy may be stale.
   const std::optional<Error>& problem() const { return problem_; }
 
  private:
   enum class Phase : std::uint8_t {
-    resuming,  // reads the state at FollowOptions::after
-    loading,   // reads the present state
+    resuming,  // reading the range at FollowOptions::after
+    loading,   // reading the range at the current revision
     watching,
     ended,
   };
   struct SentProbe {
     Probe probe;
-    std::int64_t revision = 0;  // of the follower, when the probe was made
+    std::int64_t revision = 0;  // the follower's revision when the probe was sent
     Instant sent_at{};
   };
 
@@ -143,13 +141,13 @@ class PrefixFollower {
   FollowOptions options_;
   Phase phase_;
   bool paused_ = false;
-  bool assumes_keys_ = false;  // digest_ began with the owner's keys of FollowOptions::after
-  // While watching, the owner has every change up to this revision, and digest_ has those keys.
-  // While reading, it is the revision of all pages, or 0 until the first page has come.
+  bool assumes_keys_ = false;  // assume() has filled digest_
+  // While watching, the revision up to which the caller and digest_ have every change. While
+  // reading, the revision at which all pages are read, or 0 until the first page has arrived.
   std::int64_t revision_;
   RangeDigest digest_;
-  Loaded next_;                // the pages so far, and `gap`
-  std::uint64_t request_ = 0;  // answers to all earlier requests are ignored
+  Loaded next_;                // the next Loaded to report, with the pages read so far
+  std::uint64_t request_ = 0;  // the latest request's id; responses to older requests are ignored
   Instant retry_at_ = Instant::max();
   Instant reload_at_ = Instant::max();
   Backoff backoff_ = kRetryBackoff;
@@ -160,12 +158,12 @@ class PrefixFollower {
   Instant probe_at_ = Instant::max();  // Instant::max() while a probe is unanswered
   Instant sample_at_ = Instant::min();
   std::int64_t probes_until_count_ = 0;
-  std::int64_t mismatch_revision_ = 0;  // revision_ when a probe last found other keys; 0: never
+  std::int64_t mismatch_revision_ = 0;  // revision_ at the last probe that did not match, or 0
   std::vector<FollowAction> actions_;
 };
 
-// The base of a machine that embeds a follower. `Own` are the machine's further actions and facts.
-// The machine must not use SendGet or WatchId{} itself.
+// The base class of a state machine that contains a follower. `Own` lists the subclass's own action
+// types. The subclass must not use SendGet or WatchId{}, because the follower uses them.
 template <class... Own>
 class FollowingMachine {
  public:
@@ -193,8 +191,8 @@ class FollowingMachine {
   explicit FollowingMachine(FollowOptions options) : follower_(std::move(options)) {}
   ~FollowingMachine() = default;
 
-  // Passes the follower's updates to take(), and its requests to the driver. A machine overrides it
-  // to act after each input.
+  // Passes the follower's updates to take(), and its requests to the driver. A subclass can
+  // override this function to act after each input.
   virtual void take_updates(Instant now) {
     for (FollowAction& action : follower_.take_actions()) {
       std::visit(

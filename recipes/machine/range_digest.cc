@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kSampleBytes = 4096;
 
-// It is a product, so that a sum of checksums changes when two keys swap their values.
+// The hashes are multiplied, so that a sum of checksums changes when two keys swap their values.
 std::uint64_t checksum_of(std::string_view key, std::string_view value, std::int64_t revision) {
   const std::hash<std::string_view> hash;
   return (hash(key) | 1U) * (hash(value) + static_cast<std::uint64_t>(revision));
@@ -78,7 +78,7 @@ Probe RangeDigest::next_sample() {
     probe.bytes += each->second.bytes;
   }
   probe.count = keys;
-  // Another store may have any number of keys there.
+  // Limit the response, because a restored store may have any number of keys in this range.
   probe.get.limit = keys + 1;
   return probe;
 }

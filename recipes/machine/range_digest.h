@@ -14,37 +14,35 @@ namespace conclave::machine {
 // How much of a range is read and compared.
 enum class Detail : std::uint8_t {
   values,
-  keys,   // etcd before 3.7 still loads every value from its disk
+  keys,   // no values, although etcd before 3.7 still loads them from its disk
   count,  // only the number of keys
 };
 
-// A read, and the answer that the store must give if it has the keys that the digest has.
+// A read request, with the response that is expected if the store's keys match the digest.
 struct Probe {
   Get get{};
-  std::optional<std::int64_t> count{};  // nullopt: any
-  std::uint64_t checksum = 0;           // of the keys that the answer lists
-  std::size_t bytes = 0;                // the size of those keys and their values
+  std::optional<std::int64_t> count{};  // nullopt accepts any count
+  std::uint64_t checksum = 0;           // the sum of the checksums of the expected keys
+  std::size_t bytes = 0;                // the size of the expected keys and their values
 
   bool matches(const GetResult& answer) const;
 };
 
-// A checksum for each key of a range, from which probes are made. A wiped or restored store can
-// have the cluster id, the revision and the number of keys of the former one, so only the keys
-// themselves tell the two apart.
+// Keeps a checksum of each key in a range, to detect that the store was wiped or restored. The new
+// store can have the same cluster id, revision and number of keys, so the keys must be compared.
 class RangeDigest {
  public:
   RangeDigest(std::string key, std::string range_end, Detail detail);
 
-  // `count` is the number of keys, since `kvs` is empty with Detail::count.
+  // `count` is passed separately, because `kvs` is empty with Detail::count.
   void assign(std::span<const KeyValue> kvs, std::int64_t count);
   void apply(const Event& event);
   std::int64_t size() const { return size_; }
 
-  // Counts all keys of the range.
   Probe count() const;
-  // Asks only for the revision, which costs the store little however large the range is.
+  // Returns a probe that only fetches the store's revision, which is cheap even for a large range.
   Probe ping() const;
-  // Reads about 4 kB of keys and values. Each call goes on where the last one ended.
+  // Returns a probe that reads the next 4 kB or so of keys and values, cycling through the range.
   Probe next_sample();
 
  private:
@@ -57,7 +55,7 @@ class RangeDigest {
   Get range_;
   std::int64_t size_ = 0;
   std::map<std::string, Entry> entries_;  // empty with Detail::count
-  std::string sample_from_;               // always within the range
+  std::string sample_from_;               // the key at which the next sample starts
 };
 
 }  // namespace conclave::machine

@@ -12,30 +12,28 @@ namespace conclave::machine {
 namespace {
 
 constexpr std::string_view kTimerLengthField = "length_ms=";
-// No other timer has this timer's lease, so whoever ends the timer may revoke the lease.
+// Marks a timer that does not share its lease, so whoever ends the timer may revoke the lease.
 constexpr std::string_view kOwnLeaseField = "own_lease=1\n";
-// A lease that is not revoked in this time is left to expire.
+// If revoking a lease takes longer than this, the lease is left to expire by itself.
 constexpr Duration kTimerRevokeTimeout = std::chrono::seconds(1);
 // The longest TTL that etcd grants.
 constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
-// Stands in a timer's put until its lease is granted. No store and no recipe chooses a negative id.
+// A placeholder until the timer's lease is granted. No server or recipe chooses a negative id.
 constexpr LeaseId kLeaseNotGranted = std::numeric_limits<LeaseId>::min();
 
-// 0 if the timer's value cannot be read.
 std::chrono::milliseconds length_of_timer(std::string_view value) {
   if (!value.starts_with(kTimerLengthField)) return {};
   value.remove_prefix(kTimerLengthField.size());
   return std::chrono::milliseconds(leading_integer<std::int64_t>(value));
 }
 
-// Instant::max() if the value cannot be read, so that only the store can end the timer.
+// Returns Instant::max() if the value is malformed, so that only the lease's expiry ends the timer.
 Instant end_of_timer(std::string_view value, Instant first_seen) {
   const std::chrono::milliseconds length = length_of_timer(value);
   if (length.count() <= 0 || length >= kLongestTimer) return Instant::max();
   return first_seen > Instant::max() - length ? Instant::max() : first_seen + length;
 }
 
-// The leases of the timers that a transaction has deleted or started again.
 std::vector<LeaseId> leases_of_ended_timers(const TxnResult& answer) {
   std::vector<LeaseId> leases;
   const auto take = [&leases](const KeyValue& kv) {
@@ -52,7 +50,7 @@ std::vector<LeaseId> leases_of_ended_timers(const TxnResult& answer) {
   return leases;
 }
 
-// The answer waits for the revocations, because the process may end as soon as it has the answer.
+// Revokes the leases before calling `done`, because the process may exit once it has the response.
 void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadline,
                        Result<TxnResult> answer, const Store::Done<TxnResult>& done) {
   if (leases.empty()) return done(std::move(answer));
@@ -64,7 +62,7 @@ void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadli
        done](const Result<void>&) { revoke_and_answer(store, leases, deadline, answer, done); });
 }
 
-// `granted` has the leases that have been granted for the transaction so far.
+// Grants one missing lease per call, and then sends `txn`. `granted` lists the leases so far.
 void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<LeaseId> granted,
                       Store::Done<TxnResult> done) {
   std::optional<std::chrono::seconds> ttl;
@@ -75,8 +73,8 @@ void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<Lease
     return store.txn(
         std::move(txn), deadline,
         [&store, granted = std::move(granted), done = std::move(done)](Result<TxnResult> answer) {
-          // A short lease may expire before the transaction arrives. Callers would take that
-          // not_found for the end of their own lease, but they only need to try again.
+          // A timer's short lease may expire before the transaction arrives. Callers would mistake
+          // not_found for the loss of their session's lease, although they only need to retry.
           if (!answer && answer.error().code == Errc::not_found && !granted.empty()) {
             return done(Error{Errc::unavailable, "a timer ran out too soon"});
           }
@@ -91,7 +89,6 @@ void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<Lease
               [&store, txn = std::move(txn), deadline, granted = std::move(granted), ttl,
                done = std::move(done)](const Result<Grant>& grant) mutable {
                 if (!grant) return done(grant.error());
-                // Timers of the same TTL share the lease.
                 std::vector<Put*> timers;
                 for (Op& op : txn.success) {
                   if (missing_lease_ttl(op) == ttl) timers.push_back(&std::get<Put>(op));

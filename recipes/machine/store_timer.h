@@ -13,41 +13,38 @@
 
 namespace conclave::machine {
 
-// Durations that the store measures, so that no host's wall clock can shorten them.
+// Timers that the store measures, so that a wrong wall clock on a host cannot shorten them.
 //
-// A timer is a key whose lease is as long as the duration and is never renewed. A record with a
-// deadline or a soak names its timer, and one transaction writes both. The time is over when the
-// key is gone. etcd restarts all leases when its Raft leader changes, so the time is also over for
-// a process that has itself seen the same timer for the whole duration. Both ways can be late, but
-// never early.
+// A timer is a key whose lease has the timer's duration and is never renewed. It is written in the
+// same transaction as the record that needs a deadline. The timer has expired when its key is gone.
+// etcd restarts all leases when its Raft leader changes, so a process also treats a timer as
+// expired after seeing it for its whole duration. Either way, a timer can be late but never early.
 
-// The operation that starts the timer `key`, or starts it again. It must stand directly in the
-// `success` branch of a transaction that is sent by send_txn(). A store refuses it otherwise.
+// Returns the put that starts or restarts the timer `key`. Add it directly to the `success` branch
+// of a transaction, and send that with send_txn(). Otherwise the store refuses the put.
 Put start_timer(std::string key, std::chrono::milliseconds length);
-// The TTL of the lease that `op` still needs; nullopt unless it is a put of start_timer().
+// Returns the TTL of the lease that `op` still needs, or nullopt if `op` is not from start_timer().
 std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op);
 
-// Like Store::txn(), but first grants the leases of the timers that the transaction starts. It
-// revokes them if a compare fails. It also revokes the lease of a timer that the transaction starts
-// again, or deletes with `prev_kv`. The driver of every machine and session::commit() send their
-// transactions this way.
+// Like Store::txn(), but first grants the leases for the timers that the transaction starts, and
+// revokes them if a compare fails. It also revokes the old lease of a timer that is restarted, or
+// deleted with `prev_kv`. Driver and session::commit() send all transactions through this function.
 void send_txn(Store& store, Txn txn, Instant deadline, Store::Done<TxnResult> done);
 
-// Tells which timers are still running. Pure. A process that reads only once can use a new object.
+// Tracks which timers are still running. It does no I/O, and gets the time from its caller.
 class TimerWatch {
  public:
-  // `timers` are the timer keys that a read has returned at `now`. The watch forgets all others.
+  // Records the timer keys that a read has returned at `now`, and forgets all other timers.
   void observe(const std::vector<KeyValue>& timers, Instant now);
 
-  // As of the last observe(). A timer that was not among its keys is over.
+  // Whether the timer was running at the last observe(). A timer that was not read has expired.
   bool is_running(std::string_view key) const;
-  // When to read again, because a running timer is over by then even if its key is still there.
-  // Instant::max(): no timer is running.
+  // Returns when the next timer expires even if its key remains, or Instant::max() if none runs.
   Instant next_end() const;
 
  private:
   struct Watched {
-    LeaseId lease = 0;  // a timer that was started again has another lease
+    LeaseId lease = 0;  // a different lease means that the timer was restarted
     Instant end{};
   };
 

@@ -18,7 +18,7 @@ Error cancelled_wait() {
 void WaitList::add(ChangeWait wait) {
   mark_own_thread(executor_);
   if (closed_) return wait.fail(cancelled_wait());
-  // The older waits come first, if a change has come that they have not seen yet.
+  // If a change is pending, check the older waits first, so that the new wait cannot overtake them.
   if (woken_) attempt_all();
   if (!CONCLAVE_PLANTED(wait_misses_earlier_change) && wait.attempt()) return;
   if (!on_shutdown_) {
@@ -43,7 +43,7 @@ void WaitList::wake() {
   }));
 }
 
-// Handlers cannot change the list meanwhile: all that they can call posts a task.
+// A handler cannot invalidate the iterator, because every call that it can make only posts a task.
 void WaitList::attempt_all() {
   woken_ = false;
   for (auto entry = entries_.begin(); entry != entries_.end();) {

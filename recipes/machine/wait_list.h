@@ -13,27 +13,26 @@
 
 namespace conclave::machine {
 
-// A wait for the next change of a machine's host, without a thread. It ends once: by an attempt
-// that returns true, or by `fail`.
+// An asynchronous wait for a condition. It ends when `attempt` returns true or `fail` is called.
 struct ChangeWait {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // Calls the user's handler and returns true if what it waits for is there.
+  // Checks the condition. If it is met, calls the user's handler and returns true.
   std::function<bool()> attempt{};
-  std::function<void(Error)> fail{};  // cancelled or timed_out
+  std::function<void(Error)> fail{};  // called with cancelled or timed_out
 };
 
-// The waits on one host, which its Driver keeps.
+// The pending waits for changes of one state machine. The machine's Driver owns the list.
 //
-// Threads: the executor's tasks. Lifetime: shared; close() it before it is dropped.
+// Threads: only the executor's. Lifetime: owned by a shared_ptr; call close() before dropping it.
 class WaitList : public std::enable_shared_from_this<WaitList> {
  public:
   explicit WaitList(Executor& executor) : executor_(executor) {}
 
   void add(ChangeWait wait);
-  // Lets all waits attempt again, the oldest first, in a task of its own.
+  // Posts a task that checks the conditions of all waits again, the oldest wait first.
   void wake();
-  // Cancels all waits, also later ones.
+  // Cancels all waits, including those that are added later.
   void close();
 
  private:

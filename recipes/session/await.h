@@ -20,7 +20,7 @@ namespace conclave::session {
 template <class T, class Begin>
 T await(Executor& executor, Begin begin, const WaitLimit& limit = {}) {
   if (!executor.runs_here()) return forked_child_error();
-  if (machine::is_own_thread(executor)) return machine::own_thread_error();
+  if (machine::is_own_thread(executor)) return own_thread_error();
   const auto reply = std::make_shared<Reply<T>>();
   executor.post([reply, begin = std::move(begin)]() mutable {
     if (reply->begin()) begin([reply](T value) { reply->set(std::move(value)); });
@@ -36,7 +36,7 @@ template <class T, class Begin>
 T await_inline(Store& store, Begin begin, const WaitLimit& limit) {
   Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
-  if (machine::is_own_thread(executor)) return machine::own_thread_error();
+  if (machine::is_own_thread(executor)) return own_thread_error();
   const auto reply = std::make_shared<Reply<T>>(executor);
   caller_runs::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
     if (reply->begin()) begin([reply](T value) { reply->set(std::move(value)); });

@@ -196,7 +196,7 @@ Duration status_pause(Timeout interval) {
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options) {
   Executor& executor = claim->executor();
   if (!executor.runs_here()) return forked_child_error();
-  if (machine::is_own_thread(executor)) return machine::own_thread_error();
+  if (machine::is_own_thread(executor)) return own_thread_error();
   return BlockingWait(claim, options).run();
 }
 
