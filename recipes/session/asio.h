@@ -36,12 +36,12 @@
     "expression. Put them into a variable first. Define CONCLAVE_NO_GCC12_WARNING to hide this.")
 #endif
 
-// The waits of handler.h for Boost.Asio's completion tokens: use_awaitable, use_future, callbacks.
-// Only this header needs Boost, 1.74 or later; include the recipe's own header beside it.
+// Adapts the async_ calls (handler.h) to Boost.Asio's completion tokens, such as use_awaitable.
+// Only this header needs Boost, 1.74 or later. Include the header of the lock or election as well.
 //
-// Caveats. The Mutex (or whatever is waited for) must live until the wait has begun, which for a
-// coroutine is at its co_await. The destructor of a held handle or an open Session blocks until the
-// store has answered: co_await async_release() or async_close() first.
+// Caveats. The object that you wait for, such as a Mutex, must live until the wait has begun. In a
+// coroutine, the wait begins at the co_await. The destructor of a held lock or an open Session
+// blocks until the cluster responds, so co_await async_release() or async_close() first.
 //
 // GCC 12 destroys the members of an aggregate twice if it is made inside a co_await expression, and
 // so corrupts the heap. No library can prevent or detect that. Put a Get, a Put, a transaction or
@@ -50,10 +50,10 @@
 // The io_context, the Client, the Session and the handles may be destroyed in any order. Destroying
 // the io_context cancels its waits, and destroys their handlers without calling them.
 //
-// Each wait completes with one argument, the Result of the blocking call, on the handler's own
-// executor, and counts as work of that executor until then. A handler without an executor runs on
-// the client's loop thread, under the rules of handler.h. The options' stop token cancels the wait.
-// From Boost 1.77 on, so does the handler's cancellation slot, for every type of cancellation.
+// Each wait completes on the handler's executor, with the Result that the blocking call would
+// return. Until then, the wait counts as outstanding work of that executor. A handler without an
+// executor runs on the client's loop thread, under the rules of handler.h. The stop token in the
+// options cancels the wait. From Boost 1.77 on, any signal on the cancellation slot does so too.
 //
 //   #include <boost/asio/use_awaitable.hpp>
 //
@@ -77,11 +77,11 @@ class Abandonable {
   ~Abandonable() = default;
 };
 
-// The waits of one io_context. Asio shuts a service down when its io_context is destroyed, and
-// the service must then destroy the handlers that it has.
+// Tracks the pending waits of one io_context. Asio requires a service to destroy all its handlers
+// when the io_context is destroyed.
 class Waits final : public boost::asio::execution_context::service {
  public:
-  // Asio finds the service by this member, whose constructor is empty.
+  // Asio identifies the service by this member. Its constructor is empty, so it cannot throw.
   // NOLINTNEXTLINE(bugprone-throwing-static-initialization)
   static inline boost::asio::execution_context::id id;
 
@@ -129,7 +129,7 @@ class Operation final : public Abandonable {
   using AsioExecutor = boost::asio::associated_executor_t<AsioHandler>;
 
  public:
-  // Plain callbacks and futures have no io_context. Asking for theirs would start Asio's threads.
+  // Plain callbacks and futures have no io_context. Asking for one would start Asio's thread pool.
   static constexpr bool kHasContext =
       !std::is_same_v<AsioExecutor, boost::asio::system_executor> && !requires {
     typename AsioHandler::future_type;
@@ -155,13 +155,13 @@ class Operation final : public Abandonable {
 
   void complete(Outcome outcome) {
     on_stop_.reset();
-    // The lock keeps the io_context alive until it has the handler.
+    // Holding the mutex keeps the io_context from being destroyed before the handler is posted.
     const std::lock_guard lock(mutex_);
     if (!pending_) return;
     const auto executor = pending_->work.get_executor();
     auto call = [pending = std::move(pending_), outcome = std::move(outcome)]() mutable {
 #ifdef CONCLAVE_ASIO_HAS_CANCELLATION_SLOTS
-      // A slot is not thread-safe, so it is cleared here and not on the client's thread.
+      // The slot is not thread-safe, so clear it on the handler's executor, not on the loop thread.
       boost::asio::get_associated_cancellation_slot(pending->handler).clear();
 #endif
       pending->work.reset();
@@ -182,7 +182,7 @@ class Operation final : public Abandonable {
   }
 
  private:
-  // Everything that refers to the io_context.
+  // The members that refer to the io_context, and so must be destroyed before it.
   struct Pending {
     explicit Pending(AsioHandler given)
         : work(boost::asio::get_associated_executor(given)), handler(std::move(given)) {}
@@ -192,14 +192,14 @@ class Operation final : public Abandonable {
   };
 
   std::mutex mutex_;
-  std::unique_ptr<Pending> pending_;  // under mutex_; null once completed or abandoned
+  std::unique_ptr<Pending> pending_;  // guarded by mutex_; null once completed or abandoned
   std::stop_source stop_;
   std::optional<std::stop_callback<std::function<void()>>> on_stop_;
 };
 
-// `begin(options, handler)` makes the library's async_ call.
-template <class Outcome, class Options, class Begin, class Token>
-auto initiate(Options options, Begin begin, Token&& token) {
+// Starts an Asio operation. `begin(options, handler)` must make the library's async_ call.
+template <class Outcome, class Options, class Token, class Begin>
+auto initiate(Options options, Token&& token, Begin begin) {
   const auto initiation = [](auto&& handler, Options own, const Begin& call) {
     using Kept = Operation<Outcome, std::decay_t<decltype(handler)>>;
     [[maybe_unused]] const auto executor = boost::asio::get_associated_executor(handler);
@@ -213,7 +213,7 @@ auto initiate(Options options, Begin begin, Token&& token) {
                                                            std::move(begin));
 }
 
-// The options that an async_ call of a class takes, so that this header need not include the class.
+// Deduces the type of an async_ method's options, so that this header need not include the class.
 template <class Class, class Options, class Done>
 std::decay_t<Options> options_of(void (Class::*)(Options, Done));
 template <class Class, class Options, class Done>
@@ -229,68 +229,62 @@ using AcquireOptionsOf = decltype(options_of(&Class::async_acquire));
 
 }  // namespace asio_detail
 
-// Session::open(). `store` may be a Client.
+// Opens a session, like Session::open(). `store` may be a Client.
 template <class Token>
 auto async_open_session(Store& store, SessionOptions session, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<Session>>(
-      std::move(options),
-      [&store, session](auto own, auto done) {
+      std::move(options), std::forward<Token>(token), [&store, session](auto own, auto done) {
         Session::async_open(store, session, std::move(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class Token>
 auto async_open_session(Store& store, SessionOptions session, Token&& token) {
   return conclave::async_open_session(store, session, {}, std::forward<Token>(token));
 }
 
-// Session::close(). It cannot be cancelled.
+// Closes the session, like Session::close(). This call cannot be cancelled.
 template <class Token>
 auto async_close(Session& session, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(), [&session](const auto&, auto done) { session.async_close(std::move(done)); },
-      std::forward<Token>(token));
+      AsyncOptions(), std::forward<Token>(token),
+      [&session](const auto&, auto done) { session.async_close(std::move(done)); });
 }
 
-// Succeeds when a Session, a lock, a leadership or a permit is lost.
+// Waits until `held` is lost, and then succeeds. It may be a Session, lock, leadership or permit.
 template <class Held, class Token>
 auto async_lost(const Held& held, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      std::move(options),
-      [&held](auto own, auto done) { held.async_lost(std::move(own), std::move(done)); },
-      std::forward<Token>(token));
+      std::move(options), std::forward<Token>(token),
+      [&held](auto own, auto done) { held.async_lost(std::move(own), std::move(done)); });
 }
 template <class Held, class Token>
 auto async_lost(const Held& held, Token&& token) {
   return conclave::async_lost(held, {}, std::forward<Token>(token));
 }
 
-// Session::next_state().
+// Waits until the session's state differs from `seen`, like Session::next_state().
 template <class Token>
 auto async_next_state(const Session& session, SessionState seen, AsyncOptions options,
                       Token&& token) {
   return asio_detail::initiate<Result<SessionState>>(
-      std::move(options),
-      [&session, seen](auto own, auto done) {
+      std::move(options), std::forward<Token>(token), [&session, seen](auto own, auto done) {
         session.async_next_state(seen, std::move(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class Token>
 auto async_next_state(const Session& session, SessionState seen, Token&& token) {
   return conclave::async_next_state(session, seen, {}, std::forward<Token>(token));
 }
 
-// For the txn() of a holder, which takes AsyncOptions, or of a Client, which takes CallOptions.
+// Commits a transaction. `options` are AsyncOptions for a lock's txn(), CallOptions for a Client's.
 template <class Transaction, class Token>
 auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> options,
                   Token&& token) {
   return asio_detail::initiate<Result<TxnResult>>(
-      std::move(options),
+      std::move(options), std::forward<Token>(token),
       [txn = std::move(txn)](auto&& own, auto done) {
         txn.async_commit(std::forward<decltype(own)>(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class Transaction, class Token>
 auto async_commit(Transaction txn, Token&& token) {
@@ -301,11 +295,10 @@ template <class ClientType, class Token>
 auto async_get(ClientType& client, Get get, asio_detail::CallOptionsOf<ClientType> options,
                Token&& token) {
   return asio_detail::initiate<Result<GetResult>>(
-      std::move(options),
+      std::move(options), std::forward<Token>(token),
       [&client, get = std::move(get)](const auto& own, auto done) {
         client.async_get(get, own, std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class ClientType, class Token>
 auto async_get(ClientType& client, Get get, Token&& token) {
@@ -316,24 +309,22 @@ template <class ClientType, class Token>
 auto async_put(ClientType& client, Put put, asio_detail::CallOptionsOf<ClientType> options,
                Token&& token) {
   return asio_detail::initiate<Result<PutResult>>(
-      std::move(options),
+      std::move(options), std::forward<Token>(token),
       [&client, put = std::move(put)](const auto& own, auto done) {
         client.async_put(put, own, std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class ClientType, class Token>
 auto async_put(ClientType& client, Put put, Token&& token) {
   return conclave::async_put(client, std::move(put), {}, std::forward<Token>(token));
 }
 
-// For a Mutex, SharedMutex, MultiMutex or Semaphore.
+// Acquires a Mutex, SharedMutex, MultiMutex or Semaphore.
 template <class Source, class Token>
 auto async_acquire(Source& source, asio_detail::AcquireOptionsOf<Source> options, Token&& token) {
   return asio_detail::initiate<decltype(source.acquire())>(
-      std::move(options),
-      [&source](auto own, auto done) { source.async_acquire(std::move(own), std::move(done)); },
-      std::forward<Token>(token));
+      std::move(options), std::forward<Token>(token),
+      [&source](auto own, auto done) { source.async_acquire(std::move(own), std::move(done)); });
 }
 template <class Source, class Token>
 auto async_acquire(Source& source, Token&& token) {
@@ -343,11 +334,9 @@ auto async_acquire(Source& source, Token&& token) {
 template <class SharedMutexType, class Token>
 auto async_acquire_shared(SharedMutexType& mutex, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(mutex.acquire_shared())>(
-      std::move(options),
-      [&mutex](auto own, auto done) {
+      std::move(options), std::forward<Token>(token), [&mutex](auto own, auto done) {
         mutex.async_acquire_shared(std::move(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class SharedMutexType, class Token>
 auto async_acquire_shared(SharedMutexType& mutex, Token&& token) {
@@ -358,40 +347,37 @@ template <class ElectionType, class Token>
 auto async_campaign(ElectionType& election, std::string value, AsyncOptions options,
                     Token&& token) {
   return asio_detail::initiate<decltype(election.campaign(std::string()))>(
-      std::move(options),
+      std::move(options), std::forward<Token>(token),
       [&election, value = std::move(value)](auto own, auto done) {
         election.async_campaign(value, std::move(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class ElectionType, class Token>
 auto async_campaign(ElectionType& election, std::string value, Token&& token) {
   return conclave::async_campaign(election, std::move(value), {}, std::forward<Token>(token));
 }
 
-// The next change of an election's Observer.
+// Waits until an election's Observer reports the next change.
 template <class ObserverType, class Token>
 auto async_next_leader(ObserverType& observer, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(observer.next())>(
-      std::move(options),
-      [&observer](auto own, auto done) { observer.async_next(std::move(own), std::move(done)); },
-      std::forward<Token>(token));
+      std::move(options), std::forward<Token>(token),
+      [&observer](auto own, auto done) { observer.async_next(std::move(own), std::move(done)); });
 }
 template <class ObserverType, class Token>
 auto async_next_leader(ObserverType& observer, Token&& token) {
   return conclave::async_next_leader(observer, {}, std::forward<Token>(token));
 }
 
-// The view of a Directory that follows `seen`.
+// Waits until a Directory has a newer view than `seen`.
 template <class DirectoryType, class Token>
 auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
                      AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(directory.next(seen))>(
-      std::move(options),
+      std::move(options), std::forward<Token>(token),
       [&directory, seen = std::move(seen)](auto own, auto done) {
         directory.async_next(seen, std::move(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class DirectoryType, class Token>
 auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
@@ -399,45 +385,41 @@ auto async_next_view(const DirectoryType& directory, decltype(directory.view()) 
   return conclave::async_next_view(directory, std::move(seen), {}, std::forward<Token>(token));
 }
 
-// Registration::wait(). Registry::announce() itself does not block.
+// Waits until an instance is registered, like Registration::wait().
 template <class RegistrationType, class Token>
 auto async_wait_registered(RegistrationType& registration, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      std::move(options),
-      [&registration](auto own, auto done) {
+      std::move(options), std::forward<Token>(token), [&registration](auto own, auto done) {
         registration.async_wait(std::move(own), std::move(done));
-      },
-      std::forward<Token>(token));
+      });
 }
 template <class RegistrationType, class Token>
 auto async_wait_registered(RegistrationType& registration, Token&& token) {
   return conclave::async_wait_registered(registration, {}, std::forward<Token>(token));
 }
 
-// Registration::withdraw(). It cannot be cancelled, and takes 5 s at most.
+// Works like Registration::withdraw(). This call takes at most 5 s, and cannot be cancelled.
 template <class RegistrationType, class Token>
 auto async_withdraw(RegistrationType& registration, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(),
-      [&registration](const auto&, auto done) { registration.async_withdraw(std::move(done)); },
-      std::forward<Token>(token));
+      AsyncOptions(), std::forward<Token>(token),
+      [&registration](const auto&, auto done) { registration.async_withdraw(std::move(done)); });
 }
 
-// Registry::close(). It cannot be cancelled.
+// Closes the registry, like Registry::close(). This call cannot be cancelled.
 template <class RegistryType, class Token>
 auto async_close_registry(RegistryType& registry, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(),
-      [&registry](const auto&, auto done) { registry.async_close(std::move(done)); },
-      std::forward<Token>(token));
+      AsyncOptions(), std::forward<Token>(token),
+      [&registry](const auto&, auto done) { registry.async_close(std::move(done)); });
 }
 
-// Gives back a lock, a leadership or a permit. It cannot be cancelled, and takes 5 s at most.
+// Releases a lock, a leadership or a permit. This call takes at most 5 s, and cannot be cancelled.
 template <class Held, class Token>
 auto async_release(Held& held, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(), [&held](const auto&, auto done) { held.async_release(std::move(done)); },
-      std::forward<Token>(token));
+      AsyncOptions(), std::forward<Token>(token),
+      [&held](const auto&, auto done) { held.async_release(std::move(done)); });
 }
 
 }  // namespace conclave

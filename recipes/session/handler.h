@@ -9,19 +9,19 @@
 
 namespace conclave {
 
-// What the calls named async_… take instead of blocking. They return at once, and no thread waits
-// for them, however many there are. session/asio.h adapts them to Boost.Asio and co_await.
+// The callback through which an async_ call delivers its result. Such a call returns at once, and
+// occupies no thread while it waits. session/asio.h adapts these calls to Boost.Asio and co_await.
 //
-// Caveats. A handler runs on the client's loop thread, which also renews the sessions: it must be
-// quick and must not throw. A stop can come too late: the handler then gets what it has waited for.
+// Caveats. A handler runs on the client's loop thread, which also renews the sessions, so it must
+// be quick and must not throw. If a stop request comes too late, the handler still gets the result.
 //
-// No call of the library waits on that thread, whether a handler or a lost() callback makes it:
+// The library never blocks the loop thread. In a handler or a lost() callback:
 //
 //   async_ calls, and calls that never block   work as usual
 //   destructors, also the Client's             finish their work in the background
-//   release, resign, withdraw, leave, close    do so too, and return unknown_outcome
-//   next() and wait()                          return what has come, or else fail as below
-//   all other blocking calls                   fail with invalid_argument; std's lock calls throw
+//   release, resign, withdraw, leave, close    finish in the background, and return unknown_outcome
+//   next() and wait()                          return a result that is ready, or else fail as below
+//   all other blocking calls                   fail with invalid_argument; lock() etc. throw
 //
 // Both errors have the reason ErrorReason::would_deadlock.
 //
@@ -29,10 +29,10 @@ namespace conclave {
 // threads still return at their timeout or stop, with the reason ErrorReason::loop_blocked.
 //
 // The handler is called exactly once, with the result that the blocking call would return. Closing
-// the Session or destroying the Client ends its waits with session_lost; destroying an Observer or
-// a Directory ends theirs with cancelled. The Mutex, Election or Semaphore may be destroyed while
-// the wait goes on. The handler is called within the async_ call, with invalid_argument, only in a
-// forked child or after the Client has been destroyed.
+// the Session or destroying the Client ends a wait with session_lost. Destroying an Observer or a
+// Directory ends its waits with cancelled. A Mutex, Election or Semaphore may be destroyed during
+// the wait. The handler never runs inside the async_ call, except in a forked child or after the
+// Client has been destroyed. It then gets invalid_argument.
 //
 //   mutex.async_acquire({.stop = stop}, [](Result<Lock> lock) {
 //     if (lock) hand_to_a_worker(*std::move(lock));
@@ -41,8 +41,8 @@ template <class T>
 using Handler = std::function<void(Result<T>)>;
 
 struct AsyncOptions {
-  std::stop_token stop{};  // ends the wait with cancelled
-  // Ends it with timed_out. For a lock or a leadership, one that has passed means a single try.
+  std::stop_token stop{};  // a stop request ends the wait with cancelled
+  // When the wait ends with timed_out. If already past, a lock or an election is tried only once.
   std::optional<Instant> deadline{};
 };
 

@@ -13,25 +13,25 @@
 #include "conclave/session/queue.h"
 #include "conclave/store/store.h"
 
-// The terms in which a recipe describes itself, in the file summary.h of its folder. That file is
-// all that `conclave status`, the console's overview and metrics, shell completion and the hints
-// about missing rights know of the recipe.
+// The types with which a recipe describes its state, in the file summary.h of its own folder.
+// `conclave status`, the console's overview and metrics, shell completion and the hints about
+// missing permissions all learn about a recipe from that file alone.
 //
-// Times are milliseconds since 1970, and 0 means that there is none.
+// Times are in milliseconds since 1970, and 0 means that the time is not set.
 namespace conclave::summary {
 
-// The parts of a line for people. Times stay numbers, so a summary does not change as time passes.
+// The parts of a status line. Times are formatted only for display, so a summary does not go stale.
 struct Name {
-  std::string text;  // chosen by a user, so it may be shortened
+  std::string text;  // a name that a user has chosen; the display may shorten it
 };
 struct Age {
-  std::int64_t since_ms;  // ", 5 min"
+  std::int64_t since_ms;  // shown as ", 5 min"
 };
 struct Expiry {
-  std::int64_t at_ms;  // ", expires in 5 min"
+  std::int64_t at_ms;  // shown as ", expires in 5 min"
 };
 struct Count {
-  std::int64_t number;  // ", 3 waiting"; nothing for 0
+  std::int64_t number;  // shown as ", 3 waiting", or omitted if it is 0
   std::string_view what;
 };
 using Phrase = std::variant<std::string, Name, Age, Expiry, Count, Contender>;
@@ -45,20 +45,20 @@ struct Field {
 
 // Something that an operator should know about.
 struct Finding {
-  bool is_problem = true;  // otherwise a notice: somebody has asked for it, or it does no harm yet
-  std::string kind{};      // for programs: "overdue", "no_leader"
-  std::string text{};      // for people, without the item's name
+  bool is_problem = true;  // false for a state that an operator has requested, or that is harmless
+  std::string kind{};      // a fixed word for scripts, such as "overdue" or "no_leader"
+  std::string text{};      // the message for people, without the item's name
   std::int64_t since_ms = 0;
 };
 
-// One lock, rollout or other item.
+// The state of one item, such as one lock or one rollout.
 struct Summary {
   std::vector<Phrase> line{};
   std::vector<Field> fields{};         // for `conclave status -w json`
   std::vector<std::int64_t> gauges{};  // in the order of Recipe::gauges
   std::vector<Finding> findings{};
-  std::int64_t next_change_ms = 0;  // when it may change although no key does
-  std::any state{};                 // what it was made from, for the recipe's own page
+  std::int64_t next_change_ms = 0;  // when the summary may change even if no key changes
+  std::any state{};                 // the full state, for the recipe's page in the console
 
   template <class State>
   const State& as() const {
@@ -77,7 +77,7 @@ struct Summary {
   }
 };
 
-// "web-3 is overdue", "web-3 and 2 more are overdue"
+// Returns text such as "web-3 is overdue" or "web-3 and 2 more are overdue".
 inline std::string first_and_more(const std::string& first, std::int64_t count, const char* of_one,
                                   const char* of_many) {
   if (count == 1) return first + " " + of_one;
@@ -91,19 +91,19 @@ struct Gauge {
 };
 
 struct Recipe {
-  std::string_view plural;  // "semaphores"
-  // The keys of an item begin with this, its encoded name and "/". Empty: they may be anywhere.
+  std::string_view plural;  // such as "semaphores"
+  // An item's keys begin with `root`, its encoded name and "/". If empty, keys can be anywhere.
   std::string_view root;
-  // The prefixes that a user must be allowed to read and write to use an item, the main one first.
+  // Returns the prefixes that a user of the item needs to read and write, the main prefix first.
   std::vector<std::string> (*prefixes_of)(std::string_view name);
   std::span<const Gauge> gauges{};
-  // Reads one item. `earlier` is its last summary, or null. Errors: not_found; any other if its
-  // keys cannot be decoded. Null if the console has to keep more than a summary between two reads.
+  // Reads one item, given its previous summary or null. Errors: not_found, or any other for keys
+  // that cannot be decoded. Left null if the console must keep more than a summary between reads.
   Result<Summary> (*read)(Store& store, const std::string& name, const Summary* earlier,
                           std::int64_t now_ms) = nullptr;
-  // Lists the items' names. Null if that is no cheaper than reading all items.
+  // Lists the names of all items. Left null if listing is no cheaper than reading all items.
   Result<std::vector<std::string>> (*names)(Store& store) = nullptr;
-  // A key of an item that continues like this holds users' data, and is not read.
+  // The folder below an item's prefix that holds the user's own data. Its keys are not read.
   std::string_view data_folder{};
 };
 

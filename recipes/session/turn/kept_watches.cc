@@ -12,10 +12,10 @@ namespace conclave::session {
 namespace {
 
 constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
-// An event can overtake the answer that makes a claim wait for it, so the latest ones are kept.
+// An event can arrive before the response that makes a claim subscribe, so recent events are kept.
 constexpr std::size_t kRecentEvents = 8;
-// After so many notices that nobody needed, a new watch would have been cheaper. A range also has
-// events while its subscribers hold, or find nobody ahead.
+// A watch is closed after this many notices without a subscriber, since a new watch costs less. A
+// range gets a higher limit, because it also has events while our own claims hold the lock.
 constexpr int kIdleNoticesOfKey = 2;
 constexpr int kIdleNoticesOfRange = 16;
 
@@ -23,7 +23,7 @@ WatchNotice watch_began_at(std::int64_t revision) {
   return {.kind = WatchNotice::Kind::created, .revision = revision};
 }
 
-// A key is used again, so its deletion before `after` is that of an earlier contender.
+// Keys are reused, so an older deletion of the same key must not be mistaken for a new release.
 WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
   WatchNotice notice;
   std::ranges::copy_if(events, std::back_inserter(notice.events), [after](const Event& event) {
@@ -50,7 +50,7 @@ struct KeptWatches::Kept {
 
   Name name;
   std::unique_ptr<WatchHandle> handle;
-  // `recent` has every event after this revision. nullopt: the watch has not begun yet.
+  // `recent` has every event after this revision. It is nullopt until the watch has started.
   std::optional<std::int64_t> since;
   std::vector<Event> recent;
   std::map<std::uint64_t, Subscriber> subscribers;
@@ -66,7 +66,7 @@ struct KeptWatches::Kept {
     recent.erase(recent.begin(), first);
   }
 
-  // A sink may make any subscriber leave, or end the session.
+  // Iterates over a copy, because a sink may unsubscribe any subscriber or end the session.
   void notify(const WatchNotice& notice) {
     std::vector<std::pair<std::uint64_t, Subscriber>> concerned;
     std::ranges::copy_if(subscribers, std::back_inserter(concerned),
@@ -109,7 +109,7 @@ KeptWatches::Subscription KeptWatches::subscribe(Watch watch, std::int64_t after
   return subscription;
 }
 
-// The sinks come last, since they may destroy this object.
+// The subscribers are notified last, because their callbacks may destroy this object.
 void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
   switch (notice.kind) {
     case WatchNotice::Kind::progress:
@@ -119,7 +119,7 @@ void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
       break;
     case WatchNotice::Kind::events: {
       if (!kept.since) {
-        // This store does not say where a watch begins.
+        // This server has not reported the watch's first revision, so start after these events.
         kept.since = notice.revision;
         return kept.notify(watch_began_at(notice.revision));
       }
@@ -155,7 +155,7 @@ void KeptWatches::close_when_idle(const std::shared_ptr<Kept>& kept) {
   });
 }
 
-// The caller keeps `kept` alive.
+// The caller must hold a reference to `kept`, because this function drops the map's reference.
 void KeptWatches::close(Kept& kept) {
   store_.executor().cancel(std::exchange(kept.timer, 0));
   kept.handle.reset();

@@ -12,13 +12,13 @@
 
 namespace conclave::session {
 
-// The watches that a session's claims share, and leave to later ones. A program that takes a busy
-// lock again and again waits for the same keys each time, so it needs no request to watch them.
+// The watches that a session keeps open between acquisitions. A program that takes a busy lock
+// repeatedly waits for the same keys each time, so reusing their watches saves requests.
 //
-// Each begins at the store's present: etcd serves a watch that begins in the past only every
-// 100 ms. One without subscribers ends after a second, or after a few events.
+// Each watch starts at the current revision, because etcd serves past events only every 100 ms. A
+// watch without subscribers is closed after a second, or after a few events.
 //
-// Threads: the executor's tasks. Call clear() there before it is destroyed elsewhere.
+// Threads: only the executor's. Call clear() there before another thread destroys this object.
 class KeptWatches {
   struct Kept;
 
@@ -27,7 +27,7 @@ class KeptWatches {
   struct Subscription {
     std::weak_ptr<Kept> kept{};
     std::uint64_t id = 0;
-    // Notices that came before subscribe(). They precede those that the sink gets.
+    // Notices that arrived before subscribe(). Handle them before those that the sink receives.
     std::vector<WatchNotice> earlier{};
   };
 
@@ -35,12 +35,11 @@ class KeptWatches {
   KeptWatches(const KeptWatches&) = delete;
   KeptWatches& operator=(const KeptWatches&) = delete;
 
-  // Passes on the events of `watch` after the revision `after`. The first notice is `created`; if
-  // its revision is above `after`, the events up to it are missing. With `only_key`, it passes on
-  // only the notices that concern this key.
+  // Sends the events after revision `after` to `sink`. The first notice is `created`. If its
+  // revision is above `after`, the events in between are missing. If `only_key` is set, the sink
+  // gets only those batches of events that include this key.
   Subscription subscribe(Watch watch, std::int64_t after, Sink sink,
                          const std::string& only_key = {});
-  // Does nothing for a subscription that has ended.
   void unsubscribe(Subscription& subscription);
   void clear();
 

@@ -9,17 +9,16 @@
 
 namespace conclave::session {
 
-// Where a contender stands in the queue of a lock or an election.
 struct QueuePlace {
-  WaitStatus status{};    // without `waited`
-  std::int64_t keys = 0;  // below the name
-  bool holds = false;     // nobody ahead stands in its way
+  WaitStatus status{};    // its field `waited` is not set
+  std::int64_t keys = 0;  // the number of keys below the lock's name
+  bool holds = false;     // the contender has nobody to wait for
 };
 
-// Reads the head of the queue and, if `key` is not there, the keys on its shorter side. So a
-// newcomer, and whoever is near the head, reads the same few keys however long the queue is. Keys
-// that are no contenders count towards the position unless one of them is near the head.
-// `last_position`: 0 if unknown. Blocks. Errors: those of a read.
+// Reads the position of `key`, and blocks meanwhile. To stay cheap in a long queue, it reads the
+// first keys, and then only the keys between `key` and the nearer end. `last_position` (0 if
+// unknown) tells which end is nearer. Keys that are not contenders count towards the position,
+// unless such a key is among the first keys.
 Result<QueuePlace> read_place(Store& store, const std::string& name, const std::string& key,
                               int last_position);
 
