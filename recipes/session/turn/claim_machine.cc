@@ -29,10 +29,6 @@ void ClaimMachine::retry(Instant now, const Error& error) {
   retry_at_ = now + backoff_.next();
 }
 
-void ClaimMachine::stop_following() {
-  if (std::exchange(following_, false)) actions_.emplace_back(StopFollowing{});
-}
-
 void ClaimMachine::cancel() {
   if (underway()) leave({Errc::cancelled, "the wait for " + name_ + " was cancelled"});
 }
@@ -43,8 +39,8 @@ Error ClaimMachine::timeout_error() const {
 }
 
 Instant ClaimMachine::timer() const {
-  if (underway()) return std::min({retry_at_, settle_at_, deadline_});
-  return phase_ == Phase::holding ? std::min(retry_at_, settle_at_) : Instant::max();
+  if (underway()) return std::min(retry_at_, deadline_);
+  return phase_ == Phase::holding ? retry_at_ : Instant::max();
 }
 
 }  // namespace conclave::session

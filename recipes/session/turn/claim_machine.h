@@ -89,8 +89,8 @@ using ClaimAction = std::variant<SendTxn, StartWatch, StopWatch, Follow, StopFol
 // as a lock or a permit. machine/driver.h explains machines. After each input the driver executes
 // take_actions() and arms a timer for timer().
 //
-// This class keeps the phase, the one request that may be under way, and the times of the retry,
-// the settling and the deadline. A subclass decides what to ask, and what follows from the answer.
+// This class keeps the phase, the one request that may be under way, and the times of the retry
+// and the deadline. A subclass decides what to ask, and what follows from the answer.
 class ClaimMachine {
  public:
   enum class Phase : std::uint8_t {
@@ -141,7 +141,6 @@ class ClaimMachine {
   bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
   void send(Instant now, Txn txn);
   void retry(Instant now, const Error& error);
-  void stop_following();
   // The error of a wait that has reached its deadline.
   Error timeout_error() const;
 
@@ -151,9 +150,6 @@ class ClaimMachine {
   Error last_error_{Errc::unavailable, "no answer from the cluster"};
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
-  bool settled_ = false;
-  Instant settle_at_ = Instant::max();
-  bool following_ = false;
   std::vector<ClaimAction> actions_;
 
  private:
