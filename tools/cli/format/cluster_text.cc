@@ -231,7 +231,7 @@ Result<std::string> formatted(const PrintOptions& options, const std::vector<End
     const std::string took = go_duration(duration);
     Json one = Json::object().add("endpoint", endpoint).add("health", healthy).add("took", took);
     if (!error.empty()) one.add("error", error);
-    json.push(std::move(one));
+    json.push(one);
     simple += endpoint;
     simple += healthy ? " is healthy: successfully committed proposal: took = " + took + "\n"
                       : " is unhealthy: failed to commit proposal: " + error + "\n";

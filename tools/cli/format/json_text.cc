@@ -100,7 +100,7 @@ Json to_json(const Message& message) {
       if (size == 0) continue;
       Json elements = Json::array();
       for (int at = 0; at < size; ++at) elements.push(element(message, field, at));
-      out.add(std::string(field->name()), std::move(elements));
+      out.add(std::string(field->name()), elements);
       continue;
     }
     if (!reflection->HasField(message, field)) continue;

@@ -1,8 +1,6 @@
 #pragma once
 
 #include <concepts>
-#include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -10,8 +8,7 @@
 namespace conclave::cli {
 
 // The JSON that the command prints. Members keep the order in which they are added, integers keep
-// all 64 bits, and a text may hold any bytes. Only json_value.cc includes the JSON library, which
-// is slow to compile.
+// all 64 bits, and a text may hold any bytes.
 //
 //   Json out = Json::object().add("name", name).add("holders", Json::array(holders, holder_json));
 //   if (frozen) out.add("frozen", true);
@@ -20,25 +17,18 @@ class Json {
  public:
   // Texts, numbers and booleans turn into Json by themselves.
   // NOLINTBEGIN(google-explicit-constructor)
-  Json();  // null
+  Json() = default;  // null
   Json(std::string_view text);
   Json(const std::string& text) : Json(std::string_view(text)) {}
   Json(const char* text) : Json(std::string_view(text)) {}
-  Json(bool value);
-  Json(double number);
-  Json(std::int64_t number);
-  Json(std::uint64_t number);
-  template <std::signed_integral Number>
-  Json(Number number) : Json(static_cast<std::int64_t>(number)) {}
-  template <std::unsigned_integral Number>
-  Json(Number number) : Json(static_cast<std::uint64_t>(number)) {}
+  Json(bool value) : text_(value ? "true" : "false") {}
+  template <std::integral Number>
+  Json(Number number) : text_(std::to_string(number)) {}
+  Json(double number) = delete;  // it would become a boolean
   // NOLINTEND(google-explicit-constructor)
-  Json(Json&& other) noexcept;
-  Json& operator=(Json&& other) noexcept;
-  ~Json();
 
-  static Json object();
-  static Json array();
+  static Json object() { return written_as("{}"); }
+  static Json array() { return written_as("[]"); }
   // Of the items themselves, or of what `to_json` makes of each.
   template <class Items>
   static Json array(const Items& items) {
@@ -52,19 +42,21 @@ class Json {
   }
 
   // Of an object, which must not have this name yet.
-  Json& add(std::string_view name, Json value) &;
-  Json add(std::string_view name, Json value) && { return std::move(add(name, std::move(value))); }
+  Json& add(std::string_view name, const Json& value) &;
+  Json add(std::string_view name, const Json& value) && { return std::move(add(name, value)); }
   // Of an array.
-  void push(Json value);
+  void push(const Json& value) { append(value.text_, ']'); }
 
   // Without blanks, and escaped as by Go, so that it equals what etcdctl prints: also & < >, and
   // each byte that is no UTF-8 as \ufffd.
-  std::string text() const;
-  std::string line() const { return text() + '\n'; }
+  std::string text() const { return text_; }
+  std::string line() const { return text_ + '\n'; }
 
  private:
-  struct Value;
-  std::unique_ptr<Value> value_;
+  static Json written_as(std::string text);
+  void append(std::string_view item, char closing);
+
+  std::string text_ = "null";
 };
 
 }  // namespace conclave::cli

@@ -42,7 +42,7 @@ Json instance_json(const InstancePointer& known) {
   if (!instance.metadata.empty()) {
     Json metadata = Json::object();
     for (const auto& [name, value] : instance.metadata) metadata.add(name, value);
-    out.add("metadata", std::move(metadata));
+    out.add("metadata", metadata);
   }
   if (!instance.tags.empty()) out.add("tags", Json::array(instance.tags));
   if (!instance.check_failure.empty()) out.add("check_failure", instance.check_failure);
@@ -121,7 +121,7 @@ Result<std::string> services_text(const std::string& format, const DirectoryView
         Json::object().add("name", name).add("available", available).add("instances", all));
     rows.push_back({printable(name), std::to_string(available), std::to_string(all)});
   }
-  if (format == "json") return json_head(view, status).add("services", std::move(services)).line();
+  if (format == "json") return json_head(view, status).add("services", services).line();
   if (format == "table") return draw_table({"SERVICE", "AVAILABLE", "INSTANCES"}, rows);
   if (format != "simple") return no_format(format, "simple, table or json");
   for (auto& row : rows) row = {row[0], row[1] + " of " + row[2] + " get requests"};

@@ -74,7 +74,7 @@ std::string leader_json(const std::string& name, const std::optional<Leader>& le
     shown.add("fence", leader->fence.revision).add("lease", lease_text(leader->lease));
     shown.add("mod_revision", leader->mod_revision);
   }
-  return Json::object().add("name", name).add("leader", std::move(shown)).line();
+  return Json::object().add("name", name).add("leader", shown).line();
 }
 
 }  // namespace conclave::cli
