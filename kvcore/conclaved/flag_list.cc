@@ -1,166 +1,41 @@
 #include "conclave/conclaved/flag_list.h"
 
 #include <algorithm>
-#include <utility>
+#include <array>
 
 #include "conclave/base/text/spelling.h"
 
 namespace conclave::server {
 namespace {
 
-constexpr Flag kMemberFlags[] = {
-    {"name", "NAME", "default", "name of this member"},
-    {"data-dir", "DIR", "", "directory for the data; NAME.conclave if not given"},
-    {"listen-client-urls", "URLS", "http://127.0.0.1:2379",
-     "URLs on which clients are served; unix://PATH is a socket, and port 0 means any free port"},
-    {"advertise-client-urls", "URLS", "",
-     "URLs that member list shows to clients; by default, those of --listen-client-urls"},
-    {"heartbeat-interval", "MS", "100", "time between the Raft leader's heartbeats"},
-    {"election-timeout", "MS", "1000",
-     "how long the Raft leader may be silent before the members elect another"},
-    {"quota-backend-bytes", "BYTES", "2147483648",
-     "size of the store beyond which writes are refused"},
-    {"max-request-bytes", "BYTES", "1572864", "largest request that is accepted"},
-    {"max-txn-ops", "N", "128",
-     "most operations in one list of a transaction; a nested transaction may have 8 times as many "
-     "in all"},
-    {"max-concurrent-streams", "N", "4294967295", "most calls in flight on one connection"},
-    {"watch-progress-notify-interval", "TIME", "10m",
-     "how often an idle watch is told the current revision, if it asked for that"},
-    {"max-watch-streams", "N", "100000", "most watch streams, of all connections"},
-    {"max-watchers-per-stream", "N", "100000", "most watchers on one watch stream"},
-    {"auto-compaction-mode", "MODE", "periodic",
-     "which old revisions are dropped: periodic (by age) or revision (by count)"},
-    {"auto-compaction-retention", "HISTORY", "1h",
-     "how much history is kept: a duration (a bare number means hours) or a count of revisions; 0 "
-     "keeps all. The default is an hour, where etcd has it off. That default shrinks as the store "
-     "nears its quota"},
-    {"wal-dir", "DIR", "",
-     "directory for the log of a new member, for example on a separate disk; the data directory if "
-     "not given"},
-    {"grpc-keepalive-min-time", "TIME", "5s", "shortest time between two pings of a client"},
-    {"grpc-keepalive-interval", "TIME", "2h", "time after which a silent client is pinged"},
-    {"grpc-keepalive-timeout", "TIME", "20s",
-     "close a connection that has not answered a ping within this time"},
-    {"config-file", "FILE", "",
-     "reads all settings from this file, in etcd's format; other flags and variables are then "
-     "ignored, as in etcd"},
-};
+template <class... Flags>
+constexpr std::array<Flag, sizeof...(Flags)> rows_of(const Flags&... flags) {
+  return {flags...};
+}
 
-constexpr Flag kClientPortFlags[] = {
-    {"listen-client-http-urls", "URLS", "",
-     "where HTTP clients are served; --listen-client-urls then serve gRPC alone"},
-    {"listen-metrics-urls", "URLS", "", "further URLs, only for /metrics and /health"},
-    {"metrics", "LEVEL", "basic",
-     "basic or extensive; with extensive, /metrics also shows how long calls take"},
-    {"enable-grpc-gateway", "BOOL", "true", "serve the API in JSON, below /v3/"},
-    {"cors", "ORIGINS", "*",
-     "web sites whose pages may send requests; * means all, and none means no site"},
-    {"host-whitelist", "HOSTS", "*",
-     "host names that requests without TLS may use for this server; * means all. gRPC over HTTP/2 "
-     "is not checked"},
-    {"max-connections", "N", "4294967295", "most connections of clients; further ones are closed"},
-    {"max-client-memory", "BYTES", "402653184",
-     "memory for the requests, responses and watchers of all clients; a value below eight times "
-     "--max-request-bytes is raised to that"},
-    {"max-header-bytes", "BYTES", "16384", "most bytes in the header fields of a request"},
-    {"max-resets-per-second", "N", "1000",
-     "how many requests a client may cancel each second on one connection; a burst may have ten "
-     "times as many"},
-    {"header-timeout", "TIME", "10s", "time for the header fields of a request to arrive"},
-    {"tls-handshake-timeout", "TIME", "10s", "time for a client to complete a TLS handshake"},
-};
-
-constexpr Flag kClusterFlags[] = {
-    {"listen-peer-urls", "URLS", "http://localhost:2380",
-     "where other members are served; a single member does not listen unless this is given"},
-    {"initial-advertise-peer-urls", "URLS", "http://localhost:2380",
-     "URLs at which the other members reach this one"},
-    {"initial-cluster", "NAME=URL,...", "",
-     "all members of a new cluster; without it, this member is alone. Keep it in the settings: a "
-     "member whose data is damaged may need it to find the others"},
-    {"initial-cluster-token", "TOKEN", "conclave-cluster",
-     "makes the cluster's id differ from others"},
-    {"initial-cluster-state", "STATE", "new",
-     "new, or existing if this member was added to a running cluster. It matters only at the "
-     "member's first start"},
-    {"force-new-cluster", "BOOL", "false",
-     "the other members are lost for good: continue as a cluster of one with this member's data. "
-     "Use it for one member only, and remove the flag afterwards"},
-    {"pre-vote", "BOOL", "true",
-     "before a member starts a Raft election, it asks whether it would win"},
-    {"strict-reconfig-check", "BOOL", "true",
-     "refuse to add or remove a member if no majority would be running afterwards"},
-    {"max-learners", "N", "1", "most learners, which are members without a vote"},
-    {"corrupt-check-time", "TIME", "0s",
-     "how often the Raft leader compares the members' data; a difference raises the alarm CORRUPT. "
-     "0 means never"},
-    {"initial-corrupt-check", "BOOL", "false",
-     "compare this member's data with the others' before serving, and exit if it differs"},
-    {"feature-gates", "NAME=BOOL,...", "",
-     "etcd's other spelling of some flags; InitialCorruptCheck=true means --initial-corrupt-check"},
-};
-
-constexpr Flag kProxyFlags[] = {
-    {"proxy", "ENDPOINTS", "",
-     "run as a proxy for this cluster, which may be Conclave's or etcd's, and keep no data. "
-     "Clients that watch the same keys then share one watch"},
-    {"proxy-max-age", "TIME", "1s",
-     "how long serializable reads may be answered from the cache; 0 turns the cache off"},
-    {"proxy-trusted-ca-file", "FILE", "",
-     "CA that has to have signed the store's certificate (PEM)"},
-    {"proxy-cert-file", "FILE", "", "certificate shown to the store (PEM); it must name no user"},
-    {"proxy-key-file", "FILE", "", "its private key (PEM)"},
-};
-
-constexpr Flag kSecurityFlags[] = {
-    {"cert-file", "FILE", "", "certificate of this server (PEM), for https client URLs"},
-    {"key-file", "FILE", "", "its private key (PEM)"},
-    {"trusted-ca-file", "FILE", "", "CA that has to have signed clients' certificates (PEM)"},
-    {"client-cert-auth", "BOOL", "false",
-     "clients must show a certificate. If authentication is on, its common name is the client's "
-     "user name, unless the client logs in"},
-    {"auth-token", "KIND", "simple",
-     "the kind of token that a login returns: simple or jwt. After jwt, list these options, "
-     "separated by commas: sign-method=METHOD, priv-key=FILE, pub-key=FILE and ttl=TIME. METHOD is "
-     "for example RS256, ES256 or HS256. For HS256, priv-key is the secret. With aud=NAME, tokens "
-     "for that audience are accepted too"},
-    {"auth-token-ttl", "N", "300", "seconds after which an unused simple token expires"},
-    {"bcrypt-cost", "N", "10",
-     "cost of hashing a password, from 4 to 31; each step doubles the time"},
-    {"peer-cert-file", "FILE", "", "certificate shown to other members (PEM), for https peer URLs"},
-    {"peer-key-file", "FILE", "", "its private key (PEM)"},
-    {"peer-client-cert-file", "FILE", "",
-     "certificate for outgoing connections to members; by default, --peer-cert-file"},
-    {"peer-client-key-file", "FILE", "", "private key of --peer-client-cert-file (PEM)"},
-    {"peer-trusted-ca-file", "FILE", "", "CA that has to have signed members' certificates (PEM)"},
-    {"peer-client-cert-auth", "BOOL", "false",
-     "other members must show a certificate; --peer-trusted-ca-file implies this"},
-    {"client-crl-file", "FILE", "", "certificates of clients that the CA has revoked (PEM or DER)"},
-    {"client-cert-allowed-cn", "NAMES", "", "clients' certificates need one of these common names"},
-    {"client-cert-allowed-hostname", "HOSTS", "",
-     "clients' certificates have to be for one of these hosts"},
-    {"peer-crl-file", "FILE", "", "certificates of members that the CA has revoked"},
-    {"peer-cert-allowed-cn", "NAMES", "", "members' certificates need one of these common names"},
-    {"peer-cert-allowed-hostname", "HOSTS", "",
-     "members' certificates have to be for one of these hosts"},
-    {"auto-tls", "BOOL", "false", "make a self-signed certificate for https client URLs"},
-    {"peer-auto-tls", "BOOL", "false",
-     "make a self-signed certificate for https peer URLs; members then accept any certificate"},
-    {"self-signed-cert-validity", "N", "1",
-     "years after which a self-signed certificate is replaced"},
-    {"tls-min-version", "VERSION", "TLS1.2", "TLS1.2 or TLS1.3, for clients"},
-    {"tls-max-version", "VERSION", "TLS1.3", "TLS1.2 or TLS1.3, for clients"},
-    {"cipher-suites", "NAMES", "",
-     "cipher suites that TLS 1.2 may use, such as TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"},
-};
-
-constexpr Flag kLogFlags[] = {
-    {"log-level", "LEVEL", "info", "debug, info, warn or error"},
-    {"log-format", "FORMAT", "console", "console (key=value) or json"},
-    {"log-outputs", "WHERE,...", "stderr", "stderr, stdout or files"},
-};
-
+constexpr auto kMemberFlags =
+    rows_of(kName, kDataDir, kListenClientUrls, kAdvertiseClientUrls, kHeartbeatInterval,
+            kElectionTimeout, kQuotaBackendBytes, kMaxRequestBytes, kMaxTxnOps,
+            kMaxConcurrentStreams, kWatchProgressNotifyInterval, kMaxWatchStreams,
+            kMaxWatchersPerStream, kAutoCompactionMode, kAutoCompactionRetention, kWalDir,
+            kGrpcKeepaliveMinTime, kGrpcKeepaliveInterval, kGrpcKeepaliveTimeout, kConfigFile);
+constexpr auto kClientPortFlags =
+    rows_of(kListenClientHttpUrls, kListenMetricsUrls, kMetrics, kEnableGrpcGateway, kCors,
+            kHostWhitelist, kMaxConnections, kMaxClientMemory, kMaxHeaderBytes, kMaxResetsPerSecond,
+            kHeaderTimeout, kTlsHandshakeTimeout);
+constexpr auto kClusterFlags =
+    rows_of(kListenPeerUrls, kInitialAdvertisePeerUrls, kInitialCluster, kInitialClusterToken,
+            kInitialClusterState, kForceNewCluster, kPreVote, kStrictReconfigCheck, kMaxLearners,
+            kCorruptCheckTime, kInitialCorruptCheck, kFeatureGates);
+constexpr auto kProxyFlags =
+    rows_of(kProxy, kProxyMaxAge, kProxyTrustedCaFile, kProxyCertFile, kProxyKeyFile);
+constexpr auto kSecurityFlags = rows_of(
+    kCertFile, kKeyFile, kTrustedCaFile, kClientCertAuth, kAuthToken, kAuthTokenTtl, kBcryptCost,
+    kPeerCertFile, kPeerKeyFile, kPeerClientCertFile, kPeerClientKeyFile, kPeerTrustedCaFile,
+    kPeerClientCertAuth, kClientCrlFile, kClientCertAllowedCn, kClientCertAllowedHostname,
+    kPeerCrlFile, kPeerCertAllowedCn, kPeerCertAllowedHostname, kAutoTls, kPeerAutoTls,
+    kSelfSignedCertValidity, kTlsMinVersion, kTlsMaxVersion, kCipherSuites);
+constexpr auto kLogFlags = rows_of(kLogLevel, kLogFormat, kLogOutputs);
 constexpr FlagGroup kGroups[] = {{"Member", kMemberFlags},     {"Client port", kClientPortFlags},
                                  {"Cluster", kClusterFlags},   {"Proxy", kProxyFlags},
                                  {"Security", kSecurityFlags}, {"Log", kLogFlags}};

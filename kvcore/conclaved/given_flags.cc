@@ -159,7 +159,7 @@ std::optional<std::string> config_file_of(const std::vector<Argument>& arguments
     }
   }
   for (const Argument& argument : arguments) {
-    if (argument.name == "config-file" && !without_line_end(argument.text).empty()) {
+    if (argument.name == kConfigFile.name && !without_line_end(argument.text).empty()) {
       path = path_as_meant(argument.text);
     }
   }
@@ -172,13 +172,13 @@ void note_ignored(const std::string& path, const std::vector<Argument>& argument
                   const Environment& environment, Gatherer& gatherer) {
   std::set<std::string> ignored;
   for (const Argument& argument : arguments) {
-    if (argument.name != "config-file") ignored.insert(argument.origin);
+    if (argument.name != kConfigFile.name) ignored.insert(argument.origin);
   }
   for (const auto& [variable, text] : environment) {
     for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
       if (!variable.starts_with(prefix) || text.empty()) continue;
       const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
-      if (name != "config-file" && is_known_flag(name)) ignored.insert(variable);
+      if (name != kConfigFile.name && is_known_flag(name)) ignored.insert(variable);
     }
   }
   if (ignored.empty()) return;

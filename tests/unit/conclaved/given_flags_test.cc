@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/conclaved/flag_list.h"
+#include "conclave/conclaved/flag_reader.h"
 
 #include "tests/support/fresh_directory.h"
 
@@ -21,6 +22,17 @@ std::string text(const GivenFlags& given, const std::string& name) {
   const auto found = given.values.find(name);
   return found == given.values.end() ? "not given" : found->second.text;
 }
+
+template <class... Words>
+constexpr bool kCanGet = requires(FlagReader& values, Words... words) {
+  values.get(words...);
+};
+
+// A read by a string does not compile, nor does a read of another kind than the flag has.
+static_assert(kCanGet<TextFlag> && !kCanGet<const char*> && !kCanGet<std::string> &&
+              !kCanGet<Flag>);
+static_assert(kCanGet<NumberFlag, int, int> && !kCanGet<TextFlag, int, int> &&
+              !kCanGet<NumberFlag>);
 
 TEST(GivenFlags, TheLastOfEqualFlagsCounts) {
   EXPECT_EQ(text(gather({"--name=a", "--max-txn-ops=1", "--name", "b"}), "name"), "b");
