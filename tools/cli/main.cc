@@ -35,13 +35,13 @@ std::optional<std::string> variable(const std::string& name) {
 conclave::Result<conclave::cli::Arguments> parse_with_settings(
     const std::vector<std::string>& words) {
   using namespace conclave;  // NOLINT: the command's own main
-  constexpr std::array kConnectionFlags{"endpoints", "cacert",   "cert",         "key",
-                                        "user",      "password", "password-file"};
-  auto arguments = cli::parse_arguments(words, cli::all_verbs(), variable);
+  using namespace cli;       // NOLINT
+  constexpr std::array kConnectionFlags{kEndpointsFlag, kCacertFlag,   kCertFlag,        kKeyFlag,
+                                        kUserFlag,      kPasswordFlag, kPasswordFileFlag};
+  auto arguments = parse_arguments(words, all_verbs(), variable);
   if (!arguments || arguments->help || arguments->verb == nullptr ||
       arguments->verb->name.starts_with("setup ") ||
-      std::ranges::any_of(kConnectionFlags,
-                          [&](const char* flag) { return arguments->has(flag); })) {
+      std::ranges::any_of(kConnectionFlags, [&](FlagId flag) { return arguments->has(flag); })) {
     return arguments;
   }
   const std::string path =
@@ -51,13 +51,13 @@ conclave::Result<conclave::cli::Arguments> parse_with_settings(
   const Result<std::string> text = read_file(path);
   if (!text) return text.error();
   const setup::Settings settings = setup::settings_in(saved_text(*text));
-  arguments = cli::parse_arguments(words, cli::all_verbs(), [&](const std::string& name) {
+  arguments = parse_arguments(words, all_verbs(), [&](const std::string& name) {
     const bool is_from_file = variable(name).value_or("").empty() && settings.contains(name);
     return is_from_file ? settings.at(name) : variable(name);
   });
   if (!arguments) return Error{Errc::io, path + ": " + arguments.error().message};
   // The default address may be another store, with other locks.
-  if (!arguments->has("endpoints")) return Error{Errc::io, path + " has no CONCLAVE_ENDPOINTS"};
+  if (!arguments->has(kEndpointsFlag)) return Error{Errc::io, path + " has no CONCLAVE_ENDPOINTS"};
   arguments->has_installed_settings = true;
   return arguments;
 }

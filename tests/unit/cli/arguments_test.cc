@@ -4,6 +4,7 @@
 #include <map>
 #include <regex>
 #include <sstream>
+#include <type_traits>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -23,8 +24,40 @@ using testing::HasSubstr;
 using testing::Not;
 using namespace std::chrono_literals;
 
-constexpr Flag kRunFlags[] = {{.name = "ttl", .kind = ValueKind::duration, .fallback = "10"},
-                              {.name = "label", .kind = ValueKind::text}};
+template <class Key>
+constexpr bool kCanGet = requires(const Arguments& arguments, Key key) {
+  arguments.get(key);
+};
+template <class Key>
+constexpr bool kCanAsk = requires(const Arguments& arguments, Key key) {
+  arguments.has(key);
+};
+template <class Key>
+constexpr bool kCanList = requires(const Arguments& arguments, Key key) {
+  arguments.list(key);
+};
+template <class Key, class Value>
+constexpr bool kGives = requires(const Arguments& arguments, Key key, Value value) {
+  value = arguments.get(key);
+};
+template <ValueKind kKind>
+constexpr bool kIsText = requires {
+  typename std::bool_constant<TextFlag("a", kKind).is_list>;
+};
+
+// A read by a string does not compile, nor does a read of another kind than the flag has.
+static_assert(kCanGet<TextFlag> && !kCanGet<const char*> && !kCanGet<std::string_view>);
+static_assert(kCanAsk<TextFlag> && !kCanAsk<const char*> && !kCanAsk<std::string_view>);
+static_assert(!kCanGet<FlagId> && !kCanGet<Flag>);
+static_assert(kCanList<ListFlag> && !kCanList<NumberFlag> && !kCanList<RepeatedFlag>);
+static_assert(kGives<NumberFlag, std::int64_t> && !kGives<TextFlag, std::int64_t> &&
+              !kGives<DurationFlag, std::int64_t>);
+static_assert(kGives<DurationFlag, std::chrono::milliseconds> &&
+              !kGives<NumberFlag, std::chrono::milliseconds>);
+static_assert(kIsText<ValueKind::path> && !kIsText<ValueKind::number>);
+
+constexpr TextFlag kRunLabelFlag{"label"};
+constexpr Flag kRunFlags[] = {{kTtlFlag, {.fallback = "10"}}, {kRunLabelFlag, {}}};
 constexpr Verb kVerbs[] = {
     {.name = "run", .operands = "NAME", .takes_command = true, .flags = kRunFlags},
     {.name = "lease grant", .operands = "TTL"},
@@ -62,26 +95,26 @@ TEST_F(ArgumentsTest, FlagsMayStandAnywhere) {
   ASSERT_TRUE(arguments);
   EXPECT_EQ(arguments->verb->name, "get");
   EXPECT_THAT(arguments->operands, ElementsAre("a"));
-  EXPECT_EQ(arguments->text("write-out"), "json");
-  EXPECT_EQ(arguments->text("endpoints"), "h:1,h:2");
-  EXPECT_TRUE(arguments->is_set("prefix"));
-  EXPECT_FALSE(arguments->is_set("keys-only"));
-  EXPECT_EQ(arguments->number("limit"), 5);
-  EXPECT_EQ(arguments->duration("command-timeout"), 5s);
+  EXPECT_EQ(arguments->get(kWriteOutFlag), "json");
+  EXPECT_EQ(arguments->get(kEndpointsFlag), "h:1,h:2");
+  EXPECT_TRUE(arguments->get(kPrefixFlag));
+  EXPECT_FALSE(arguments->get(BooleanFlag("keys-only")));
+  EXPECT_EQ(arguments->get(NumberFlag("limit")), 5);
+  EXPECT_EQ(arguments->get(kCommandTimeoutFlag), 5s);
 }
 
 TEST_F(ArgumentsTest, ABooleanDoesNotEatTheNextWord) {
   const auto arguments = parse({"get", "--prefix", "true"});
   ASSERT_TRUE(arguments);
   EXPECT_THAT(arguments->operands, ElementsAre("true"));
-  EXPECT_FALSE(parse({"get", "a", "--prefix=false"})->is_set("prefix"));
+  EXPECT_FALSE(parse({"get", "a", "--prefix=false"})->get(kPrefixFlag));
 }
 
 TEST_F(ArgumentsTest, AnEqualsSignWorksAsInEtcdctl) {
   const auto arguments = parse({"get", "-w=json", "a", "--password=-h=x"});
   ASSERT_TRUE(arguments);
-  EXPECT_EQ(arguments->text("write-out"), "json");
-  EXPECT_EQ(arguments->text("password"), "-h=x");
+  EXPECT_EQ(arguments->get(kWriteOutFlag), "json");
+  EXPECT_EQ(arguments->get(kPasswordFlag), "-h=x");
   EXPECT_THAT(arguments->operands, ElementsAre("a"));
 }
 
@@ -95,9 +128,16 @@ TEST_F(ArgumentsTest, AValueThatLooksLikeAFlagStaysAsItIs) {
   for (const std::string value : {"-h", "--hex", "-w=json"}) {
     const auto arguments = parse({"run", "a", "--label", value});
     ASSERT_TRUE(arguments) << value;
-    EXPECT_EQ(arguments->text("label"), value);
+    EXPECT_EQ(arguments->get(kRunLabelFlag), value);
   }
   EXPECT_THAT(complaint({"run", "a", "--label", "-w", "json"}), HasSubstr("lacks its value"));
+}
+
+TEST_F(ArgumentsTest, AFlagOfTheSameNameAndAnotherKindIsAnotherFlag) {
+  const auto arguments = parse({"get", "a", "--limit", "5", "--prefix"});
+  EXPECT_TRUE(arguments->takes(kPrefixFlag));
+  EXPECT_FALSE(arguments->takes(kRenderPrefixFlag));
+  EXPECT_FALSE(arguments->takes(kLimitFlag));
 }
 
 TEST_F(ArgumentsTest, AFlagWithoutANameIsNoOperand) {
@@ -157,9 +197,9 @@ TEST_F(ArgumentsTest, TheEnvironmentFillsInAndTheCommandLineWins) {
   environment_ = {{"CONCLAVE_ENDPOINTS", "env:1"}, {"CONCLAVE_COMMAND_TIMEOUT", "250ms"}};
   auto arguments = parse({"get", "a"});
   ASSERT_TRUE(arguments);
-  EXPECT_EQ(arguments->text("endpoints"), "env:1");
-  EXPECT_EQ(arguments->duration("command-timeout"), 250ms);
-  EXPECT_EQ(parse({"get", "a", "--endpoints", "line:2"})->text("endpoints"), "line:2");
+  EXPECT_EQ(arguments->get(kEndpointsFlag), "env:1");
+  EXPECT_EQ(arguments->get(kCommandTimeoutFlag), 250ms);
+  EXPECT_EQ(parse({"get", "a", "--endpoints", "line:2"})->get(kEndpointsFlag), "line:2");
   environment_ = {{"CONCLAVE_COMMAND_TIMEOUT", "soon"}};
   EXPECT_THAT(complaint({"get", "a"}), HasSubstr("CONCLAVE_COMMAND_TIMEOUT"));
 }
@@ -266,8 +306,8 @@ TEST(Help, ListAndStatusStandForEachOther) {
     return parse_arguments(words, all_verbs(), [](const std::string&) { return std::nullopt; });
   };
   for (const char* verb : {"lock", "elect", "once"})
-    EXPECT_TRUE(parsed({verb, "--status", "x"})->is_set("list"));
-  EXPECT_TRUE(parsed({"semaphore", "--list"})->is_set("status"));
+    EXPECT_TRUE(parsed({verb, "--status", "x"})->get(kListFlag));
+  EXPECT_TRUE(parsed({"semaphore", "--list"})->get(kStatusFlag));
   EXPECT_FALSE(parsed({"override", "web", "a", "--list"}));
 }
 

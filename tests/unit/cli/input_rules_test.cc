@@ -170,7 +170,8 @@ TEST_F(InputRulesTest, AnIdWithAnOuterBlankIsUsedAsGivenWithOneWarning) {
                               {"rollout", "hold", "r", name}}) {
       EXPECT_THAT(warnings(words), ElementsAre(HasSubstr(go_quoted(name)))) << words[0];
     }
-    EXPECT_EQ(parse({"semaphore", "s", "--id", name})->text("id"), name);
+    EXPECT_EQ(parse({"semaphore", "s", "--id", name})->get(TextFlag("id", ValueKind::key_part)),
+              name);
     EXPECT_EQ(parse({"override", "web", name})->operands[1], name);
   }
   // No release could store this one, since the recipes refuse it.
@@ -191,7 +192,7 @@ TEST_F(InputRulesTest, UsersMembersAndPrefixesMayAlsoHaveLineEnds) {
     }
     EXPECT_THAT(warnings({"mirror", "p", "--dest-user", name + ":secret"}), IsEmpty());
     EXPECT_THAT(warnings({"get", "k", "--user", name + ":secret"}), IsEmpty());
-    EXPECT_EQ(parse({"get", "k", "--user", name})->text("user"), name);
+    EXPECT_EQ(parse({"get", "k", "--user", name})->get(kUserFlag), name);
   }
   const Line mirror{"mirror", "config/\r", "--to", "d/"};
   EXPECT_THAT(warnings(mirror), ElementsAre(HasSubstr("the prefix should not end with a line")));
@@ -214,7 +215,9 @@ TEST_F(InputRulesTest, TheNamesInAListHaveTheSameRules) {
     }
   }
   // These work in release 0.1.
-  EXPECT_THAT(parse({"render", "t", "f", "--service", "web, db\r"}).value().list("service"),
+  EXPECT_THAT(parse({"render", "t", "f", "--service", "web, db\r"})
+                  .value()
+                  .list(ListFlag("service", ValueKind::name)),
               ElementsAre("web", "db"));
   EXPECT_EQ(complaint({"register", "web", "h:1", "--meta", "a = b\nc, d=e\r", "--version", "1.2 "}),
             "none");
@@ -228,8 +231,8 @@ TEST_F(InputRulesTest, WhatOnlyDescribesAnInstanceStaysAsItIs) {
     const auto arguments =
         parse({"register", "w", "h:1", "--version", text, "--meta", text + "=b"});
     ASSERT_TRUE(arguments) << arguments.error().message;
-    EXPECT_EQ(arguments->text("version"), text);
-    EXPECT_THAT(arguments->list("meta"), ElementsAre(text + "=b"));
+    EXPECT_EQ(arguments->get(TextFlag("version")), text);
+    EXPECT_THAT(arguments->list(kMetaFlag), ElementsAre(text + "=b"));
   }
 }
 
@@ -308,13 +311,13 @@ TEST_F(InputRulesTest, AddressesNumbersAndPathsLoseTheirLineEnds) {
                 {"CONCLAVE_CERT", "\r"},
                 {"CONCLAVE_CACERT", "my ca.pem\r"}};
   const Arguments arguments = parse({"register", "web", " h:80\r", "--weight", "5\r"}).value();
-  EXPECT_THAT(arguments.list("endpoints"), ElementsAre("a:1", "b:2", "c:3"));
-  EXPECT_EQ(arguments.duration("dial-timeout"), 3s);
-  EXPECT_TRUE(arguments.is_set("hex"));
-  EXPECT_FALSE(arguments.has("cert"));
-  EXPECT_EQ(arguments.text("cacert"), "my ca.pem");
+  EXPECT_THAT(arguments.list(kEndpointsFlag), ElementsAre("a:1", "b:2", "c:3"));
+  EXPECT_EQ(arguments.get(kDialTimeoutFlag), 3s);
+  EXPECT_TRUE(arguments.get(kHexFlag));
+  EXPECT_FALSE(arguments.has(kCertFlag));
+  EXPECT_EQ(arguments.get(kCacertFlag), "my ca.pem");
   EXPECT_EQ(arguments.operands[1], "h:80");
-  EXPECT_EQ(arguments.number("weight"), 5);
+  EXPECT_EQ(arguments.get(NumberFlag("weight")), 5);
   EXPECT_EQ(parse({"lease", "grant", "2 min"})->operands[0], "120");
   EXPECT_EQ(parse({"member", "remove", "8e\r"})->operands[0], "8e");
 }
@@ -327,11 +330,11 @@ TEST_F(InputRulesTest, APasswordIsTheSameFromEverySource) {
   }
   EXPECT_EQ(login({"--user", "ann:secret\r"}), "ann secret");
   EXPECT_EQ(login({"--user", "ann", "--password", "secret\r\n"}), "ann secret");
-  EXPECT_EQ(parse({"services", "--password", "secret\r"})->raw_text("password"), "secret\r");
+  EXPECT_EQ(parse({"services", "--password", "secret\r"})->raw_text(kPasswordFlag), "secret\r");
   EXPECT_EQ(parse({"user", "add", "ann:secret\r"})->operands[0], "ann:secret");
   file_ = "secret";
   EXPECT_EQ(
-      parse({"mirror", "p", "--dest-user", "bo", "--dest-password-file", "f"})->text("dest-user"),
+      parse({"mirror", "p", "--dest-user", "bo", "--dest-password-file", "f"})->get(kDestUserFlag),
       "bo:secret");
 }
 

@@ -9,6 +9,7 @@
 
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/requests.h"
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/verbs/api_calls.h"
 #include "conclave/cli/verbs/recipe_rights.h"
@@ -17,6 +18,11 @@ namespace conclave::cli {
 namespace {
 
 using namespace etcdserverpb;  // NOLINT: a file of calls with this package's messages
+
+constexpr BooleanFlag kPasswordInteractiveFlag{"interactive"};
+constexpr BooleanFlag kNoPasswordFlag{"no-password"};
+constexpr TextFlag kNewUserPasswordFlag{"new-user-password", ValueKind::password};
+constexpr BooleanFlag kDetailFlag{"detail"};
 
 // Makes one call that changes an account. The simple format prints `text`.
 template <class Call>
@@ -52,17 +58,18 @@ struct PasswordFlags {
 
 PasswordFlags user_add_flags(const Arguments& arguments) {
   NamedPassword given = split_name(arguments.operands.at(0));
-  if (!given.password && arguments.has("new-user-password")) {
-    given.password = arguments.text("new-user-password");
+  if (!given.password && arguments.has(kNewUserPasswordFlag)) {
+    given.password = arguments.get(kNewUserPasswordFlag);
   }
   return {.user = std::move(given.name),
           .password = std::move(given.password),
-          .is_interactive = arguments.is_set("interactive"),
-          .has_no_password = arguments.is_set("no-password")};
+          .is_interactive = arguments.get(kPasswordInteractiveFlag),
+          .has_no_password = arguments.get(kNoPasswordFlag)};
 }
 
 PasswordFlags user_passwd_flags(const Arguments& arguments) {
-  return {.user = arguments.operands.at(0), .is_interactive = arguments.is_set("interactive")};
+  return {.user = arguments.operands.at(0),
+          .is_interactive = arguments.get(kPasswordInteractiveFlag)};
 }
 
 // Reads the password from the terminal, twice in case of a typing error, or with
@@ -126,7 +133,7 @@ int run_user_delete(const Arguments& arguments) {
 // All calls use one client, so that the password is asked for only once.
 int run_user_get(const Arguments& arguments) {
   const auto request = named<AuthUserGetRequest>(arguments);
-  const bool in_detail = arguments.is_set("detail");
+  const bool in_detail = arguments.get(kDetailFlag);
   const auto options = print_options(arguments);
   if (!options) return fail(options.error());
   auto client = connect(arguments);
@@ -193,7 +200,7 @@ int grant_for_commands(const Arguments& arguments) {
   if (arguments.operands.size() > 1)
     return fail(usage_error("--for takes the place of TYPE and KEY"));
   const std::string& role = arguments.operands.front();
-  const auto rights = rights_for(arguments.values("for"));
+  const auto rights = rights_for(arguments.get(kForFlag));
   if (!rights) return fail(rights.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
@@ -205,7 +212,7 @@ int grant_for_commands(const Arguments& arguments) {
 }
 
 int run_role_grant_permission(const Arguments& arguments) {
-  if (arguments.has("for")) return grant_for_commands(arguments);
+  if (arguments.has(kForFlag)) return grant_for_commands(arguments);
   if (arguments.operands.size() < 3)
     return fail(usage_error("too few arguments: give TYPE and KEY, or --for COMMAND"));
   const auto request = grant_permission_request(arguments);
@@ -247,21 +254,21 @@ int run_auth_status(const Arguments& arguments) {
   return call_and_print<api::AuthStatusCall>(arguments, AuthStatusRequest());
 }
 
-constexpr Flag kInteractive{
-    .name = "interactive",
-    .fallback = "true",
-    .help = "ask for the password on the terminal; with =false, read it from standard input"};
+constexpr Flag kInteractiveRow{
+    kPasswordInteractiveFlag,
+    {.fallback = "true",
+     .help = "ask for the password on the terminal; with =false, read it from standard input"}};
 constexpr Flag kUserAddFlags[] = {
-    {.name = "no-password", .help = "the user can only log in with a certificate of this name"},
-    {.name = "new-user-password", .kind = ValueKind::password, .help = "the password, for scripts"},
-    kInteractive};
-constexpr Flag kPasswdFlags[] = {kInteractive};
-constexpr Flag kUserGetFlags[] = {{.name = "detail", .help = "also show what the roles allow"}};
+    {kNoPasswordFlag, {.help = "the user can only log in with a certificate of this name"}},
+    {kNewUserPasswordFlag, {.help = "the password, for scripts"}},
+    kInteractiveRow};
+constexpr Flag kPasswdFlags[] = {kInteractiveRow};
+constexpr Flag kUserGetFlags[] = {{kDetailFlag, {.help = "also show what the roles allow"}}};
 constexpr Flag kRangeFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
-    {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"}};
+    {kPrefixFlag, {.help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"}},
+    {kFromKeyFlag, {.help = "all keys from KEY on", .excludes = "RANGE_END"}}};
 
-constexpr Flag kGrantFlags[] = {kForFlag, kRangeFlags[0], kRangeFlags[1]};
+constexpr Flag kGrantFlags[] = {kForRow, kRangeFlags[0], kRangeFlags[1]};
 
 constexpr std::string_view kGrantDetails =
     "With --for, the role gets the rights that a command needs. For other keys, give a TYPE and a "

@@ -14,34 +14,28 @@ std::optional<bool> parse_boolean(std::string_view text) {
   return std::nullopt;
 }
 
-const Arguments::Value& Arguments::value(std::string_view flag) const {
+const Arguments::Value& Arguments::value(FlagId flag) const {
   const auto found = values_.find(flag);
-  CONCLAVE_CHECK(found != values_.end(), flag);
+  CONCLAVE_CHECK(found != values_.end(), flag.name);
   return found->second;
 }
 
-bool Arguments::has(std::string_view flag) const {
-  return value(flag).given;
+bool Arguments::is_in_effect(FlagId flag) const {
+  return flag.kind == ValueKind::boolean ? get(BooleanFlag(flag.name)) : has(flag);
 }
-bool Arguments::is_set(std::string_view flag) const {
+bool Arguments::get(BooleanFlag flag) const {
   return parse_boolean(value(flag).text).value_or(false);
 }
-bool Arguments::is_in_effect(const Flag& flag) const {
-  return flag.kind == ValueKind::boolean ? is_set(flag.name) : has(flag.name);
-}
-std::string Arguments::text(std::string_view flag) const {
-  return value(flag).text;
-}
-std::string Arguments::raw_text(std::string_view flag) const {
-  return value(flag).raw_text.value_or(value(flag).text);
-}
-std::int64_t Arguments::number(std::string_view flag) const {
+std::int64_t Arguments::get(NumberFlag flag) const {
   return parse_number(value(flag).text).value_or(0);
 }
-std::chrono::milliseconds Arguments::duration(std::string_view flag) const {
+std::chrono::milliseconds Arguments::get(DurationFlag flag) const {
   return parse_duration(value(flag).text).value_or(std::chrono::milliseconds(0));
 }
-std::vector<std::string> Arguments::list(std::string_view flag) const {
+std::string Arguments::raw_text(FlagId flag) const {
+  return value(flag).raw_text.value_or(value(flag).text);
+}
+std::vector<std::string> Arguments::list(TextFlag flag) const {
   std::vector<std::string> pieces;
   for (const std::string_view piece : items_of(value(flag).text, ',')) {
     if (!piece.empty()) pieces.emplace_back(piece);
@@ -49,18 +43,18 @@ std::vector<std::string> Arguments::list(std::string_view flag) const {
   return pieces;
 }
 
-std::vector<std::string> Arguments::values(std::string_view flag) const {
+std::vector<std::string> Arguments::get(RepeatedFlag flag) const {
   if (!has(flag)) return {};
   const std::vector<std::string_view> parts = split_at(value(flag).text, '\0');
   return {parts.begin(), parts.end()};
 }
 
-Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view flag) const {
+Result<std::map<std::string, std::string>> Arguments::pairs(ListFlag flag) const {
   std::map<std::string, std::string> values;
   for (const std::string& pair : list(flag)) {
     const std::size_t equals = pair.find('=');
     if (equals == 0 || equals == std::string::npos) {
-      return usage_error("--" + std::string(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair);
+      return usage_error(dashed(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair);
     }
     values[pair.substr(0, equals)] = pair.substr(equals + 1);
   }
@@ -68,10 +62,9 @@ Result<std::map<std::string, std::string>> Arguments::pairs(std::string_view fla
 }
 
 Result<void> Arguments::read_password_files(const FileReader& read) {
-  for (const std::string prefix : {"", "dest-"}) {
-    const auto file = values_.find(prefix + "password-file");
-    if (file == values_.end() || !file->second.given) continue;
-    const Value& named = file->second;
+  for (const TextFlag file : {kPasswordFileFlag, kDestPasswordFileFlag}) {
+    if (!takes(file) || !has(file)) continue;
+    const Value& named = value(file);
     const Result<std::string> bytes = read(named.text);
     if (!bytes) return Error{Errc::io, named.origin + ": " + bytes.error().message};
     const std::string password = password_in(*bytes);
@@ -79,16 +72,16 @@ Result<void> Arguments::read_password_files(const FileReader& read) {
       return Error{Errc::io, named.origin + ": the first line of " + named.text + " is empty"};
     }
     const std::string raw = bytes->starts_with(password + '\r') ? password + '\r' : password;
-    if (prefix.empty()) {
-      values_["password"] = {
+    if (file == kPasswordFileFlag) {
+      values_[kPasswordFlag] = {
           .text = password, .given = true, .origin = named.origin, .raw_text = raw};
       continue;
     }
-    std::string& login = values_["dest-user"].text;
+    std::string& login = values_[kDestUserFlag].text;
     if (login.empty() || login.find(':') != std::string::npos) {
       return usage_error(named.origin + " needs --dest-user with a NAME alone");
     }
-    values_["dest-user"].raw_text = (login + ":").append(raw);
+    values_[kDestUserFlag].raw_text = (login + ":").append(raw);
     login += ":" + password;
   }
   return {};

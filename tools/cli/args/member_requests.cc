@@ -12,7 +12,7 @@ using client::Endpoint;
 
 template <class Request>
 Result<void> add_peer_urls(const Arguments& arguments, Request& request) {
-  const std::vector<std::string> urls = arguments.list("peer-urls");
+  const std::vector<std::string> urls = arguments.list(kPeerUrlsFlag);
   if (urls.empty()) {
     return usage_error(
         "--peer-urls is missing: where the others reach the member, as "
@@ -56,7 +56,7 @@ Result<etcdserverpb::MemberAddRequest> member_add_request(const Arguments& argum
   }
   etcdserverpb::MemberAddRequest request;
   if (auto added = add_peer_urls(arguments, request); !added) return added.error();
-  request.set_islearner(arguments.is_set("learner"));
+  request.set_islearner(arguments.get(kLearnerFlag));
   return request;
 }
 

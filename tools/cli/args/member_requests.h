@@ -8,6 +8,9 @@
 
 namespace conclave::cli {
 
+inline constexpr ListFlag kPeerUrlsFlag{"peer-urls", ValueKind::addresses};
+inline constexpr BooleanFlag kLearnerFlag{"learner"};
+
 // Make the requests of the member commands from their command lines. Errors are invalid_argument
 // and say what was expected.
 

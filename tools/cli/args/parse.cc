@@ -10,7 +10,6 @@
 
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
-#include "conclave/cli/args/flag_words.h"
 #include "conclave/cli/args/help.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
@@ -24,7 +23,52 @@ namespace options = boost::program_options;
 // Boost needs a name for the operands. It begins with a blank, so that no flag can have it.
 constexpr const char* kOperand = " operand";
 
-constexpr Flag kHelp{.name = "help", .letter = 'h', .help = "print this and exit"};
+constexpr Flag kHelpRow{kHelpFlag, {.letter = 'h', .help = "print this and exit"}};
+
+bool is_flag(const std::string& word) {
+  return word.size() > 1 && word[0] == '-';
+}
+
+// Whether `word` is the flag, without a value.
+bool names(const std::string& word, const Flag& flag) {
+  return word == dashed(flag) || (flag.letter != 0 && word == std::string{'-', flag.letter});
+}
+
+// Respells the flags so that Boost reads them as etcdctl does. Left to itself, it takes the "a" of
+// "--prefix a" as a value, and keeps the "=" of "-w=json". Its refusal of "--password=" stays: that
+// is what an unset variable leaves.
+std::vector<std::string> spelled_for_boost(std::span<const std::string> words,
+                                           std::span<const Flag> flags) {
+  const auto flag_named = [flags](const std::string& word) -> const Flag* {
+    if (!is_flag(word)) return nullptr;
+    const auto found = std::ranges::find_if(flags, [&](const Flag& it) { return names(word, it); });
+    return found == flags.end() ? nullptr : &*found;
+  };
+  std::vector<std::string> out;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const std::size_t equals = words[i].find('=');
+    const Flag* const flag = flag_named(words[i].substr(0, equals));
+    if (flag == nullptr) {
+      out.push_back(words[i]);
+      continue;
+    }
+    out.push_back(dashed(*flag));
+    if (equals != std::string::npos) {
+      out.back() += words[i].substr(equals);
+    } else if (flag->kind == ValueKind::boolean) {
+      out.back() += "=true";
+    } else if (++i < words.size()) {
+      // As a word of its own, a value that looks like a short flag is taken for a missing one.
+      const Flag* const alike = flag_named(words[i]);
+      if (alike != nullptr && alike->kind == ValueKind::boolean) {
+        out.back() += "=" + words[i];
+      } else {
+        out.push_back(words[i]);
+      }
+    }
+  }
+  return out;
+}
 
 // Returns what is wrong with the value; nullopt if it is valid.
 std::optional<std::string> value_error(const Flag& flag, const std::string& text) {
@@ -45,7 +89,7 @@ std::optional<std::string> value_error(const Flag& flag, const std::string& text
 }
 
 std::vector<Flag> flags_of_no_verb() {
-  std::vector<Flag> flags{kHelp};
+  std::vector<Flag> flags{kHelpRow};
   for (const Flag& flag : global_flags()) flags.push_back(flag);
   return flags;
 }
@@ -109,9 +153,9 @@ std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view 
 
 }  // namespace
 
-std::string variable_of(std::string_view flag) {
+std::string variable_of(FlagId flag) {
   std::string name = "CONCLAVE_";
-  for (const char letter : flag) {
+  for (const char letter : flag.name) {
     name +=
         letter == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
   }
@@ -226,7 +270,7 @@ class Parser {
       const auto takes_it = [&](const Verb& verb) {
         return std::ranges::any_of(verb.flags, is_meant);
       };
-      const bool is_known = name == "--version" || is_meant(kHelp) ||
+      const bool is_known = name == "--version" || is_meant(kHelpRow) ||
                             std::ranges::any_of(global_flags(), is_meant) ||
                             std::ranges::any_of(verbs_, takes_it);
       if (is_flag(name) && !is_known) {
@@ -252,16 +296,15 @@ class Parser {
       for (const Flag& flag : arguments_.verb->flags) flags_.push_back(flag);
     }
     for (const Flag& flag : flags_) {
-      arguments_.values_[std::string(flag.name)] = {.text = std::string(flag.fallback)};
+      arguments_.values_[flag] = {.text = std::string(flag.fallback)};
     }
     // --list and --status stand for each other.
-    const auto shows = std::ranges::find_if(flags_, [](const Flag& flag) {
-      return flag.kind == ValueKind::boolean && (flag.name == "list" || flag.name == "status");
-    });
+    const auto shows = std::ranges::find_if(
+        flags_, [](const Flag& flag) { return flag == kListFlag || flag == kStatusFlag; });
     if (shows == flags_.end()) return;
     alias_target_ = shows->name;
-    alias_ = alias_target_ == "list" ? "status" : "list";
-    flags_.push_back({.name = alias_});
+    alias_ = (*shows == kListFlag ? kStatusFlag : kListFlag).name;
+    flags_.push_back({BooleanFlag(alias_), {}});
   }
 
   const Flag& flag_of(std::string_view name) const {
@@ -297,7 +340,7 @@ class Parser {
       if (arguments_.verb != nullptr && arguments_.verb->takes_command) {
         hint = " (flags of the command go after --)";
       }
-      if (arguments_.verb == nullptr) flags_.push_back({.name = "version"});
+      if (arguments_.verb == nullptr) flags_.push_back({BooleanFlag("version"), {}});
       // The value is cut off: it may be a password.
       const std::string word = error.get_option_name();
       const std::string typed = word.substr(0, word.find('='));
@@ -307,7 +350,7 @@ class Parser {
     } catch (const std::exception& error) {
       return wrong(error.what());
     }
-    arguments_.help = arguments_.is_set("help");
+    arguments_.help = arguments_.get(kHelpFlag);
     return {};
   }
 
@@ -321,8 +364,7 @@ class Parser {
     }
     if (option.string_key == kOperand) return wrong("unknown flag \"" + option.string_key + "\"");
     const Flag& flag = flag_of(option.string_key == alias_ ? alias_target_ : option.string_key);
-    return set(flag, option.value.empty() ? "true" : option.value.front(),
-               "--" + std::string(flag.name));
+    return set(flag, option.value.empty() ? "true" : option.value.front(), dashed(flag));
   }
 
   // `origin`: the flag or the variable.
@@ -337,7 +379,7 @@ class Parser {
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
       if (kind == ValueKind::named_value) warn_of_replaced_name(item, origin);
     }
-    Arguments::Value& value = arguments_.values_[std::string(flag.name)];
+    Arguments::Value& value = arguments_.values_[flag];
     if (flag.is_list && value.given) {
       value.text += separator + text;
       value.raw_text.reset();
@@ -404,7 +446,7 @@ class Parser {
   Result<void> check_combinations() const {
     for (const Flag& flag : arguments_.verb->flags) {
       if (!arguments_.is_in_effect(flag)) continue;
-      const std::string own = as_typed(flag.name);
+      const std::string own = dashed(flag);
       for (const std::string_view other : items_of(flag.excludes, ' ')) {
         if (other.empty() || !is_given(other)) continue;
         if (other == "COMMAND") return wrong(own + " runs no COMMAND");
@@ -419,9 +461,9 @@ class Parser {
 
   // Leaves one source of the password. One on the command line goes before one in the environment.
   Result<void> choose_password() {
-    Arguments::Value& file = arguments_.values_["password-file"];
-    Arguments::Value& password = arguments_.values_["password"];
-    const Arguments::Value& user = arguments_.values_["user"];
+    Arguments::Value& file = arguments_.values_[kPasswordFileFlag];
+    Arguments::Value& password = arguments_.values_[kPasswordFlag];
+    const Arguments::Value& user = arguments_.values_[kUserFlag];
     if (!file.given) return {};
     const auto is_flag_value = [](const Arguments::Value& value) { return is_flag(value.origin); };
     if (user.text.empty()) {
@@ -440,16 +482,16 @@ class Parser {
         return {};
       }
     }
-    arguments_.values_["user"].text = user.text.substr(0, colon);
-    arguments_.values_["user"].raw_text.reset();
+    arguments_.values_[kUserFlag].text = user.text.substr(0, colon);
+    arguments_.values_[kUserFlag].raw_text.reset();
     password = {};
     return {};
   }
 
   Result<void> read_environment() {
     for (const Flag& flag : global_flags()) {
-      if (arguments_.has(flag.name)) continue;
-      const std::string variable = variable_of(flag.name);
+      if (arguments_.has(flag)) continue;
+      const std::string variable = variable_of(flag);
       const auto text = environment_(variable);
       if (!text || text->empty() || *text == "\r") continue;
       if (auto taken = set(flag, *text, variable); !taken) return taken;

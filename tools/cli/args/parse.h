@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
-#include "conclave/cli/args/spec.h"
+#include "conclave/cli/args/shared_flags.h"
 
 namespace conclave::cli {
 
@@ -21,24 +21,24 @@ namespace conclave::cli {
 class Arguments {
  public:
   // Whether the verb has this flag. It is for code that serves several verbs.
-  bool takes(std::string_view flag) const { return values_.contains(flag); }
+  bool takes(FlagId flag) const { return values_.contains(flag); }
 
-  // `flag` must be one of the verb's or the global flags; anything else is a programming error and
-  // ends the process.
-  bool has(std::string_view flag) const;     // given, on the command line or in the environment
-  bool is_set(std::string_view flag) const;  // of a boolean: its value
+  // `flag` must begin a row of the verb's table or of global_flags(); anything else is a
+  // programming error and ends the process.
+  bool has(FlagId flag) const { return value(flag).given; }  // as a flag or as a variable
   // Whether a boolean is set, or a flag of another kind is given.
-  bool is_in_effect(const Flag& flag) const;
-  std::string text(std::string_view flag) const;
-  std::string raw_text(std::string_view flag) const;  // with the characters that its kind loses
-  std::int64_t number(std::string_view flag) const;
-  std::chrono::milliseconds duration(std::string_view flag) const;
+  bool is_in_effect(FlagId flag) const;
+  // The given value, or the row's fallback. Without either, it is false, 0 or empty.
+  bool get(BooleanFlag flag) const;
+  std::int64_t get(NumberFlag flag) const;
+  std::chrono::milliseconds get(DurationFlag flag) const;
+  std::string get(TextFlag flag) const { return value(flag).text; }
+  std::vector<std::string> get(RepeatedFlag flag) const;
+  std::string raw_text(FlagId flag) const;  // as typed, with the characters that its kind loses
   // The parts of a text that is separated by commas, without empty ones.
-  std::vector<std::string> list(std::string_view flag) const;
-  // One value for each time that the flag is given. The flag must have Flag::items_have_commas.
-  std::vector<std::string> values(std::string_view flag) const;
+  std::vector<std::string> list(TextFlag flag) const;
   // A list of NAME=VALUE. Errors: invalid_argument, naming the flag.
-  Result<std::map<std::string, std::string>> pairs(std::string_view flag) const;
+  Result<std::map<std::string, std::string>> pairs(ListFlag flag) const;
 
   // Reads the files of --password-file and --dest-password-file; their passwords then stand in
   // --password and --dest-user. To be called once, since a file may be a pipe. Errors: io, naming
@@ -64,9 +64,9 @@ class Arguments {
     std::string origin{};                   // the flag or the variable that gave it
     std::optional<std::string> raw_text{};  // nullopt: it equals `text`
   };
-  const Value& value(std::string_view flag) const;
+  const Value& value(FlagId flag) const;
 
-  std::map<std::string, Value, std::less<>> values_;
+  std::map<FlagId, Value> values_;
 };
 
 // The error for a wrong command line.
@@ -74,10 +74,15 @@ inline Error usage_error(std::string message) {
   return {Errc::invalid_argument, std::move(message)};
 }
 
+// The flag as a user types it: "--ttl".
+inline std::string dashed(FlagId flag) {
+  return "--" + std::string(flag.name);
+}
+
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;
 
 // The variable that stands for a global flag: "CONCLAVE_COMMAND_TIMEOUT".
-std::string variable_of(std::string_view flag);
+std::string variable_of(FlagId flag);
 
 // Parses a command line, without the program's name. Flags may stand before or after the verb and
 // among the operands; they take precedence over `environment`. Errors: invalid_argument, naming the

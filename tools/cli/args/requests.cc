@@ -1,49 +1,48 @@
 #include "conclave/cli/args/requests.h"
 
-#include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/letter_case.h"
 
 namespace conclave::cli {
 namespace {
 
 using etcdserverpb::RangeRequest;
 
+constexpr NumberFlag kGetLimitFlag{"limit"};
+constexpr NumberFlag kGetRevFlag{"rev"};
+constexpr TextFlag kOrderFlag{"order", ValueKind::word};
+constexpr TextFlag kSortByFlag{"sort-by", ValueKind::word};
+constexpr BooleanFlag kKeysOnlyFlag{"keys-only"};
+constexpr TextFlag kLeaseFlag{"lease", ValueKind::word};
+constexpr BooleanFlag kIgnoreLeaseFlag{"ignore-lease"};
+
 constexpr Flag kGetFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
-    {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"},
-    {.name = "limit",
-     .kind = ValueKind::number,
-     .fallback = "0",
-     .help = "print at most N keys; 0 means all"},
-    {.name = "rev", .kind = ValueKind::number, .fallback = "0", .help = "as of this revision"},
-    {.name = "order", .kind = ValueKind::word, .help = "ASCEND or DESCEND"},
-    {.name = "sort-by", .kind = ValueKind::word, .help = "KEY, VERSION, CREATE, MODIFY or VALUE"},
-    {.name = "keys-only", .help = "without the values"},
-    {.name = "count-only", .help = "only how many there are"},
-    {.name = "print-value-only", .help = "only the values (with -w simple)"},
-    {.name = "consistency",
-     .kind = ValueKind::word,
-     .fallback = "l",
-     .help =
-         "l (linearizable) reads the latest data; s (serializable) asks one member, whose data may "
-         "be old"},
+    {kPrefixFlag, {.help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"}},
+    {kFromKeyFlag, {.help = "all keys from KEY on", .excludes = "RANGE_END"}},
+    {kGetLimitFlag, {.fallback = "0", .help = "print at most N keys; 0 means all"}},
+    {kGetRevFlag, {.fallback = "0", .help = "as of this revision"}},
+    {kOrderFlag, {.help = "ASCEND or DESCEND"}},
+    {kSortByFlag, {.help = "KEY, VERSION, CREATE, MODIFY or VALUE"}},
+    {kKeysOnlyFlag, {.help = "without the values"}},
+    {kCountOnlyFlag, {.help = "only how many there are"}},
+    {kPrintValueOnlyFlag, {.help = "only the values (with -w simple)"}},
+    {kConsistencyFlag,
+     {.fallback = "l",
+      .help = "l (linearizable) reads the latest data; s (serializable) asks one member, whose "
+              "data may be old"}},
 };
 constexpr Flag kPutFlags[] = {
-    {.name = "lease",
-     .kind = ValueKind::word,
-     .fallback = "0",
-     .help = "lease to attach, hexadecimal"},
-    {.name = "prev-kv", .help = "print what was there before"},
-    {.name = "ignore-value", .help = "keep the value, change the lease", .excludes = "VALUE"},
-    {.name = "ignore-lease", .help = "keep the lease, change the value"},
+    {kLeaseFlag, {.fallback = "0", .help = "lease to attach, hexadecimal"}},
+    {kPrevKvFlag, {.help = "print what was there before"}},
+    {kIgnoreValueFlag, {.help = "keep the value, change the lease", .excludes = "VALUE"}},
+    {kIgnoreLeaseFlag, {.help = "keep the lease, change the value"}},
 };
 constexpr Flag kDelFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"},
-    {.name = "from-key", .help = "all keys from KEY on", .excludes = "RANGE_END"},
-    {.name = "prev-kv", .help = "print what was deleted"},
+    {kPrefixFlag, {.help = "all keys that begin with KEY", .excludes = "from-key RANGE_END"}},
+    {kFromKeyFlag, {.help = "all keys from KEY on", .excludes = "RANGE_END"}},
+    {kPrevKvFlag, {.help = "print what was deleted"}},
 };
 constexpr Verb kVerbs[] = {
     {.name = "put",
@@ -64,38 +63,33 @@ constexpr Verb kVerbs[] = {
      .flags = kDelFlags},
 };
 
-std::string upper(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char letter) { return static_cast<char>(std::toupper(letter)); });
-  return text;
-}
-
 Result<void> set_sorting(const Arguments& arguments, RangeRequest& request) {
-  const std::string order = upper(arguments.text("order"));
-  const std::string target = upper(arguments.text("sort-by"));
-  if (order == "ASCEND") {
+  const std::string order = lower_cased(arguments.get(kOrderFlag));
+  const std::string target = lower_cased(arguments.get(kSortByFlag));
+  if (order == "ascend") {
     request.set_sort_order(RangeRequest::ASCEND);
-  } else if (order == "DESCEND") {
+  } else if (order == "descend") {
     request.set_sort_order(RangeRequest::DESCEND);
   } else if (!order.empty()) {
-    return usage_error("--order takes ASCEND or DESCEND, not \"" + arguments.text("order") + "\"");
+    return usage_error("--order takes ASCEND or DESCEND, not \"" + arguments.get(kOrderFlag) +
+                       "\"");
   } else if (!target.empty()) {
     request.set_sort_order(RangeRequest::ASCEND);
   }
   const std::pair<const char*, RangeRequest::SortTarget> targets[] = {
       {"", RangeRequest::KEY},
-      {"KEY", RangeRequest::KEY},
-      {"VERSION", RangeRequest::VERSION},
-      {"CREATE", RangeRequest::CREATE},
-      {"MODIFY", RangeRequest::MOD},
-      {"VALUE", RangeRequest::VALUE}};
+      {"key", RangeRequest::KEY},
+      {"version", RangeRequest::VERSION},
+      {"create", RangeRequest::CREATE},
+      {"modify", RangeRequest::MOD},
+      {"value", RangeRequest::VALUE}};
   for (const auto& [name, value] : targets) {
     if (target != name) continue;
     request.set_sort_target(value);
     return {};
   }
   return usage_error("--sort-by takes KEY, VERSION, CREATE, MODIFY or VALUE, not \"" +
-                     arguments.text("sort-by") + "\"");
+                     arguments.get(kSortByFlag) + "\"");
 }
 
 }  // namespace
@@ -107,8 +101,8 @@ std::span<const Verb> kv_verbs() {
 KeyRange key_range(const Arguments& arguments, std::size_t key_index) {
   const std::string& key = arguments.operands.at(key_index);
   if (arguments.operands.size() > key_index + 1) return {key, arguments.operands[key_index + 1]};
-  const bool prefix = arguments.is_set("prefix");
-  const bool from_key = arguments.takes("from-key") && arguments.is_set("from-key");
+  const bool prefix = arguments.get(kPrefixFlag);
+  const bool from_key = arguments.takes(kFromKeyFlag) && arguments.get(kFromKeyFlag);
   if (!prefix && !from_key) return {key, ""};
   const std::string everything(1, '\0');
   if (key.empty()) return {everything, everything};
@@ -116,7 +110,7 @@ KeyRange key_range(const Arguments& arguments, std::size_t key_index) {
 }
 
 Result<bool> is_linearizable(const Arguments& arguments) {
-  const std::string consistency = arguments.text("consistency");
+  const std::string consistency = arguments.get(kConsistencyFlag);
   if (consistency == "l" || consistency == "s") return consistency == "l";
   return usage_error("--consistency takes l or s, not \"" + consistency + "\"");
 }
@@ -126,10 +120,10 @@ Result<RangeRequest> range_request(const Arguments& arguments) {
   RangeRequest request;
   request.set_key(range.key);
   request.set_range_end(range.range_end);
-  request.set_limit(arguments.number("limit"));
-  request.set_revision(arguments.number("rev"));
-  request.set_keys_only(arguments.is_set("keys-only"));
-  request.set_count_only(arguments.is_set("count-only"));
+  request.set_limit(arguments.get(kGetLimitFlag));
+  request.set_revision(arguments.get(kGetRevFlag));
+  request.set_keys_only(arguments.get(kKeysOnlyFlag));
+  request.set_count_only(arguments.get(kCountOnlyFlag));
   const auto linearizable = is_linearizable(arguments);
   if (!linearizable) return linearizable.error();
   request.set_serializable(!*linearizable);
@@ -141,15 +135,15 @@ Result<etcdserverpb::PutRequest> put_request(
     const Arguments& arguments, const std::function<Result<std::string>()>& read_value) {
   etcdserverpb::PutRequest request;
   request.set_key(arguments.operands.at(0));
-  const auto lease = parse_lease(arguments.text("lease"));
+  const auto lease = parse_lease(arguments.get(kLeaseFlag));
   if (!lease) {
-    return usage_error("--lease takes a hexadecimal lease id, not \"" + arguments.text("lease") +
+    return usage_error("--lease takes a hexadecimal lease id, not \"" + arguments.get(kLeaseFlag) +
                        "\"");
   }
   request.set_lease(*lease);
-  request.set_prev_kv(arguments.is_set("prev-kv"));
-  request.set_ignore_value(arguments.is_set("ignore-value"));
-  request.set_ignore_lease(arguments.is_set("ignore-lease"));
+  request.set_prev_kv(arguments.get(kPrevKvFlag));
+  request.set_ignore_value(arguments.get(kIgnoreValueFlag));
+  request.set_ignore_lease(arguments.get(kIgnoreLeaseFlag));
   if (request.ignore_lease() && *lease != 0) {
     return usage_error("--lease and --ignore-lease exclude each other");
   }
@@ -168,7 +162,7 @@ Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& argumen
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(range.key);
   request.set_range_end(range.range_end);
-  request.set_prev_kv(arguments.is_set("prev-kv"));
+  request.set_prev_kv(arguments.get(kPrevKvFlag));
   return request;
 }
 

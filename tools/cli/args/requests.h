@@ -11,6 +11,14 @@
 
 namespace conclave::cli {
 
+inline constexpr BooleanFlag kPrefixFlag{"prefix"};
+inline constexpr BooleanFlag kFromKeyFlag{"from-key"};
+inline constexpr BooleanFlag kCountOnlyFlag{"count-only"};
+inline constexpr BooleanFlag kPrintValueOnlyFlag{"print-value-only"};
+inline constexpr TextFlag kConsistencyFlag{"consistency", ValueKind::word};
+inline constexpr BooleanFlag kPrevKvFlag{"prev-kv"};
+inline constexpr BooleanFlag kIgnoreValueFlag{"ignore-value"};
+
 // The command lines of put, get and del, which are also the operations in the text of a
 // transaction, and the requests made from them. Errors are invalid_argument and name the flag or
 // operand.

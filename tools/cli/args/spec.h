@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <span>
 #include <string>
 #include <string_view>
@@ -43,14 +45,51 @@ enum class ValueKind : std::uint8_t {
   duration,  // --timeout 5s, 500ms, 1m30s, 7d; a number alone is seconds
 };
 
-struct Flag {
+// A flag's name, and what it takes. Write it once, as a constant of one of the types below. The
+// constant begins the flag's row in a verb's table, and Arguments::get() reads the value by it.
+struct FlagId {
   std::string_view name{};
-  char letter = 0;                      // 0: has no short form
   ValueKind kind = ValueKind::boolean;  // of a list: that of each item
-  std::string_view fallback{};          // the value if it is not given; empty: none
-  std::string_view help{};
   bool is_list = false;  // given several times, its values add up; otherwise the last one counts
   bool items_have_commas = false;  // of a list: each value is one item, and NUL separates them
+
+  friend auto operator<=>(const FlagId&, const FlagId&) = default;
+};
+
+template <ValueKind kKind>
+struct CheckedFlag : FlagId {
+  explicit constexpr CheckedFlag(std::string_view flag) : FlagId{flag, kKind} {}
+};
+using BooleanFlag = CheckedFlag<ValueKind::boolean>;
+using NumberFlag = CheckedFlag<ValueKind::number>;
+using DurationFlag = CheckedFlag<ValueKind::duration>;
+
+struct TextFlag : FlagId {
+  explicit constexpr TextFlag(std::string_view flag, ValueKind of = ValueKind::text)
+      : FlagId{flag, of} {
+    if (of >= ValueKind::boolean) std::abort();  // such a constant does not compile
+  }
+};
+// A text with items between commas. If the flag is given several times, the items add up.
+struct ListFlag : TextFlag {
+  explicit constexpr ListFlag(std::string_view flag, ValueKind of = ValueKind::text)
+      : TextFlag(flag, of) {
+    is_list = true;
+  }
+};
+// Has one item for each time that it is given, so an item may contain commas.
+struct RepeatedFlag : FlagId {
+  explicit constexpr RepeatedFlag(std::string_view flag, ValueKind of = ValueKind::text)
+      : FlagId(ListFlag(flag, of)) {
+    items_have_commas = true;
+  }
+};
+
+// What a verb's table says about one of its flags.
+struct FlagDetails {
+  char letter = 0;              // 0: has no short form
+  std::string_view fallback{};  // the value if it is not given; empty: none
+  std::string_view help{};
   // With this flag the verb works only on what is stored already, and so can make no second lock.
   // An exclusive name among its operands then gets a warning instead of being refused.
   bool acts_on_existing = false;
@@ -60,6 +99,9 @@ struct Flag {
   std::string_view needs{};  // flags that must be given together with it, separated by blanks
   const summary::Recipe* recipe = nullptr;  // whose items it names; the Tab key offers them
 };
+
+// A row of a verb's table: {kTimeoutFlag, {.help = "…"}}.
+struct Flag : FlagId, FlagDetails {};
 
 class Arguments;
 

@@ -185,7 +185,7 @@ Result<RequestOp> parse_operation(std::string_view line) {
 
   const std::string_view verb = arguments->verb == nullptr ? "" : arguments->verb->name;
   if (verb == "put") {
-    if (arguments->operands.size() < 2 && !arguments->is_set("ignore-value")) {
+    if (arguments->operands.size() < 2 && !arguments->get(kIgnoreValueFlag)) {
       return malformed("invalid operation (put needs KEY and VALUE)", line);
     }
     auto request = put_request(*arguments, [] { return std::string(); });

@@ -15,28 +15,35 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kDatacenterFlag{"datacenter", ValueKind::name};
+constexpr BooleanFlag kTraefikWeightsFlag{"traefik-weights"};
+constexpr TextFlag kAgentFlag{"agent", ValueKind::path};
+constexpr TextFlag kAgentTokenFileFlag{"agent-token-file", ValueKind::path};
+constexpr TextFlag kAdvertiseFlag{"advertise", ValueKind::word};
+constexpr DurationFlag kCatalogDrainFlag{"drain"};
+
 bool is_only_local(const std::string& host) {
   return host == "localhost" || host == "::1" ||
          (host.starts_with("127.") && is_bindable_host(host));
 }
 
 Result<catalog::AgentOptions> agent_flags(const Arguments& arguments, const Url& listen) {
-  catalog::AgentOptions options{.directory = arguments.text("agent"),
-                                .ttl = arguments.duration("ttl"),
-                                .drain = arguments.duration("drain")};
+  catalog::AgentOptions options{.directory = arguments.get(kAgentFlag),
+                                .ttl = arguments.get(kTtlFlag),
+                                .drain = arguments.get(kCatalogDrainFlag)};
   if (options.directory.empty()) return usage_error("--agent names no directory");
-  if (arguments.has("advertise")) {
-    const Result<std::string> host = registry::checked_host(arguments.text("advertise"));
+  if (arguments.has(kAdvertiseFlag)) {
+    const Result<std::string> host = registry::checked_host(arguments.get(kAdvertiseFlag));
     if (!host) return usage_error("--advertise: " + host.error().message);
     if (is_wildcard_host(*host)) return usage_error("--advertise: clients cannot reach " + *host);
     options.host = *host;
   }
-  if (!arguments.has("agent-token-file")) {
+  if (!arguments.has(kAgentTokenFileFlag)) {
     if (is_only_local(listen.host)) return options;
     return usage_error("--agent needs --agent-token-file to listen on " + listen.host +
                        ", because whoever reaches the port could register a backend");
   }
-  const Result<std::string> token = read_password_file(arguments.text("agent-token-file"));
+  const Result<std::string> token = read_password_file(arguments.get(kAgentTokenFileFlag));
   if (!token) return token.error();
   options.token = trimmed(*token);
   if (options.token.empty() || std::ranges::any_of(options.token, is_ascii_control)) {
@@ -46,16 +53,17 @@ Result<catalog::AgentOptions> agent_flags(const Arguments& arguments, const Url&
 }
 
 Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
-  if (arguments.text("datacenter").empty()) {
+  if (arguments.get(kDatacenterFlag).empty()) {
     return usage_error("--datacenter must not be empty");
   }
   Result<http::ServerOptions> listener = listener_options(arguments);
   if (!listener) return listener.error();
-  catalog::ServeOptions options{{arguments.text("datacenter"), arguments.is_set("traefik-weights")},
-                                *std::move(listener),
-                                directory_options(arguments),
-                                operator_log(arguments)};
-  if (!arguments.has("agent")) return options;
+  catalog::ServeOptions options{
+      {arguments.get(kDatacenterFlag), arguments.get(kTraefikWeightsFlag)},
+      *std::move(listener),
+      directory_options(arguments),
+      operator_log(arguments)};
+  if (!arguments.has(kAgentFlag)) return options;
   const Result<catalog::AgentOptions> agent = agent_flags(arguments, options.listener.url);
   if (!agent) return agent.error();
   options.agent = *agent;
@@ -65,48 +73,40 @@ Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
 
 int run_catalog(const Arguments& arguments) {
   // Scripts that were written for Consul send this to reload it, and we have nothing to reload.
-  if (arguments.has("agent")) std::signal(SIGHUP, SIG_IGN);
+  if (arguments.has(kAgentFlag)) std::signal(SIGHUP, SIG_IGN);
   return run_bridge(arguments, catalog_flags(arguments), catalog::serve);
 }
 
 constexpr Flag kCatalogFlags[] = {
-    listen_flag("127.0.0.1:8500"),
-    {.name = "datacenter",
-     .kind = ValueKind::name,
-     .fallback = "dc1",
-     .help = "the datacenter name to report"},
-    {.name = "traefik-weights",
-     .help = "pass the weights to Traefik as tags; old versions of Traefik refuse these tags"},
-    {.name = "agent",
-     .kind = ValueKind::path,
-     .help = "let applications register themselves, as with Consul's agent, and keep their "
-             "registrations in this directory"},
-    {.name = "agent-token-file",
-     .kind = ValueKind::path,
-     .help = "file with the token that applications must send; needed unless --listen is loopback",
-     .needs = "agent"},
-    {.name = "advertise",
-     .kind = ValueKind::word,
-     .help = "the host of an application that names no address (default: this machine's IPv4 "
-             "address, if it has only one)",
-     .needs = "agent"},
-    {.name = "drain",
-     .kind = ValueKind::duration,
-     .fallback = "0s",
-     .help = "how long an application that deregisters or enters maintenance waits for the answer, "
-             "so that it finishes its requests",
-     .needs = "agent"},
-    {.name = "ttl",
-     .kind = ValueKind::duration,
-     .fallback = "10",
-     .help = "if the agent stops, its instances are removed after this time",
-     .needs = "agent"},
-    kCopyFlag,
-    kKeepMissingFlag,
-    kCertFileFlag,
-    kKeyFileFlag,
-    kTrustedCaFileFlag,
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    listen_row("127.0.0.1:8500"),
+    {kDatacenterFlag, {.fallback = "dc1", .help = "the datacenter name to report"}},
+    {kTraefikWeightsFlag,
+     {.help = "pass the weights to Traefik as tags; old versions of Traefik refuse these tags"}},
+    {kAgentFlag,
+     {.help = "let applications register themselves, as with Consul's agent, and keep their "
+              "registrations in this directory"}},
+    {kAgentTokenFileFlag,
+     {.help = "file with the token that applications must send; needed unless --listen is loopback",
+      .needs = "agent"}},
+    {kAdvertiseFlag,
+     {.help = "the host of an application that names no address (default: this machine's IPv4 "
+              "address, if it has only one)",
+      .needs = "agent"}},
+    {kCatalogDrainFlag,
+     {.fallback = "0s",
+      .help = "how long an application that deregisters or enters maintenance waits for the "
+              "answer, so that it finishes its requests",
+      .needs = "agent"}},
+    {kTtlFlag,
+     {.fallback = "10",
+      .help = "if the agent stops, its instances are removed after this time",
+      .needs = "agent"}},
+    kCopyRow,
+    kKeepMissingRow,
+    kCertFileRow,
+    kKeyFileRow,
+    kTrustedCaFileRow,
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kCatalogDetails =

@@ -11,6 +11,12 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kDomainFlag{"domain", ValueKind::word};
+constexpr TextFlag kDnsZoneFlag{"zone", ValueKind::name};
+constexpr NumberFlag kMaxUdpSizeFlag{"max-udp-size"};
+constexpr ListFlag kNameServerFlag{"name-server"};
+constexpr BooleanFlag kCnameAlwaysFlag{"cname-always"};
+
 // Parses the address to listen on. Port 0 is allowed: the system then chooses one.
 Result<HostPort> listen_address(std::string text) {
   const bool any_port = text.ends_with(":0");
@@ -23,18 +29,18 @@ Result<HostPort> listen_address(std::string text) {
 
 Result<dns::ServeOptions> dns_flags(const Arguments& arguments) {
   dns::DnsOptions options;
-  options.domain = arguments.text("domain");
-  options.zone = arguments.text("zone");
-  options.name_servers = arguments.list("name-server");
-  options.has_aliases_for_all = arguments.is_set("cname-always");
-  options.udp_bytes_max = arguments.number("max-udp-size");
-  const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.duration("ttl"));
-  if (ttl != arguments.duration("ttl") || ttl > std::chrono::hours(24)) {
+  options.domain = arguments.get(kDomainFlag);
+  options.zone = arguments.get(kDnsZoneFlag);
+  options.name_servers = arguments.list(kNameServerFlag);
+  options.has_aliases_for_all = arguments.get(kCnameAlwaysFlag);
+  options.udp_bytes_max = arguments.get(kMaxUdpSizeFlag);
+  const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.get(kTtlFlag));
+  if (ttl != arguments.get(kTtlFlag) || ttl > std::chrono::hours(24)) {
     return usage_error("--ttl must be in whole seconds, and 24h at most");
   }
   options.ttl_seconds = static_cast<std::uint32_t>(ttl.count());
   if (Result<void> good = options.check(); !good) return good.error();
-  const Result<HostPort> at = listen_address(arguments.text("listen"));
+  const Result<HostPort> at = listen_address(arguments.get(kListenFlag));
   if (!at) return at.error();
   const Result<std::optional<Url>> metrics = metrics_url(arguments);
   if (!metrics) return metrics.error();
@@ -47,39 +53,26 @@ int run_dns(const Arguments& arguments) {
 }
 
 constexpr Flag kDnsFlags[] = {
-    {.name = "listen",
-     .kind = ValueKind::word,
-     .fallback = "127.0.0.1:5300",
-     .help = "address for UDP and TCP"},
-    {.name = "domain",
-     .kind = ValueKind::word,
-     .fallback = "conclave.internal",
-     .help = "domain that contains the names of the services"},
-    {.name = "ttl",
-     .kind = ValueKind::duration,
-     .fallback = "2s",
-     .help = "how long clients may cache an answer; keep it shorter than the instances' --drain"},
-    {.name = "zone",
-     .kind = ValueKind::name,
-     .help = "prefer the instances of this zone, by their priority in SRV records"},
-    {.name = "max-udp-size",
-     .kind = ValueKind::number,
-     .fallback = "8192",
-     .help = "longest answer over UDP, in bytes; 1232 if your network drops fragments"},
-    {.name = "name-server",
-     .kind = ValueKind::text,
-     .help =
-         "names for the NS records, if you delegate the domain (default: ns.DOMAIN, which is this "
-         "server)",
-     .is_list = true},
-    {.name = "cname-always",
-     .help =
-         "give CNAMEs even to resolvers that reach this server by delegation; clients must then "
-         "use _SERVICE._tcp for SRV queries"},
-    kListenMetricsFlag,
-    kCopyFlag,
-    kKeepMissingFlag,
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    {kListenFlag, {.fallback = "127.0.0.1:5300", .help = "address for UDP and TCP"}},
+    {kDomainFlag,
+     {.fallback = "conclave.internal", .help = "domain that contains the names of the services"}},
+    {kTtlFlag,
+     {.fallback = "2s",
+      .help = "how long clients may cache an answer; keep it shorter than the instances' --drain"}},
+    {kDnsZoneFlag, {.help = "prefer the instances of this zone, by their priority in SRV records"}},
+    {kMaxUdpSizeFlag,
+     {.fallback = "8192",
+      .help = "longest answer over UDP, in bytes; 1232 if your network drops fragments"}},
+    {kNameServerFlag,
+     {.help = "names for the NS records, if you delegate the domain (default: ns.DOMAIN, which is "
+              "this server)"}},
+    {kCnameAlwaysFlag,
+     {.help = "give CNAMEs even to resolvers that reach this server by delegation; clients must "
+              "then use _SERVICE._tcp for SRV queries"}},
+    kListenMetricsRow,
+    kCopyRow,
+    kKeepMissingRow,
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kDnsDetails =

@@ -10,12 +10,14 @@
 namespace conclave::cli {
 namespace {
 
+constexpr DurationFlag kLongPollFlag{"long-poll"};
+
 Result<fleetlock::ServeOptions> fleetlock_flags(const Arguments& arguments) {
-  fleetlock::ServeOptions options{arguments.list("groups"), arguments.duration("long-poll")};
+  fleetlock::ServeOptions options{arguments.list(kGroupsFlag), arguments.get(kLongPollFlag)};
   if (options.long_poll > fleetlock::kLongPollMax) {
     return usage_error("--long-poll is 20s at most: clients give up soon after");
   }
-  if (arguments.has("groups") && options.groups.empty()) {
+  if (arguments.has(kGroupsFlag) && options.groups.empty()) {
     return usage_error("--groups names no group");
   }
   const auto wrong = std::ranges::find_if_not(options.groups, fleetlock::is_group);
@@ -35,20 +37,16 @@ int run_fleetlock(const Arguments& arguments) {
 }
 
 constexpr Flag kFleetLockFlags[] = {
-    listen_flag("127.0.0.1:3333"),
-    {.name = "groups",
-     .kind = ValueKind::key_part,
-     .help = "groups to serve, separated by commas (default: all rollouts that have no version)",
-     .is_list = true,
-     .recipe = &kRolloutRecipe},
-    {.name = "long-poll",
-     .kind = ValueKind::duration,
-     .fallback = "20s",
-     .help = "how long a request waits for a free permit, from 0 to 20s"},
-    kCertFileFlag,
-    kKeyFileFlag,
-    kTrustedCaFileFlag,
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    listen_row("127.0.0.1:3333"),
+    {kGroupsFlag,
+     {.help = "groups to serve, separated by commas (default: all rollouts that have no version)",
+      .recipe = &kRolloutRecipe}},
+    {kLongPollFlag,
+     {.fallback = "20s", .help = "how long a request waits for a free permit, from 0 to 20s"}},
+    kCertFileRow,
+    kKeyFileRow,
+    kTrustedCaFileRow,
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kFleetLockDetails =

@@ -11,6 +11,14 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kToFlag{"to", ValueKind::path};
+constexpr TextFlag kDestPrefixFlag{"dest-prefix", ValueKind::prefix};
+constexpr TextFlag kDestCacertFlag{"dest-cacert", ValueKind::path};
+constexpr TextFlag kDestCertFlag{"dest-cert", ValueKind::path};
+constexpr TextFlag kDestKeyFlag{"dest-key", ValueKind::path};
+constexpr BooleanFlag kReplaceFlag{"replace"};
+constexpr BooleanFlag kMirrorOnceFlag{"once"};
+
 bool names_directory(const std::string& to) {
   if (to.find("://") != std::string::npos) return false;
   std::error_code unknown;  // on an error, `to` does not count as a directory
@@ -19,32 +27,33 @@ bool names_directory(const std::string& to) {
 
 ClientOptions destination_flags(const Arguments& arguments) {
   ClientOptions options;
-  options.endpoints = arguments.list("to");
-  options.dial_timeout = arguments.duration("dial-timeout");
-  options.request_timeout = arguments.duration("command-timeout");
-  options.tls.ca_file = arguments.text("dest-cacert");
-  options.tls.cert_file = arguments.text("dest-cert");
-  options.tls.key_file = arguments.text("dest-key");
-  set_login(arguments, "dest-", options);
+  options.endpoints = arguments.list(kToFlag);
+  options.dial_timeout = arguments.get(kDialTimeoutFlag);
+  options.request_timeout = arguments.get(kCommandTimeoutFlag);
+  options.tls.ca_file = arguments.get(kDestCacertFlag);
+  options.tls.cert_file = arguments.get(kDestCertFlag);
+  options.tls.key_file = arguments.get(kDestKeyFlag);
+  set_login(arguments, kDestUserFlag, kDestPasswordFileFlag, options);
   return options;
 }
 
 Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
-  const std::string to = arguments.text("to");
+  const std::string to = arguments.get(kToFlag);
   if (to.empty()) {
     return usage_error("mirror needs --to with endpoints or a directory");
   }
   const std::string& prefix = arguments.operands.at(0);
   return mirror::JobOptions{
       .copy = {.prefix = prefix,
-               .dest_prefix = arguments.has("dest-prefix") ? arguments.text("dest-prefix") : prefix,
-               .timeout = arguments.duration("command-timeout"),
-               .once = arguments.is_set("once"),
-               .replaces = arguments.is_set("replace")},
+               .dest_prefix =
+                   arguments.has(kDestPrefixFlag) ? arguments.get(kDestPrefixFlag) : prefix,
+               .timeout = arguments.get(kCommandTimeoutFlag),
+               .once = arguments.get(kMirrorOnceFlag),
+               .replaces = arguments.get(kReplaceFlag)},
       .to = to,
       .destination =
           names_directory(to) ? std::nullopt : std::optional(destination_flags(arguments)),
-      .quiet = arguments.is_set("quiet")};
+      .quiet = arguments.get(kQuietFlag)};
 }
 
 int run_mirror(const Arguments& arguments) {
@@ -56,27 +65,18 @@ int run_mirror(const Arguments& arguments) {
 }
 
 constexpr Flag kMirrorFlags[] = {
-    {.name = "to",
-     .kind = ValueKind::path,
-     .help = "endpoints of another cluster, separated by commas, or a directory"},
-    {.name = "dest-prefix",
-     .kind = ValueKind::prefix,
-     .help = "prefix of the copied keys, instead of PREFIX"},
-    {.name = "dest-user", .kind = ValueKind::login, .help = "NAME:PASSWORD for the other cluster"},
-    {.name = "dest-password-file",
-     .kind = ValueKind::path,
-     .help = "file whose first line is the password of --dest-user NAME"},
-    {.name = "dest-cacert",
-     .kind = ValueKind::path,
-     .help = "PEM file: the authority that signed the other cluster's certificate"},
-    {.name = "dest-cert",
-     .kind = ValueKind::path,
-     .help = "PEM file: the client's certificate for the other cluster"},
-    {.name = "dest-key", .kind = ValueKind::path, .help = "PEM file: the key of --dest-cert"},
-    {.name = "replace",
-     .help = "make the copy equal to the source, even if that deletes or overwrites data"},
-    {.name = "once", .help = "copy what has changed, and exit"},
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    {kToFlag, {.help = "endpoints of another cluster, separated by commas, or a directory"}},
+    {kDestPrefixFlag, {.help = "prefix of the copied keys, instead of PREFIX"}},
+    {kDestUserFlag, {.help = "NAME:PASSWORD for the other cluster"}},
+    {kDestPasswordFileFlag, {.help = "file whose first line is the password of --dest-user NAME"}},
+    {kDestCacertFlag,
+     {.help = "PEM file: the authority that signed the other cluster's certificate"}},
+    {kDestCertFlag, {.help = "PEM file: the client's certificate for the other cluster"}},
+    {kDestKeyFlag, {.help = "PEM file: the key of --dest-cert"}},
+    {kReplaceFlag,
+     {.help = "make the copy equal to the source, even if that deletes or overwrites data"}},
+    {kMirrorOnceFlag, {.help = "copy what has changed, and exit"}},
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kMirrorDetails =

@@ -35,8 +35,8 @@ int run_pipe(const Arguments& arguments) {
   const Result<std::chrono::seconds> ttl = ttl_of(arguments);
   if (!ttl) return fail(ttl.error());
   // A prompt for the password would take the first request for the answer.
-  const std::string user = arguments.text("user");
-  if (!user.empty() && user.find(':') == std::string::npos && !arguments.has("password")) {
+  const std::string user = arguments.get(kUserFlag);
+  if (!user.empty() && user.find(':') == std::string::npos && !arguments.has(kPasswordFlag)) {
     return fail(usage_error("--user needs --password or --password-file"));
   }
   Result<ClientOptions> client = client_options(arguments);
@@ -49,7 +49,7 @@ int run_pipe(const Arguments& arguments) {
   return served ? 0 : fail(served.error());
 }
 
-constexpr Flag kPipeFlags[] = {kTtlFlag};
+constexpr Flag kPipeFlags[] = {kTtlRow};
 
 constexpr std::string_view kPipeDetails =
     "Reads requests from standard input and writes answers to standard output, one JSON object on "

@@ -15,47 +15,63 @@
 namespace conclave::cli {
 namespace {
 
+constexpr ListFlag kServiceFlag{"service", ValueKind::name};
+constexpr NumberFlag kMinFlag{"min"};
+constexpr BooleanFlag kAllowMissingFlag{"allow-missing"};
+constexpr TextFlag kOwnerFlag{"owner", ValueKind::word};
+constexpr TextFlag kModeFlag{"mode", ValueKind::word};
+constexpr RepeatedFlag kRenderCheckFlag{"check", ValueKind::line};
+constexpr RepeatedFlag kCheckInstalledFlag{"check-installed", ValueKind::line};
+constexpr TextFlag kRenderExecFlag{"exec", ValueKind::line};
+constexpr DurationFlag kRenderExecTimeoutFlag{"exec-timeout"};
+constexpr ListFlag kSetFlag{"set", ValueKind::named_value};
+constexpr DurationFlag kWaitFlag{"wait"};
+constexpr BooleanFlag kRenderOnceFlag{"once"};
+constexpr BooleanFlag kShowFlag{"show"};
+
 Result<render::JobOptions> render_flags(const Arguments& arguments) {
-  const auto given = [&arguments](std::string_view flag) {
-    return arguments.has(flag) ? std::optional(arguments.text(flag)) : std::nullopt;
+  const auto given = [&arguments](TextFlag flag) {
+    return arguments.has(flag) ? std::optional(arguments.get(flag)) : std::nullopt;
   };
   if (arguments.operands.size() < 2) {
     return usage_error("render needs a file to write, after the template");
   }
-  if (arguments.number("min") < 0) return usage_error("--min must not be below 0");
-  auto values = arguments.pairs("set");
+  if (arguments.get(kMinFlag) < 0) return usage_error("--min must not be below 0");
+  auto values = arguments.pairs(kSetFlag);
   if (!values) return values.error();
-  const auto access = render::FileAccess::parse(given("owner"), given("mode"));
+  const auto access = render::FileAccess::parse(given(kOwnerFlag), given(kModeFlag));
   if (!access) return access.error();
   const auto selector = selector_of(arguments);
   if (!selector) return selector.error();
   DirectoryOptions directory = directory_options(arguments);
-  directory.publish_interval = arguments.duration("wait");
+  directory.publish_interval = arguments.get(kWaitFlag);
   directory.selector = *selector;
   const std::string& path = arguments.operands[1];
-  const bool once = arguments.is_set("once");
+  const bool once = arguments.get(kRenderOnceFlag);
+  std::vector<std::string> exec;
+  if (arguments.has(kRenderExecFlag)) exec.push_back(arguments.get(kRenderExecFlag));
   return render::JobOptions{.template_name = arguments.operands[0],
-                            .source = {.services = arguments.list("service"),
+                            .source = {.services = arguments.list(kServiceFlag),
                                        .directory = std::move(directory),
                                        .selection = selector_text(*selector),
-                                       .prefix = given("prefix"),
+                                       .prefix = given(kRenderPrefixFlag),
                                        .once = once},
                             .file = {.path = path,
                                      .access = *access,
-                                     .checks = arguments.values("check"),
-                                     .installed_checks = arguments.values("check-installed"),
-                                     .exec = arguments.values("exec"),
-                                     .exec_timeout = arguments.duration("exec-timeout")},
+                                     .checks = arguments.get(kRenderCheckFlag),
+                                     .installed_checks = arguments.get(kCheckInstalledFlag),
+                                     .exec = std::move(exec),
+                                     .exec_timeout = arguments.get(kRenderExecTimeoutFlag)},
                             .renderer = {.path = path,
-                                         .min = arguments.number("min"),
+                                         .min = arguments.get(kMinFlag),
                                          .values = std::move(*values),
                                          .once = once,
-                                         .quiet = arguments.is_set("quiet"),
-                                         .allows_missing = arguments.is_set("allow-missing")}};
+                                         .quiet = arguments.get(kQuietFlag),
+                                         .allows_missing = arguments.get(kAllowMissingFlag)}};
 }
 
 int run_render(const Arguments& arguments) {
-  if (arguments.is_set("show")) return print(render::read_template(arguments.operands.at(0)));
+  if (arguments.get(kShowFlag)) return print(render::read_template(arguments.operands.at(0)));
   auto options = render_flags(arguments);
   if (!options) return fail(options.error());
   auto job = render::prepare_job(std::move(*options), arguments.command_line, say);
@@ -66,59 +82,36 @@ int run_render(const Arguments& arguments) {
 }
 
 constexpr Flag kRenderFlags[] = {
-    {.name = "service",
-     .kind = ValueKind::name,
-     .help = "services to write, separated by commas (default: all)",
-     .is_list = true,
-     .recipe = &kServiceRecipe},
-    kSelectTagFlag,
-    kSelectMetaFlag,
-    kSelectZoneFlag,
-    kSelectVersionFlag,
-    {.name = "prefix",
-     .kind = ValueKind::prefix,
-     .help = "let the template use the keys that begin with this prefix"},
-    {.name = "min",
-     .kind = ValueKind::number,
-     .fallback = "0",
-     .help = "keep the previous instances or keys in FILE if fewer than N are left"},
-    {.name = "allow-missing",
-     .help = "write FILE even if a service or key that it uses is missing"},
-    {.name = "owner", .kind = ValueKind::word, .help = "USER, USER:GROUP or :GROUP for a new FILE"},
-    {.name = "mode", .kind = ValueKind::word, .help = "permissions for a new FILE, as 640"},
-    {.name = "check",
-     .kind = ValueKind::line,
-     .help =
-         "shell command that tests the new file, whose path is in $CONCLAVE_FILE; if repeated, all "
-         "must pass",
-     .is_list = true,
-     .items_have_commas = true},
-    {.name = "check-installed",
-     .kind = ValueKind::line,
-     .help = "like --check, but runs once the new FILE is in place; if it fails, the old FILE "
-             "is put back",
-     .is_list = true,
-     .items_have_commas = true},
-    {.name = "exec",
-     .kind = ValueKind::line,
-     .help = "shell line to run at the start and when the file has changed"},
-    {.name = "exec-timeout",
-     .kind = ValueKind::duration,
-     .fallback = "1m",
-     .help = "time after which a check or --exec is terminated and fails; 0: none"},
-    {.name = "set",
-     .kind = ValueKind::named_value,
-     .help = "values for the template: NAME=VALUE,…",
-     .is_list = true},
-    {.name = "wait",
-     .kind = ValueKind::duration,
-     .fallback = "200ms",
-     .help = "minimum time between two writes of FILE"},
-    kCopyFlag,
-    kKeepMissingFlag,
-    {.name = "once", .help = "write FILE once, and exit"},
-    {.name = "show", .help = "print TEMPLATE and exit, so that you can base your own on it"},
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    {kServiceFlag,
+     {.help = "services to write, separated by commas (default: all)", .recipe = &kServiceRecipe}},
+    kSelectTagRow,
+    kSelectMetaRow,
+    kSelectZoneRow,
+    kSelectVersionRow,
+    {kRenderPrefixFlag, {.help = "let the template use the keys that begin with this prefix"}},
+    {kMinFlag,
+     {.fallback = "0",
+      .help = "keep the previous instances or keys in FILE if fewer than N are left"}},
+    {kAllowMissingFlag, {.help = "write FILE even if a service or key that it uses is missing"}},
+    {kOwnerFlag, {.help = "USER, USER:GROUP or :GROUP for a new FILE"}},
+    {kModeFlag, {.help = "permissions for a new FILE, as 640"}},
+    {kRenderCheckFlag,
+     {.help = "shell command that tests the new file, whose path is in $CONCLAVE_FILE; if "
+              "repeated, all must pass"}},
+    {kCheckInstalledFlag,
+     {.help = "like --check, but runs once the new FILE is in place; if it fails, the old FILE is "
+              "put back"}},
+    {kRenderExecFlag, {.help = "shell line to run at the start and when the file has changed"}},
+    {kRenderExecTimeoutFlag,
+     {.fallback = "1m",
+      .help = "time after which a check or --exec is terminated and fails; 0: none"}},
+    {kSetFlag, {.help = "values for the template: NAME=VALUE,…"}},
+    {kWaitFlag, {.fallback = "200ms", .help = "minimum time between two writes of FILE"}},
+    kCopyRow,
+    kKeepMissingRow,
+    {kRenderOnceFlag, {.help = "write FILE once, and exit"}},
+    {kShowFlag, {.help = "print TEMPLATE and exit, so that you can base your own on it"}},
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kRenderDetails =

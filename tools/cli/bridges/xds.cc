@@ -14,46 +14,43 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kBootstrapFlag{"bootstrap"};
+constexpr TextFlag kEnvoyListenFlag{"envoy-listen", ValueKind::word};
+constexpr TextFlag kXdsIdFlag{"id", ValueKind::name};
+constexpr TextFlag kXdsZoneFlag{"zone", ValueKind::name};
+constexpr TextFlag kClientCacertFlag{"client-cacert", ValueKind::path};
+constexpr TextFlag kClientCertFlag{"client-cert", ValueKind::path};
+constexpr TextFlag kClientKeyFlag{"client-key", ValueKind::path};
+
 constexpr Flag kXdsFlags[] = {
-    {.name = "listen",
-     .kind = ValueKind::word,
-     .fallback = "127.0.0.1:18000",
-     .help = "HOST:PORT to serve on; with --bootstrap, the addresses of all bridges, separated by "
-             "commas"},
-    kListenMetricsFlag,
-    kCertFileFlag,
-    kKeyFileFlag,
-    kTrustedCaFileFlag,
-    kCopyFlag,
-    kKeepMissingFlag,
-    {.name = "bootstrap",
-     .kind = ValueKind::text,
-     .help = "print the bootstrap file for a client, and exit; TEXT is envoy or grpc"},
-    {.name = "envoy-listen",
-     .kind = ValueKind::word,
-     .help = "with --bootstrap envoy: IP:PORT of Envoy's listener (default: 127.0.0.1:10000)",
-     .needs = "bootstrap"},
-    {.name = "id",
-     .kind = ValueKind::name,
-     .help = "with --bootstrap: the client's name in the log (default: the host's name)",
-     .needs = "bootstrap"},
-    {.name = "zone",
-     .kind = ValueKind::name,
-     .help = "with --bootstrap: the client's zone",
-     .needs = "bootstrap"},
-    {.name = "client-cacert",
-     .kind = ValueKind::path,
-     .help = "with --bootstrap: path, on the client, of the CA certificate that signed --cert-file",
-     .needs = "bootstrap"},
-    {.name = "client-cert",
-     .kind = ValueKind::path,
-     .help = "with --bootstrap: path, on the client, of the client's certificate",
-     .needs = "bootstrap client-key"},
-    {.name = "client-key",
-     .kind = ValueKind::path,
-     .help = "the key of --client-cert",
-     .needs = "bootstrap client-cert"},
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    {kListenFlag,
+     {.fallback = "127.0.0.1:18000",
+      .help = "HOST:PORT to serve on; with --bootstrap, the addresses of all bridges, separated by "
+              "commas"}},
+    kListenMetricsRow,
+    kCertFileRow,
+    kKeyFileRow,
+    kTrustedCaFileRow,
+    kCopyRow,
+    kKeepMissingRow,
+    {kBootstrapFlag,
+     {.help = "print the bootstrap file for a client, and exit; TEXT is envoy or grpc"}},
+    {kEnvoyListenFlag,
+     {.help = "with --bootstrap envoy: IP:PORT of Envoy's listener (default: 127.0.0.1:10000)",
+      .needs = "bootstrap"}},
+    {kXdsIdFlag,
+     {.help = "with --bootstrap: the client's name in the log (default: the host's name)",
+      .needs = "bootstrap"}},
+    {kXdsZoneFlag, {.help = "with --bootstrap: the client's zone", .needs = "bootstrap"}},
+    {kClientCacertFlag,
+     {.help =
+          "with --bootstrap: path, on the client, of the CA certificate that signed --cert-file",
+      .needs = "bootstrap"}},
+    {kClientCertFlag,
+     {.help = "with --bootstrap: path, on the client, of the client's certificate",
+      .needs = "bootstrap client-key"}},
+    {kClientKeyFlag, {.help = "the key of --client-cert", .needs = "bootstrap client-cert"}},
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kXdsDetails =
@@ -78,7 +75,7 @@ struct BootstrapFlags {
 
 Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
   std::vector<HostPort> bridges;
-  for (const std::string& address : arguments.list("listen")) {
+  for (const std::string& address : arguments.list(kListenFlag)) {
     const Result<Url> url = parse_url("http://" + address);
     if (!url || url->port == 0 || is_wildcard_host(url->host)) {
       return usage_error(
@@ -94,11 +91,11 @@ Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
 }
 
 Result<HostPort> envoy_listener(const Arguments& arguments) {
-  if (!arguments.has("envoy-listen")) return xds::BootstrapOptions().listener;
-  if (arguments.text("bootstrap") != "envoy") {
+  if (!arguments.has(kEnvoyListenFlag)) return xds::BootstrapOptions().listener;
+  if (arguments.get(kBootstrapFlag) != "envoy") {
     return usage_error("--envoy-listen needs --bootstrap envoy");
   }
-  const Result<Url> url = listen_url(arguments, "envoy-listen");
+  const Result<Url> url = listen_url(arguments, kEnvoyListenFlag);
   if (!url) return url.error();
   if (!is_bindable_host(url->host)) {
     return usage_error("--envoy-listen needs an IP address, not " + url->host);
@@ -107,27 +104,27 @@ Result<HostPort> envoy_listener(const Arguments& arguments) {
 }
 
 Result<BootstrapFlags> xds_bootstrap_flags(const Arguments& arguments) {
-  const std::string kind = arguments.text("bootstrap");
+  const std::string kind = arguments.get(kBootstrapFlag);
   if (kind != "grpc" && kind != "envoy")
     return usage_error("--bootstrap is grpc or envoy, not " + kind);
   const Result<std::vector<HostPort>> bridges = bridge_addresses(arguments);
   if (!bridges) return bridges.error();
   const Result<HostPort> listener = envoy_listener(arguments);
   if (!listener) return listener.error();
-  if (arguments.has("trusted-ca-file") && !arguments.has("client-cert")) {
+  if (arguments.has(kTrustedCaFileFlag) && !arguments.has(kClientCertFlag)) {
     return usage_error("with --trusted-ca-file, a client needs --client-cert and --client-key");
   }
   const xds::BootstrapOptions options{
       .bridges = *bridges,
       .listener = *listener,
-      .node = arguments.text("id").empty() ? HolderInfo::of_this_process("").host
-                                           : arguments.text("id"),
-      .zone = arguments.text("zone"),
-      .has_tls = arguments.has("cert-file") || arguments.has("client-cacert") ||
-                 arguments.has("client-cert"),
-      .ca_file = arguments.text("client-cacert"),
-      .certificate_file = arguments.text("client-cert"),
-      .key_file = arguments.text("client-key")};
+      .node = arguments.get(kXdsIdFlag).empty() ? HolderInfo::of_this_process("").host
+                                                : arguments.get(kXdsIdFlag),
+      .zone = arguments.get(kXdsZoneFlag),
+      .has_tls = arguments.has(kCertFileFlag) || arguments.has(kClientCacertFlag) ||
+                 arguments.has(kClientCertFlag),
+      .ca_file = arguments.get(kClientCacertFlag),
+      .certificate_file = arguments.get(kClientCertFlag),
+      .key_file = arguments.get(kClientKeyFlag)};
   return BootstrapFlags{kind == "grpc" ? xds::grpc_bootstrap : xds::envoy_bootstrap, options};
 }
 
@@ -141,7 +138,8 @@ Result<xds::ServeOptions> xds_flags(const Arguments& arguments) {
 }
 
 int run_xds(const Arguments& arguments) {
-  if (!arguments.has("bootstrap")) return run_bridge(arguments, xds_flags(arguments), xds::serve);
+  if (!arguments.has(kBootstrapFlag))
+    return run_bridge(arguments, xds_flags(arguments), xds::serve);
   const Result<BootstrapFlags> flags = xds_bootstrap_flags(arguments);
   return flags ? print(flags->make_file(flags->options)) : fail(flags.error());
 }

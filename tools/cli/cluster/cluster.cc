@@ -13,6 +13,8 @@ namespace {
 
 using Addresses = std::vector<std::string>;
 
+constexpr NumberFlag kHashRevFlag{"rev"};
+
 // Connects, and calls `ask` with the endpoints that the flags name. Returns its exit status.
 int ask_endpoints(const Arguments& arguments,
                   const std::function<int(Client&, const Addresses&)>& ask) {
@@ -106,7 +108,7 @@ int run_endpoint_health(const Arguments& arguments) {
 int run_endpoint_hashkv(const Arguments& arguments) {
   const auto options = print_options(arguments);
   if (!options) return fail(options.error());
-  const std::int64_t asked = arguments.number("rev");
+  const std::int64_t asked = arguments.get(kHashRevFlag);
   return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
     const Revisions revisions =
         asked > 0 ? Revisions{asked, ""} : common_revision(client, endpoints);
@@ -151,9 +153,8 @@ int run_version(const Arguments&) {
 
 constexpr Flag kHashFlags[] = {
     kClusterFlags[0],
-    {.name = "rev",
-     .kind = ValueKind::number,
-     .help = "compare at this revision (default: the newest that all members have)"}};
+    {kHashRevFlag,
+     {.help = "compare at this revision (default: the newest that all members have)"}}};
 
 constexpr std::string_view kHashDetails =
     "Asks every endpoint for a hash of its data at the same revision. Members that have the "

@@ -8,14 +8,15 @@
 
 namespace conclave::cli {
 
+inline constexpr BooleanFlag kClusterFlag{"cluster"};
 inline constexpr Flag kClusterFlags[] = {
-    {.name = "cluster", .help = "ask every member of the cluster, not only --endpoints"}};
+    {kClusterFlag, {.help = "ask every member of the cluster, not only --endpoints"}}};
 
 // The endpoints that a verb with the flag --cluster asks: with the flag the client URLs of all
 // members, without it --endpoints.
 inline Result<std::vector<std::string>> asked_endpoints(Client& client,
                                                         const Arguments& arguments) {
-  if (!arguments.is_set("cluster")) return endpoints_of(arguments);
+  if (!arguments.get(kClusterFlag)) return endpoints_of(arguments);
   const auto reply = call<api::MemberListCall>(client);
   if (!reply) return reply.error();
   std::vector<std::string> endpoints;

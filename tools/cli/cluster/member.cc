@@ -7,6 +7,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/cli/args/member_requests.h"
+#include "conclave/cli/args/requests.h"
 #include "conclave/cli/cluster/endpoints.h"
 
 namespace conclave::cli {
@@ -158,23 +159,20 @@ int run_move_leader(const Arguments& arguments) {
   return print(formatted(*options, LeaderMove{leader->member, *target, *reply}));
 }
 
-constexpr Flag kPeerUrlsFlag{
-    .name = "peer-urls",
-    .kind = ValueKind::addresses,
-    .help = "addresses at which the other members reach this one, separated by commas",
-    .is_list = true};
+constexpr Flag kPeerUrlsRow{
+    kPeerUrlsFlag,
+    {.help = "addresses at which the other members reach this one, separated by commas"}};
 
-constexpr Flag kPeerUrlFlags[] = {kPeerUrlsFlag};
+constexpr Flag kPeerUrlFlags[] = {kPeerUrlsRow};
 
 constexpr Flag kMemberAddFlags[] = {
-    kPeerUrlsFlag,
-    {.name = "learner", .help = "add a learner, which has no vote until conclave member promote"}};
+    kPeerUrlsRow,
+    {kLearnerFlag, {.help = "add a learner, which has no vote until conclave member promote"}}};
 
-constexpr Flag kMemberListFlags[] = {{.name = "consistency",
-                                      .kind = ValueKind::word,
-                                      .fallback = "l",
-                                      .help = "l (linearizable) needs a majority of the members; s "
-                                              "(serializable) asks only one member"}};
+constexpr Flag kMemberListFlags[] = {{kConsistencyFlag,
+                                      {.fallback = "l",
+                                       .help = "l (linearizable) needs a majority of the members; "
+                                               "s (serializable) asks only one member"}}};
 
 constexpr std::string_view kMemberAddDetails =
     "Run this before you start the new member. NAME is the --name that you will start it with. "

@@ -30,6 +30,19 @@ namespace {
 
 using server::SnapshotSummary;
 
+constexpr BooleanFlag kSkipHashFlag{"skip-hash-check"};
+constexpr TextFlag kToEtcdFlag{"to-etcd", ValueKind::path};
+constexpr TextFlag kMemberNameFlag{"name", ValueKind::line};
+constexpr TextFlag kDataDirFlag{"data-dir", ValueKind::path};
+constexpr TextFlag kInitialClusterFlag{"initial-cluster"};
+constexpr TextFlag kInitialClusterTokenFlag{"initial-cluster-token"};
+constexpr TextFlag kInitialPeerUrlsFlag{"initial-advertise-peer-urls", ValueKind::addresses};
+constexpr NumberFlag kBumpRevisionFlag{"bump-revision"};
+constexpr BooleanFlag kMarkCompactedFlag{"mark-compacted"};
+constexpr BooleanFlag kKeepRevisionsFlag{"keep-revisions"};
+constexpr TextFlag kWalDirFlag{"wal-dir", ValueKind::path};
+constexpr NumberFlag kInitialMemoryMapSizeFlag{"initial-memory-map-size"};
+
 // The flags of all verbs that read a snapshot.
 struct SnapshotFlags {
   std::string file;
@@ -85,22 +98,22 @@ std::vector<std::string> texts(const std::vector<Url>& urls) {
   return result;
 }
 
-Error wrong_flag(const std::string& flag, const std::string& what) {
-  return usage_error("--" + flag + ": " + what);
+Error wrong_flag(FlagId flag, const std::string& what) {
+  return usage_error(dashed(flag) + ": " + what);
 }
 
 Result<server::NodeOptions> member_of(const Arguments& arguments) {
   server::NodeOptions options;
-  options.name = arguments.text("name");
-  options.data_dir = arguments.text("data-dir");
+  options.name = arguments.get(kMemberNameFlag);
+  options.data_dir = arguments.get(kDataDirFlag);
   if (options.data_dir.empty()) options.data_dir = options.name + ".conclave";
-  options.wal_dir = arguments.text("wal-dir");
-  options.cluster_token = arguments.text("initial-cluster-token");
-  const auto urls = parse_urls(arguments.text("initial-advertise-peer-urls"));
-  if (!urls) return wrong_flag("initial-advertise-peer-urls", urls.error().message);
+  options.wal_dir = arguments.get(kWalDirFlag);
+  options.cluster_token = arguments.get(kInitialClusterTokenFlag);
+  const auto urls = parse_urls(arguments.get(kInitialPeerUrlsFlag));
+  if (!urls) return wrong_flag(kInitialPeerUrlsFlag, urls.error().message);
   options.peer_urls = texts(*urls);
-  const auto named = parse_named_urls(arguments.text("initial-cluster"));
-  if (!named) return wrong_flag("initial-cluster", named.error().message);
+  const auto named = parse_named_urls(arguments.get(kInitialClusterFlag));
+  if (!named) return wrong_flag(kInitialClusterFlag, named.error().message);
   bool names_this_one = named->empty();
   for (const NamedUrls& each : *named) {
     options.initial_cluster.push_back({each.name, texts(each.urls)});
@@ -110,22 +123,22 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
     }
   }
   if (!names_this_one) {
-    return wrong_flag("initial-cluster", "does not name this member, --name " + options.name +
-                                             ", with its --initial-advertise-peer-urls");
+    return wrong_flag(kInitialClusterFlag, "does not name this member, --name " + options.name +
+                                               ", with its --initial-advertise-peer-urls");
   }
   return options;
 }
 
 // Refuses --mark-compacted without a bump, as etcdutl does: it marks the revisions below the bump.
 Result<std::int64_t> revision_bump_of(const Arguments& arguments) {
-  const std::int64_t bump = arguments.number("bump-revision");
-  if (bump < 0) return wrong_flag("bump-revision", "must not be negative");
-  const bool keeps = arguments.is_set("keep-revisions");
-  if (keeps && arguments.has("bump-revision") && bump != 0) {
-    return wrong_flag("keep-revisions", "does not go with --bump-revision");
+  const std::int64_t bump = arguments.get(kBumpRevisionFlag);
+  if (bump < 0) return wrong_flag(kBumpRevisionFlag, "must not be negative");
+  const bool keeps = arguments.get(kKeepRevisionsFlag);
+  if (keeps && arguments.has(kBumpRevisionFlag) && bump != 0) {
+    return wrong_flag(kKeepRevisionsFlag, "does not go with --bump-revision");
   }
-  if ((keeps || bump == 0) && arguments.is_set("mark-compacted")) {
-    return wrong_flag("mark-compacted", "does not go with revisions that are kept");
+  if ((keeps || bump == 0) && arguments.get(kMarkCompactedFlag)) {
+    return wrong_flag(kMarkCompactedFlag, "does not go with revisions that are kept");
   }
   return keeps ? 0 : bump;
 }
@@ -133,10 +146,9 @@ Result<std::int64_t> revision_bump_of(const Arguments& arguments) {
 SnapshotFlags snapshot_flags(const Arguments& arguments) {
   const std::string& file = arguments.operands.at(0);
   return {.file = file == "-" ? "/dev/stdin" : file,
-          .format = arguments.text("write-out"),
-
-          .reading = {.skips_hash_check = arguments.is_set("skip-hash-check"),
-                      .lock_timeout = arguments.duration("timeout")}};
+          .format = arguments.get(kWriteOutFlag),
+          .reading = {.skips_hash_check = arguments.get(kSkipHashFlag),
+                      .lock_timeout = arguments.get(kTimeoutFlag)}};
 }
 
 Result<RestoreFlags> restore_flags(const Arguments& arguments) {
@@ -148,8 +160,8 @@ Result<RestoreFlags> restore_flags(const Arguments& arguments) {
 }
 
 Result<ExportFlags> export_flags(const Arguments& arguments) {
-  ExportFlags flags{snapshot_flags(arguments), arguments.text("to-etcd")};
-  if (flags.target.empty()) return wrong_flag("to-etcd", "must name the file to write");
+  ExportFlags flags{snapshot_flags(arguments), arguments.get(kToEtcdFlag)};
+  if (flags.target.empty()) return wrong_flag(kToEtcdFlag, "must name the file to write");
   return flags;
 }
 
@@ -287,45 +299,37 @@ constexpr std::string_view kSnapshotExportDetails =
     "to write to standard output. If FILE is -, the snapshot is read from standard input and "
     "copied to $TMPDIR first. The summary that is printed describes FILE.";
 
-constexpr Flag kSkipHashFlag{
-    "skip-hash-check", 0, ValueKind::boolean, "",
-    "do not check the SHA-256 at the end of FILE; not needed for etcd's member/snap/db"};
+constexpr Flag kSkipHashRow{
+    kSkipHashFlag,
+    {.help = "do not check the SHA-256 at the end of FILE; not needed for etcd's member/snap/db"}};
 
-constexpr Flag kFileLockFlag{"timeout", 0, ValueKind::duration, "2s",
-                             "how long to wait for an etcd that has FILE open"};
+constexpr Flag kFileLockRow{
+    kTimeoutFlag, {.fallback = "2s", .help = "how long to wait for an etcd that has FILE open"}};
 
-constexpr Flag kSnapshotStatusFlags[] = {kSkipHashFlag, kFileLockFlag};
+constexpr Flag kSnapshotStatusFlags[] = {kSkipHashRow, kFileLockRow};
 
 constexpr Flag kSnapshotExportFlags[] = {
-    {.name = "to-etcd", .kind = ValueKind::path, .help = "the file to write"},
-    kSkipHashFlag,
-    kFileLockFlag};
+    {kToEtcdFlag, {.help = "the file to write"}}, kSkipHashRow, kFileLockRow};
 
 constexpr Flag kRestoreFlags[] = {
-    {.name = "name", .kind = ValueKind::line, .fallback = "default", .help = "name of the member"},
-    {.name = "data-dir",
-     .kind = ValueKind::path,
-     .help = "data directory to create (default: NAME.conclave)"},
-    {"initial-cluster", 0, ValueKind::text, "",
-     "NAME=URL,... of all members (default: only this one)"},
-    {"initial-cluster-token", 0, ValueKind::text, "conclave-cluster",
-     "text from which the cluster's id is made; use a different one for each cluster"},
-    {.name = "initial-advertise-peer-urls",
-     .kind = ValueKind::addresses,
-     .fallback = "http://localhost:2380",
-     .help = "peer URLs of this member"},
-    {"bump-revision", 0, ValueKind::number, "1000000000000",
-     "how far above the saved revision the new cluster begins; the same for all members"},
-    {"mark-compacted", 0, ValueKind::boolean, "",
-     "has no effect; accepted so that scripts for etcdutl work"},
-    {"keep-revisions", 0, ValueKind::boolean, "", "the same as --bump-revision 0"},
-    {.name = "wal-dir",
-     .kind = ValueKind::path,
-     .help = "directory for the log (default: the data directory)"},
-    {"initial-memory-map-size", 0, ValueKind::number, "",
-     "has no effect; accepted so that scripts for etcdutl work"},
-    kSkipHashFlag,
-    kFileLockFlag,
+    {kMemberNameFlag, {.fallback = "default", .help = "name of the member"}},
+    {kDataDirFlag, {.help = "data directory to create (default: NAME.conclave)"}},
+    {kInitialClusterFlag, {.help = "NAME=URL,... of all members (default: only this one)"}},
+    {kInitialClusterTokenFlag,
+     {.fallback = "conclave-cluster",
+      .help = "text from which the cluster's id is made; use a different one for each cluster"}},
+    {kInitialPeerUrlsFlag,
+     {.fallback = "http://localhost:2380", .help = "peer URLs of this member"}},
+    {kBumpRevisionFlag,
+     {.fallback = "1000000000000",
+      .help = "how far above the saved revision the new cluster begins; the same for all members"}},
+    {kMarkCompactedFlag, {.help = "has no effect; accepted so that scripts for etcdutl work"}},
+    {kKeepRevisionsFlag, {.help = "the same as --bump-revision 0"}},
+    {kWalDirFlag, {.help = "directory for the log (default: the data directory)"}},
+    {kInitialMemoryMapSizeFlag,
+     {.help = "has no effect; accepted so that scripts for etcdutl work"}},
+    kSkipHashRow,
+    kFileLockRow,
 };
 
 constexpr Verb kSnapshotFileVerbs[] = {

@@ -20,6 +20,8 @@
 namespace conclave::cli {
 namespace {
 
+constexpr BooleanFlag kAnswerFlag{"answer"};
+
 // The scripts know no verb and no flag: they ask this program. The line goes by standard input,
 // since it may have a password.
 constexpr std::string_view kBashScript = R"(_conclave() {
@@ -263,8 +265,8 @@ Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> w
   });
   if (!typed) return typed.error();
   if (auto read = typed->read_password_files(read_password_file); !read) return read.error();
-  if (typed->has("user") && !typed->has("password") &&
-      typed->text("user").find(':') == std::string::npos) {
+  if (typed->has(kUserFlag) && !typed->has(kPasswordFlag) &&
+      typed->get(kUserFlag).find(':') == std::string::npos) {
     return usage_error("--user has no password");
   }
   return connect(*typed);
@@ -291,17 +293,16 @@ int run_completion(const Arguments& arguments) {
   const std::string& name = arguments.operands[0];
   const std::optional<Shell> shell = shell_named(name);
   if (!shell) return fail(usage_error("SHELL is bash, zsh or fish, not " + name));
-  if (arguments.is_set("answer")) return answer_shell(arguments, *shell);
+  if (arguments.get(kAnswerFlag)) return answer_shell(arguments, *shell);
   return print(std::string(shell == Shell::bash  ? kBashScript
                            : shell == Shell::zsh ? kZshScript
                                                  : kFishScript));
 }
 
 constexpr Flag kCompletionFlags[] = {
-    {.name = "answer",
-     .help =
-         "used by the completion script: read a command line from standard input, and print its "
-         "completions"},
+    {kAnswerFlag,
+     {.help = "used by the completion script: read a command line from standard input, and print "
+              "its completions"}},
 };
 
 constexpr Verb kCompletionRows[] = {

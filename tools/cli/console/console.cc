@@ -14,6 +14,13 @@
 namespace conclave::cli {
 namespace {
 
+constexpr BooleanFlag kReadOnlyFlag{"read-only"};
+constexpr BooleanFlag kAllowActionsFlag{"allow-actions"};
+constexpr ListFlag kOriginFlag{"origin"};
+constexpr TextFlag kTitleFlag{"title"};
+constexpr TextFlag kColorFlag{"color"};
+constexpr ListFlag kShowKeysFlag{"show-keys", ValueKind::prefix};
+
 // A page cannot show every character, and copying changes some. A word with such a one is spelled
 // out for bash and zsh: control characters, U+0080 to U+00BF, U+2000 to U+207F, U+FEFF, and the
 // stand-ins of page_text().
@@ -42,10 +49,10 @@ std::string console_command_line(const std::string& connection,
 Result<console::AccessRules> console_access(const Arguments& arguments, const std::string& host) {
   console::AccessRules rules{.hosts = {host},
                              .listens_on_loopback = console::is_loopback(host),
-                             .read_only = arguments.is_set("read-only"),
-                             .allows_anonymous = arguments.is_set("allow-actions")};
+                             .read_only = arguments.get(kReadOnlyFlag),
+                             .allows_anonymous = arguments.get(kAllowActionsFlag)};
   if (!rules.listens_on_loopback) rules.hosts.push_back(HolderInfo::of_this_process("").host);
-  for (const std::string& given : arguments.list("origin")) {
+  for (const std::string& given : arguments.list(kOriginFlag)) {
     Result<std::string> origin = console::normal_origin(given);
     if (!origin) return usage_error("--origin: " + origin.error().message);
     rules.origins.push_back(*std::move(origin));
@@ -62,9 +69,9 @@ struct ConsoleFlags {
 
 // Limits what visitors may browse if the console has a certificate, or if the operator asks for it.
 void limit_browsing(const Arguments& arguments, ConsoleFlags& flags) {
-  const bool has_certificate = !arguments.text("cert").empty();
-  if (!has_certificate && !arguments.has("show-keys")) return;
-  std::vector<std::string> prefixes = arguments.list("show-keys");
+  const bool has_certificate = !arguments.get(kCertFlag).empty();
+  if (!has_certificate && !arguments.has(kShowKeysFlag)) return;
+  std::vector<std::string> prefixes = arguments.list(kShowKeysFlag);
   std::string shown = "only Conclave's own keys";
   for (const std::string& prefix : prefixes) shown.append(", ").append(go_quoted(prefix));
   shown += "; --show-keys names further prefixes";
@@ -86,27 +93,27 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
   if (!access) return access.error();
   const Result<console::InformerOptions> source = informer_options(arguments);
   if (!source) return source.error();
-  const std::string color = arguments.text("color");
+  const std::string color = arguments.get(kColorFlag);
   const bool is_color = color.size() == 7 && color.front() == '#' &&
                         color.find_first_not_of("0123456789abcdefABCDEF", 1) == std::string::npos;
-  if (arguments.has("color") && !is_color) {
+  if (arguments.has(kColorFlag) && !is_color) {
     return usage_error("--color is not of the form '#d9480f'");
   }
   std::string connection;
-  for (const char* flag : {"endpoints", "cacert", "cert", "key"}) {
+  for (const TextFlag flag : {kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag}) {
     if (!arguments.has(flag)) continue;
-    connection.append(" --").append(flag).append(" ").append(pastable_word(arguments.text(flag)));
+    connection.append(" " + dashed(flag)).append(" " + pastable_word(arguments.get(flag)));
   }
   ConsoleFlags flags{*std::move(listener),
                      {.access = *std::move(access),
                       .source = *source,
-                      .title = arguments.text("title"),
+                      .title = arguments.get(kTitleFlag),
                       .color = color,
                       .command_line = std::bind_front(console_command_line, connection),
                       .log = [inform = operator_log(arguments).inform](
                                  const std::string& line) { inform(printable(line)); }},
-                     arguments.is_set("quiet")};
-  if (arguments.has("user"))
+                     arguments.get(kQuietFlag)};
+  if (arguments.has(kUserFlag))
     flags.notices.emplace_back("--user has no effect here: each visitor logs in");
   limit_browsing(arguments, flags);
   return flags;
@@ -130,33 +137,26 @@ int run_console(const Arguments& arguments) {
 }
 
 constexpr Flag kConsoleFlags[] = {
-    listen_flag("127.0.0.1:2390"),
-    {.name = "read-only",
-     .help = "let visitors look, but not change anything",
-     .excludes = "allow-actions"},
-    {.name = "allow-actions",
-     .help = "let visitors act without a login, even if --listen is not a loopback address"},
-    {.name = "origin",
-     .kind = ValueKind::text,
-     .help = "the console's public URL, such as https://ops.example; needed behind a proxy or with "
-             "a DNS name",
-     .is_list = true},
-    {.name = "title", .kind = ValueKind::text, .help = "the cluster's name, shown on every page"},
-    {.name = "color",
-     .kind = ValueKind::text,
-     .help = "a colour that marks this cluster's pages, such as '#d9480f'"},
-    kExpectElectionsFlag,
-    kExpectServicesFlag,
-    kPrefixesFlag,
-    {.name = "show-keys",
-     .kind = ValueKind::prefix,
-     .help =
-         "with --cert, more prefixes that visitors may browse without a login; '*' means all keys",
-     .is_list = true},
-    kCertFileFlag,
-    kKeyFileFlag,
-    kTrustedCaFileFlag,
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    listen_row("127.0.0.1:2390"),
+    {kReadOnlyFlag,
+     {.help = "let visitors look, but not change anything", .excludes = "allow-actions"}},
+    {kAllowActionsFlag,
+     {.help = "let visitors act without a login, even if --listen is not a loopback address"}},
+    {kOriginFlag,
+     {.help = "the console's public URL, such as https://ops.example; needed behind a proxy or "
+              "with a DNS name"}},
+    {kTitleFlag, {.help = "the cluster's name, shown on every page"}},
+    {kColorFlag, {.help = "a colour that marks this cluster's pages, such as '#d9480f'"}},
+    kExpectElectionsRow,
+    kExpectServicesRow,
+    kPrefixesRow,
+    {kShowKeysFlag,
+     {.help = "with --cert, more prefixes that visitors may browse without a login; '*' means all "
+              "keys"}},
+    kCertFileRow,
+    kKeyFileRow,
+    kTrustedCaFileRow,
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr std::string_view kConsoleDetails =

@@ -7,12 +7,12 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
+#include "conclave/cli/election/elect_flags.h"
 #include "conclave/cli/election/election_text.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/supervised.h"
@@ -33,9 +33,22 @@ constexpr std::chrono::milliseconds kCheckTimeoutOfDatabase(7500);
 
 // The flags of `elect`, but for those that supervisor_options() reads.
 struct ElectFlags {
-  std::string action{};  // the flag that chooses what to do; empty: it campaigns
-  std::string name{};    // empty only for --list
-  std::string format{};
+  enum class Action : std::uint8_t {
+    campaign,
+    listen,
+    leader,
+    list,
+    history,
+    step_down,
+    pause,
+    resume,
+    hand_over,
+    forget,
+    break_term
+  };
+  Action action = Action::campaign;
+  std::string name{};                              // empty only for --list
+  bool json = false;                               // not to campaign or to listen
   Result<PrintOptions> printing = PrintOptions();  // to campaign and to listen
   runner::ElectionRequest request{};               // to campaign
   bool shows_vacancies = false;
@@ -54,25 +67,29 @@ struct Hooks {
 
 // A flag overrides the files of its name.
 Result<Hooks> hooks_of(const Arguments& arguments) {
-  auto folders = runner::HookFolders::read(arguments.values("hooks"));
+  auto folders = runner::HookFolders::read(arguments.get(kHooksFlag));
   if (!folders) return folders.error();
   Hooks hooks{.folders = *std::move(folders)};
-  for (const std::string flag : {"on-demote", "on-leader", "on-follower", "on-detach",
-                                 "before-hand-over", "priority-from", "check"}) {
+  for (const TextFlag flag : {kOnDemoteFlag, kOnLeaderFlag, kOnFollowerFlag, kOnDetachFlag,
+                              kBeforeHandOverFlag, kPriorityFromFlag}) {
+    const std::string name(flag.name);
     for (runner::HookFolder& folder : hooks.folders.folders) {
-      if (arguments.has(flag) && !(flag == "check" && folder.keeps_check)) folder.files.erase(flag);
-      if (folder.has(flag)) hooks.files.push_back({flag, folder.files[flag]});
+      if (arguments.has(flag)) folder.files.erase(name);
+      if (folder.has(name)) hooks.files.push_back({name, folder.files[name]});
     }
-    if (flag == "check") continue;
-    if (arguments.has(flag) && trimmed(arguments.text(flag)).empty()) {
-      return usage_error("--" + flag + " takes a shell line");
+    if (arguments.has(flag) && trimmed(arguments.get(flag)).empty()) {
+      return usage_error(dashed(flag) + " takes a shell line");
     }
-    const std::string line = arguments.has(flag) ? arguments.text(flag) : hooks.folders.line(flag);
-    if (!line.empty()) hooks.lines[flag] = line;
+    const std::string line = arguments.has(flag) ? arguments.get(flag) : hooks.folders.line(name);
+    if (!line.empty()) hooks.lines[name] = line;
     const auto program = arguments.has(flag) ? runner::program_of(line) : std::nullopt;
-    if (program) hooks.files.push_back({flag, *program});
+    if (program) hooks.files.push_back({name, *program});
   }
-  if (arguments.has("priority") && hooks.lines.contains("priority-from")) {
+  for (runner::HookFolder& folder : hooks.folders.folders) {
+    if (arguments.has(kCheckFlag) && !folder.keeps_check) folder.files.erase("check");
+    if (folder.has("check")) hooks.files.push_back({"check", folder.files["check"]});
+  }
+  if (arguments.has(kPriorityFlag) && hooks.lines.contains("priority-from")) {
     return usage_error("--priority and the file priority-from exclude each other");
   }
   return hooks;
@@ -80,11 +97,11 @@ Result<Hooks> hooks_of(const Arguments& arguments) {
 
 // A flag of a check that never runs would let the user believe that something is checked.
 Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& hooks) {
-  if (arguments.has("check") || hooks.folders.first_with("check") != nullptr) return {};
+  if (arguments.has(kCheckFlag) || hooks.folders.first_with("check") != nullptr) return {};
   for (const Flag& flag : kCheckFlags) {
-    const bool is_pace = flag.name == "check-interval" || flag.name == "check-timeout";
-    if (arguments.has(flag.name) && !(is_pace && hooks.lines.contains("priority-from"))) {
-      return usage_error(std::string("--").append(flag.name) + " needs --check");
+    const bool is_pace = flag == kCheckIntervalFlag || flag == kCheckTimeoutFlag;
+    if (arguments.has(flag) && !(is_pace && hooks.lines.contains("priority-from"))) {
+      return usage_error(dashed(flag) + " needs --check");
     }
   }
   return {};
@@ -93,21 +110,21 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& 
 // Reads --max-lag and --copies.
 Result<void> read_data_limits(const Arguments& arguments, runner::ElectionRequest& request) {
   election::CandidateConfig& candidate = request.candidate;
-  if (arguments.has("copies")) {
-    candidate.copies = arguments.number("copies");
+  if (arguments.has(kCopiesFlag)) {
+    candidate.copies = arguments.get(kCopiesFlag);
     candidate.max_lag = election::kAnyLag;
     if (candidate.copies < 2 || candidate.copies > election::kCopiesMax) {
       return usage_error("--copies counts the leader too, and is from 2 to " +
                          std::to_string(election::kCopiesMax));
     }
   }
-  if (arguments.has("max-lag")) {
-    candidate.max_lag = arguments.number("max-lag");
+  if (arguments.has(kMaxLagFlag)) {
+    candidate.max_lag = arguments.get(kMaxLagFlag);
     if (candidate.max_lag < 0) return usage_error("--max-lag must not be negative");
   }
   if (!candidate.max_lag || !request.priority_from.empty()) return {};
   return usage_error(
-      std::string(arguments.has("max-lag") ? "--max-lag" : "--copies") +
+      std::string(arguments.has(kMaxLagFlag) ? "--max-lag" : "--copies") +
       " needs a position: give --priority-from, or --hooks with a file priority-from");
 }
 
@@ -116,16 +133,16 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   auto& lines = hooks.lines;
   auto check = check_options(arguments);
   if (!check) return check.error();
-  const bool has_folder = arguments.has("hooks");
+  const bool has_folder = arguments.has(kHooksFlag);
   check->prints_errors_once = has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);
   identity.insert(identity.end(), arguments.operands.begin(), arguments.operands.end());
   runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
                                                 .value = arguments.operands.at(1),
-                                                .rank = arguments.number("priority"),
-                                                .preempts = arguments.is_set("preempt"),
-                                                .never_leads = arguments.is_set("never-lead")},
+                                                .rank = arguments.get(kPriorityFlag),
+                                                .preempts = arguments.get(kPreemptFlag),
+                                                .never_leads = arguments.get(kNeverLeadFlag)},
                                   .hooks = {.on_leader = lines["on-leader"],
                                             .on_follower = lines["on-follower"],
                                             .on_demote = lines["on-demote"],
@@ -143,16 +160,16 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                .gives_position = folder.has("priority-from")});
   }
   if (const auto limits = read_data_limits(arguments, request); !limits) return limits.error();
-  if (arguments.is_set("stay")) request.candidate.lifetime = election::Lifetime::many_terms;
+  if (arguments.get(kStayFlag)) request.candidate.lifetime = election::Lifetime::many_terms;
   request.candidate.service.insists_on_clean_up = has_folder || request.candidate.max_lag;
-  if (arguments.has("failsafe")) request.failsafe_address = arguments.text("failsafe");
-  if (arguments.has("register")) request.service = arguments.text("register");
-  for (const auto& [flag, timeout] : {std::pair("hook-timeout", &request.hook_timeout),
-                                      std::pair("follow-timeout", &request.follow_timeout)}) {
+  if (arguments.has(kFailsafeFlag)) request.failsafe_address = arguments.get(kFailsafeFlag);
+  if (arguments.has(kRegisterFlag)) request.service = arguments.get(kRegisterFlag);
+  for (const auto& [flag, timeout] : {std::pair(kHookTimeoutFlag, &request.hook_timeout),
+                                      std::pair(kFollowTimeoutFlag, &request.follow_timeout)}) {
     if (!arguments.has(flag)) continue;
-    *timeout = arguments.duration(flag);
+    *timeout = arguments.get(flag);
     if (*timeout <= std::chrono::hours(0) || *timeout > std::chrono::hours(8760)) {
-      return usage_error(std::string("--") + flag + " is longer than 0, and at most 8760h");
+      return usage_error(dashed(flag) + " is longer than 0, and at most 8760h");
     }
   }
   if (has_folder && !request.follow_timeout && !request.hook_timeout) {
@@ -165,7 +182,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
 // the format shows only key and value, makes the reply from `leader`.
 etcdserverpb::RangeResponse leader_reply(Client& client, const ElectFlags& flags,
                                          const Leader& leader, std::int64_t revision) {
-  if (flags.format != "simple") {
+  if (flags.printing->format != Format::simple) {
     const auto reply = read_key(client, leader.key, revision);
     if (reply && reply->kvs_size() > 0) return *reply;
   }
@@ -186,7 +203,7 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   if (!options) return fail(options.error());
   runner::ElectionRequest request = flags.request;
   // A busy service answers slowly, and a failover would not help it. A refusal counts at once.
-  if (!arguments.has("check-timeout")) {
+  if (!arguments.has(kCheckTimeoutFlag)) {
     request.check.timeout =
         std::max<std::chrono::milliseconds>(request.check.timeout, options->ttl / 4);
     if (std::ranges::any_of(request.folders, &runner::FolderWatch::gives_position)) {
@@ -206,7 +223,7 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
 
 int listen_to_election(Client& client, const ElectFlags& flags) {
   if (!flags.printing) return fail(flags.printing.error());
-  const bool simple = flags.format == "simple";
+  const bool simple = flags.printing->format == Format::simple;
   // The observer would wait for ever for an unreachable store. This read comes first, so that a
   // wrong endpoint gives an error.
   if (const auto reached = Election::leader(client, flags.name); !reached)
@@ -238,7 +255,7 @@ int show_leader(Client& client, const ElectFlags& flags) {
   const auto leader = Election::leader(client, flags.name);
   if (!leader) return fail(of_store(leader.error()));
   int status = 0;
-  if (flags.format == "json") {
+  if (flags.json) {
     status = print(leader_json(flags.name, *leader));
   } else if (*leader) {
     status = print((*leader)->value + "\n");
@@ -251,13 +268,13 @@ int list_elections(Client& client, const ElectFlags& flags) {
   if (!flags.name.empty()) {
     const auto status = Election::status(client, flags.name);
     if (!status) return fail(of_store(status.error()));
-    return print(flags.format == "json" ? election_json(*status).line() : election_text(*status));
+    return print(flags.json ? election_json(*status).line() : election_text(*status));
   }
   const auto all = Election::list_all(client);
   if (!all) return fail(of_store(all.error()));
   const auto finished = Election::list_finished(client);
   if (!finished) return fail(of_store(finished.error()));
-  if (flags.format == "json") {
+  if (flags.json) {
     Json out = Json::object().add("elections", Json::array(*all, election_json));
     if (!finished->empty()) out.add("finished", Json::array(*finished, election_json));
     return print(out.line());
@@ -278,7 +295,7 @@ int fail_in_election(const ElectFlags& flags, const Error& cause) {
 int show_history(Client& client, const ElectFlags& flags) {
   const auto terms = Election::history(client, flags.name);
   if (!terms) return fail_in_election(flags, terms.error());
-  if (flags.format == "json") return print(history_json(flags.name, *terms).line());
+  if (flags.json) return print(history_json(flags.name, *terms).line());
   if (!terms->empty()) return print(history_text(*terms));
   say(name_text(flags.name) +
       " has no history; only candidates with hooks or --priority-from record their terms");
@@ -286,12 +303,12 @@ int show_history(Client& client, const ElectFlags& flags) {
 }
 
 int pause_or_resume(Client& client, const ElectFlags& flags) {
-  const bool pauses = flags.action == "pause";
+  const bool pauses = flags.action == ElectFlags::Action::pause;
   const PauseOptions options{.force = flags.force, .deadline = flags.deadline};
   const auto done = pauses ? Election::pause(client, flags.name, options)
                            : Election::resume(client, flags.name, options);
   if (!done) return fail_in_election(flags, done.error());
-  if (flags.format == "json") {
+  if (flags.json) {
     Json out = Json::object().add("name", flags.name).add("paused", pauses);
     out.add("changed", done->changed);
     return print(out.add("leader", done->leader ? Json(done->leader->value) : Json()).line());
@@ -308,7 +325,7 @@ int forget_candidate(Client& client, const ElectFlags& flags) {
                                 ? Election::force_forget(client, flags.name, flags.candidate)
                                 : Election::forget(client, flags.name, flags.candidate);
   if (!count) return fail_in_election(flags, count.error());
-  if (flags.format == "json") {
+  if (flags.json) {
     return print(Json::object().add("name", flags.name).add("forgotten", *count).line());
   }
   return print(name_text(flags.name) + " has forgotten " + name_text(flags.candidate) + "\n");
@@ -323,11 +340,11 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
       .deadline = flags.deadline,
       .on_warning = [](const std::string& text) { say("warning: " + printable(text)); },
       .drained_host = drained_host != nullptr ? drained_host : ""};
-  const auto done = flags.action == "step-down"
+  const auto done = flags.action == ElectFlags::Action::step_down
                         ? Election::step_down(client, flags.name, options)
                         : Election::hand_over(options, client, flags.name, flags.candidate);
   if (!done) return fail_in_election(flags, done.error());
-  if (flags.format == "json") return print(leader_json(flags.name, done->leader));
+  if (flags.json) return print(leader_json(flags.name, done->leader));
   const std::string who = name_text(done->leader.value);
   if (done->former.key == done->leader.key) {
     return print(who + " leads " + name_text(flags.name) + " already\n");
@@ -342,59 +359,53 @@ int break_leader(Client& client, const ElectFlags& flags) {
   return break_holder(client, flags.name, flags.fence);
 }
 
-// What `elect` does instead of campaigning.
+// What `elect` does instead of campaigning, and the flag that asks for it.
 struct ElectAction {
-  std::string_view flag{};
+  ElectFlags::Action kind = ElectFlags::Action::campaign;
+  FlagId flag{};
   int (*run)(Client&, const ElectFlags&) = nullptr;
-  bool has_value = false;
-  bool takes_timeout = false;
-  bool takes_force = false;
 };
-constexpr ElectAction kElectActions[] = {
-    {.flag = "listen", .run = listen_to_election},
-    {.flag = "leader", .run = show_leader},
-    {.flag = "list", .run = list_elections},
-    {.flag = "history", .run = show_history},
-    {.flag = "step-down", .run = hand_over_election, .takes_timeout = true, .takes_force = true},
-    {.flag = "pause", .run = pause_or_resume, .takes_timeout = true},
-    {.flag = "resume", .run = pause_or_resume, .takes_timeout = true, .takes_force = true},
-    {.flag = "hand-over",
-     .run = hand_over_election,
-     .has_value = true,
-     .takes_timeout = true,
-     .takes_force = true},
-    {.flag = "forget", .run = forget_candidate, .has_value = true, .takes_force = true},
-    {.flag = "break", .run = break_leader, .has_value = true}};
 
 // Without a flag for one, the action has no function.
 ElectAction elect_action_of(const Arguments& arguments) {
-  for (const ElectAction& action : kElectActions) {
-    if (arguments.operands.empty() && action.flag != "list") continue;
-    if (action.has_value ? arguments.has(action.flag) : arguments.is_set(action.flag))
-      return action;
+  using enum ElectFlags::Action;
+  constexpr ElectAction kActions[] = {{listen, kElectListenFlag, listen_to_election},
+                                      {leader, kLeaderFlag, show_leader},
+                                      {list, kListFlag, list_elections},
+                                      {history, kHistoryFlag, show_history},
+                                      {step_down, kStepDownFlag, hand_over_election},
+                                      {pause, kPauseFlag, pause_or_resume},
+                                      {resume, kElectResumeFlag, pause_or_resume},
+                                      {hand_over, kHandOverFlag, hand_over_election},
+                                      {forget, kElectForgetFlag, forget_candidate},
+                                      {break_term, kBreakFlag, break_leader}};
+  for (const ElectAction& action : kActions) {
+    if (arguments.operands.empty() && action.kind != list) continue;
+    if (arguments.is_in_effect(action.flag)) return action;
   }
   return {};
 }
 
 Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& action) {
+  using enum ElectFlags::Action;
   const auto hooks = hooks_of(arguments);
   if (!hooks) return hooks.error();
   if (const auto used = refuse_unused_check_flags(arguments, *hooks); !used) return used.error();
-  ElectFlags flags{.action = std::string(action.flag),
-                   .format = arguments.text("write-out"),
+  ElectFlags flags{.action = action.kind,
                    .printing = print_options(arguments),
-                   .shows_vacancies = arguments.is_set("vacancies"),
-                   .force = arguments.is_set("force")};
+                   .shows_vacancies = arguments.get(kVacanciesFlag),
+                   .force = arguments.get(kElectForceFlag)};
   if (!arguments.operands.empty()) {
     flags.name = arguments.operands.front();
     if (flags.name.empty()) return usage_error("NAME must not be empty");
-  } else if (flags.action != "list") {
+  } else if (flags.action != list) {
     return usage_error("elect needs a NAME; only --list goes without one");
   }
-  if (flags.force && !action.takes_force) {
+  const bool changes_leader = flags.action == hand_over || flags.action == step_down;
+  if (flags.force && !changes_leader && flags.action != resume && flags.action != forget) {
     return usage_error("--force needs --hand-over, --step-down, --resume or --forget");
   }
-  if (flags.action.empty()) {
+  if (flags.action == campaign) {
     if (arguments.operands.size() < 2) {
       return usage_error(
           "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
@@ -403,17 +414,20 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     if (!request) return request.error();
     flags.request = *request;
     for (const std::string& text : hooks->folders.warnings) say("warning: " + printable(text));
-  } else if (flags.action == "break") {
-    flags.fence = arguments.number("break");
-  } else if (flags.action != "listen") {
-    if (const auto json = wants_json(arguments, "--" + flags.action); !json) return json.error();
-    if (action.has_value) flags.candidate = arguments.text(action.flag);
+  } else if (flags.action == break_term) {
+    flags.fence = arguments.get(kBreakFlag);
+  } else if (flags.action != listen) {
+    const Result<bool> json = wants_json(arguments, dashed(action.flag));
+    if (!json) return json.error();
+    flags.json = *json;
+    flags.candidate = arguments.get(flags.action == forget ? kElectForgetFlag : kHandOverFlag);
   }
-  if (action.takes_timeout && arguments.has("timeout")) {
-    if (arguments.duration("timeout").count() <= 0) {
-      return usage_error("--timeout of --" + flags.action + " must be longer than 0");
+  const bool waits = changes_leader || flags.action == pause || flags.action == resume;
+  if (waits && arguments.has(kTimeoutFlag)) {
+    if (arguments.get(kTimeoutFlag).count() <= 0) {
+      return usage_error("--timeout of " + dashed(action.flag) + " must be longer than 0");
     }
-    flags.deadline = BootClock::now() + arguments.duration("timeout");
+    flags.deadline = BootClock::now() + arguments.get(kTimeoutFlag);
   }
   return flags;
 }

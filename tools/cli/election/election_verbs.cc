@@ -1,5 +1,6 @@
 #include <string_view>
 
+#include "conclave/cli/election/elect_flags.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
@@ -7,9 +8,6 @@
 #include "conclave/registry/summary.h"
 
 namespace conclave::cli {
-
-int run_elect(const Arguments& arguments);
-
 namespace {
 
 // With these flags `elect` does not campaign.
@@ -17,161 +15,129 @@ constexpr std::string_view kOtherActions =
     "leader listen list break hand-over step-down pause resume history forget";
 
 constexpr Flag kElectFlags[] = {
-    kTtlFlag,
-    {.name = "timeout",
-     .kind = ValueKind::duration,
-     .help =
-         "how long to wait for the leadership, a hand-over or a pause; with 0, campaign only if "
-         "nobody leads (default: no limit)"},
-    kConflictFlag,
-    kQuietFlag,
-    kMaxRuntimeFlag,
-    kLeaveRunningFlag,
-    {.name = "stay",
-     .help = "campaign again after a term has ended, until conclave gets a signal",
-     .excludes = kOtherActions},
-    {.name = "priority",
-     .kind = ValueKind::number,
-     .fallback = "0",
-     .help = "when a term ends, the candidate with the highest number leads",
-     .excludes = kOtherActions},
-    {.name = "priority-from",
-     .kind = ValueKind::line,
-     .help =
-         "shell command that prints the candidate's position, such as a replication offset; the "
-         "highest position leads; it runs every --check-interval",
-     .excludes =
-         "priority leader listen list break hand-over step-down pause resume history forget"},
-    {.name = "max-lag",
-     .kind = ValueKind::number,
-     .help =
-         "lead only if this candidate has followed the last leader, and its position is at most N "
-         "below that leader's",
-     .excludes = kOtherActions},
-    {.name = "copies",
-     .kind = ValueKind::number,
-     .help =
-         "the service acknowledges a write only when N candidates have it, the leader included; "
-         "lead only if this candidate must have every such write",
-     .excludes = kOtherActions},
-    {.name = "never-lead",
-     .help = "follow the leader, but never become the leader",
-     .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
-                 "resume history forget"},
-    {.name = "failsafe",
-     .kind = ValueKind::word,
-     .help =
-         "keep the leader promoted while no candidate can reach the cluster; give the HOST:PORT "
-         "at which this candidate listens for UDP from the others",
-     .excludes = kOtherActions},
-    {.name = "preempt",
-     .help = "ask a leader with a lower priority to hand over",
-     .excludes = kOtherActions},
-    {.name = "hooks",
-     .kind = ValueKind::path,
-     .help =
-         "folder with executables named check, priority-from, on-leader, on-follower and "
-         "on-demote, and optionally monitor, before-hand-over and on-detach; a flag of the same "
-         "name overrides the file; give it twice for a database and its virtual address",
-     .is_list = true,
-     .items_have_commas = true,
-     .excludes = kOtherActions},
-    {.name = "on-leader",
-     .kind = ValueKind::line,
-     .help = "shell line that promotes the service; if it fails, the next candidate leads",
-     .excludes = kOtherActions},
-    {.name = "on-follower",
-     .kind = ValueKind::line,
-     .help = "shell line that makes the service follow $CONCLAVE_LEADER; repeated if it fails",
-     .excludes = kOtherActions},
-    {.name = "on-demote",
-     .kind = ValueKind::line,
-     .help =
-         "shell line that demotes the service, also if conclave is killed; repeated if it fails",
-     .excludes = kOtherActions},
-    {.name = "on-detach",
-     .kind = ValueKind::line,
-     .help =
-         "for --copies: shell line that makes the service take no more data from the last leader",
-     .excludes = kOtherActions},
-    {.name = "before-hand-over",
-     .kind = ValueKind::line,
-     .help = "shell line that runs on the leader before a hand-over; if it fails, the leader stays",
-     .excludes = kOtherActions},
-    {.name = "hook-timeout",
-     .kind = ValueKind::duration,
-     .help = "a hook has failed after this time without progress (default: 1m, but one TTL for "
-             "--on-demote)",
-     .excludes = kOtherActions},
-    {.name = "follow-timeout",
-     .kind = ValueKind::duration,
-     .help = "--on-follower has failed after this time (default: --hook-timeout if you give it; "
-             "otherwise 1m, or 24h with --hooks)",
-     .excludes = kOtherActions},
-    {.name = "register",
-     .kind = ValueKind::key_part,
-     .help =
-         "register VALUE as the service TEXT while this candidate leads, and as TEXT-replica while "
-         "it follows",
-     .excludes = kOtherActions,
-     .recipe = &kServiceRecipe},
-    {.name = "leader",
-     .help = "print the leader's value; exit with status 1 if nobody leads",
-     .acts_on_existing = true,
-     .excludes = "VALUE check"},
-    {.name = "listen",
-     .letter = 'l',
-     .help = "keep running, and print each new leader",
-     .acts_on_existing = true,
-     .excludes = "VALUE check"},
-    {.name = "vacancies", .help = "with --listen: also print when nobody leads", .needs = "listen"},
-    {.name = "list",
-     .help = "show the candidates; without NAME, those of all elections",
-     .acts_on_existing = true,
-     .excludes = "VALUE check"},
-    {.name = "history",
-     .help = "show the last 20 terms, and why each ended",
-     .acts_on_existing = true,
-     .excludes =
-         "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"},
-    {.name = "hand-over",
-     .kind = ValueKind::text,
-     .help =
-         "demote the leader, and promote the candidate with this VALUE; if several have it, write "
-         "VALUE@HOST",
-     .acts_on_existing = true,
-     .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"},
-    {.name = "step-down",
-     .help = "hand over to the best other candidate",
-     .acts_on_existing = true,
-     .excludes = "VALUE COMMAND check leader listen list break pause resume forget"},
-    {.name = "pause",
-     .help = "for maintenance: keep the leader, and run no hooks until --resume",
-     .acts_on_existing = true,
-     .excludes = "VALUE COMMAND check leader listen list break resume forget"},
-    {.name = "resume",
-     .help = "end the pause; the leader runs --on-leader again",
-     .acts_on_existing = true,
-     .excludes = "VALUE COMMAND check leader listen list break forget"},
-    {.name = "force",
-     .help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag and "
-             "--copies; with --resume: "
-             "resume even if conclave is not running on the leader, or the candidate with the data "
-             "cannot lead; with --forget: ignore --copies"},
-    {.name = "forget",
-     .kind = ValueKind::text,
-     .help = "stop waiting for the candidate with this VALUE, which is gone for good",
-     .acts_on_existing = true,
-     .excludes = "VALUE COMMAND check leader listen list break"},
-    {.name = kBreakFlag.name,
-     .kind = kBreakFlag.kind,
-     .help = kBreakFlag.help,
-     .acts_on_existing = true,
-     .excludes = "VALUE check"},
+    kTtlRow,
+    {kTimeoutFlag,
+     {.help = "how long to wait for the leadership, a hand-over or a pause; with 0, campaign only "
+              "if nobody leads (default: no limit)"}},
+    kConflictRow,
+    kQuietRow,
+    kMaxRuntimeRow,
+    kLeaveRunningRow,
+    {kStayFlag,
+     {.help = "campaign again after a term has ended, until conclave gets a signal",
+      .excludes = kOtherActions}},
+    {kPriorityFlag,
+     {.fallback = "0",
+      .help = "when a term ends, the candidate with the highest number leads",
+      .excludes = kOtherActions}},
+    {kPriorityFromFlag,
+     {.help = "shell command that prints the candidate's position, such as a replication offset; "
+              "the highest position leads; it runs every --check-interval",
+      .excludes =
+          "priority leader listen list break hand-over step-down pause resume history forget"}},
+    {kMaxLagFlag,
+     {.help = "lead only if this candidate has followed the last leader, and its position is at "
+              "most N below that leader's",
+      .excludes = kOtherActions}},
+    {kCopiesFlag,
+     {.help = "the service acknowledges a write only when N candidates have it, the leader "
+              "included; lead only if this candidate must have every such write",
+      .excludes = kOtherActions}},
+    {kNeverLeadFlag,
+     {.help = "follow the leader, but never become the leader",
+      .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
+                  "resume history forget"}},
+    {kFailsafeFlag,
+     {.help = "keep the leader promoted while no candidate can reach the cluster; give the "
+              "HOST:PORT at which this candidate listens for UDP from the others",
+      .excludes = kOtherActions}},
+    {kPreemptFlag,
+     {.help = "ask a leader with a lower priority to hand over", .excludes = kOtherActions}},
+    {kHooksFlag,
+     {.help = "folder with executables named check, priority-from, on-leader, on-follower and "
+              "on-demote, and optionally monitor, before-hand-over and on-detach; a flag of the "
+              "same name overrides the file; give it twice for a database and its virtual address",
+      .excludes = kOtherActions}},
+    {kOnLeaderFlag,
+     {.help = "shell line that promotes the service; if it fails, the next candidate leads",
+      .excludes = kOtherActions}},
+    {kOnFollowerFlag,
+     {.help = "shell line that makes the service follow $CONCLAVE_LEADER; repeated if it fails",
+      .excludes = kOtherActions}},
+    {kOnDemoteFlag,
+     {.help =
+          "shell line that demotes the service, also if conclave is killed; repeated if it fails",
+      .excludes = kOtherActions}},
+    {kOnDetachFlag,
+     {.help =
+          "for --copies: shell line that makes the service take no more data from the last leader",
+      .excludes = kOtherActions}},
+    {kBeforeHandOverFlag,
+     {.help =
+          "shell line that runs on the leader before a hand-over; if it fails, the leader stays",
+      .excludes = kOtherActions}},
+    {kHookTimeoutFlag,
+     {.help = "a hook has failed after this time without progress (default: 1m, but one TTL for "
+              "--on-demote)",
+      .excludes = kOtherActions}},
+    {kFollowTimeoutFlag,
+     {.help = "--on-follower has failed after this time (default: --hook-timeout if you give it; "
+              "otherwise 1m, or 24h with --hooks)",
+      .excludes = kOtherActions}},
+    {kRegisterFlag,
+     {.help = "register VALUE as the service TEXT while this candidate leads, and as TEXT-replica "
+              "while it follows",
+      .excludes = kOtherActions,
+      .recipe = &kServiceRecipe}},
+    {kLeaderFlag,
+     {.help = "print the leader's value; exit with status 1 if nobody leads",
+      .acts_on_existing = true,
+      .excludes = "VALUE check"}},
+    {kElectListenFlag,
+     {.letter = 'l',
+      .help = "keep running, and print each new leader",
+      .acts_on_existing = true,
+      .excludes = "VALUE check"}},
+    {kVacanciesFlag, {.help = "with --listen: also print when nobody leads", .needs = "listen"}},
+    {kListFlag,
+     {.help = "show the candidates; without NAME, those of all elections",
+      .acts_on_existing = true,
+      .excludes = "VALUE check"}},
+    {kHistoryFlag,
+     {.help = "show the last 20 terms, and why each ended",
+      .acts_on_existing = true,
+      .excludes =
+          "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"}},
+    {kHandOverFlag,
+     {.help = "demote the leader, and promote the candidate with this VALUE; if several have it, "
+              "write VALUE@HOST",
+      .acts_on_existing = true,
+      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"}},
+    {kStepDownFlag,
+     {.help = "hand over to the best other candidate",
+      .acts_on_existing = true,
+      .excludes = "VALUE COMMAND check leader listen list break pause resume forget"}},
+    {kPauseFlag,
+     {.help = "for maintenance: keep the leader, and run no hooks until --resume",
+      .acts_on_existing = true,
+      .excludes = "VALUE COMMAND check leader listen list break resume forget"}},
+    {kElectResumeFlag,
+     {.help = "end the pause; the leader runs --on-leader again",
+      .acts_on_existing = true,
+      .excludes = "VALUE COMMAND check leader listen list break forget"}},
+    {kElectForceFlag,
+     {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag and "
+              "--copies; with --resume: resume even if conclave is not running on the leader, or "
+              "the candidate with the data cannot lead; with --forget: ignore --copies"}},
+    {kElectForgetFlag,
+     {.help = "stop waiting for the candidate with this VALUE, which is gone for good",
+      .acts_on_existing = true,
+      .excludes = "VALUE COMMAND check leader listen list break"}},
+    {kBreakFlag, {.help = kBreakRow.help, .acts_on_existing = true, .excludes = "VALUE check"}},
 };
 constexpr auto kElectAndCheckFlags = [] {
   auto flags = concatenated(kElectFlags, kCheckFlags);
-  std::ranges::find(flags, "check-timeout", &Flag::name)->help =
+  std::ranges::find(flags, kCheckTimeoutFlag.name, &Flag::name)->help =
       "a check that takes longer has failed; --ttl and --hooks can raise the default, as described "
       "above";
   return flags;

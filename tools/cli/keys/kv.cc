@@ -11,6 +11,9 @@
 namespace conclave::cli {
 namespace {
 
+constexpr BooleanFlag kTxnInteractiveFlag{"interactive"};
+constexpr BooleanFlag kPhysicalFlag{"physical"};
+
 int run_put(const Arguments& arguments) {
   return call_and_print<api::PutCall>(arguments, put_request(arguments, all_of_standard_input));
 }
@@ -24,7 +27,7 @@ int run_del(const Arguments& arguments) {
 }
 
 int run_txn(const Arguments& arguments) {
-  std::ostream* const prompts = arguments.is_set("interactive") ? &std::cout : nullptr;
+  std::ostream* const prompts = arguments.get(kTxnInteractiveFlag) ? &std::cout : nullptr;
   return call_and_print<api::TxnCall>(arguments, read_txn(std::cin, prompts));
 }
 
@@ -36,7 +39,7 @@ int run_compaction(const Arguments& arguments) {
   }
   etcdserverpb::CompactionRequest request;
   request.set_revision(*revision);
-  request.set_physical(arguments.is_set("physical"));
+  request.set_physical(arguments.get(kPhysicalFlag));
   return print_answer(arguments, [&](Client& client, const PrintOptions&) -> Result<std::string> {
     if (const auto reply = call<api::CompactCall>(client, request); !reply) return reply.error();
     return "compacted revision " + std::to_string(*revision) + "\n";
@@ -44,10 +47,10 @@ int run_compaction(const Arguments& arguments) {
 }
 
 constexpr Flag kTxnFlags[] = {
-    {.name = "interactive", .letter = 'i', .help = "print what to enter next"}};
+    {kTxnInteractiveFlag, {.letter = 'i', .help = "print what to enter next"}}};
 
 constexpr Flag kCompactionFlags[] = {
-    {.name = "physical", .help = "return only when the space is free again"}};
+    {kPhysicalFlag, {.help = "return only when the space is free again"}}};
 
 constexpr std::string_view kTxnDetails =
     "Reads three blocks from standard input: the conditions, the operations to run if all "

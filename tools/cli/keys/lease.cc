@@ -10,6 +10,9 @@
 namespace conclave::cli {
 namespace {
 
+constexpr BooleanFlag kKeysFlag{"keys"};
+constexpr BooleanFlag kKeepAliveOnceFlag{"once"};
+
 Result<std::int64_t> lease_operand(const Arguments& arguments) {
   const std::string& text = arguments.operands.at(0);
   const auto lease = parse_lease(text);
@@ -49,7 +52,7 @@ int run_lease_timetolive(const Arguments& arguments) {
   if (!lease) return fail(lease.error());
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(*lease);
-  request.set_keys(arguments.is_set("keys"));
+  request.set_keys(arguments.get(kKeysFlag));
   return call_and_print<api::LeaseTimeToLiveCall>(arguments, request, request.keys());
 }
 
@@ -64,10 +67,10 @@ int run_lease_keep_alive(const Arguments& arguments) {
   if (!options) return fail(options.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const bool once = arguments.is_set("once");
+  const bool once = arguments.get(kKeepAliveOnceFlag);
   std::optional<int> status;  // of printing the last renewal
   const Result<void> kept = client::keep_alive(
-      *client, *lease, arguments.duration("command-timeout"), [&](const Renewal& renewal) {
+      *client, *lease, arguments.get(kCommandTimeoutFlag), [&](const Renewal& renewal) {
         status = print(formatted(*options, reply_of(*lease, renewal)));
         return status == 0 && !once;
       });
@@ -77,9 +80,9 @@ int run_lease_keep_alive(const Arguments& arguments) {
   return static_cast<int>(ExitStatus::success);
 }
 
-constexpr Flag kTimeToLiveFlags[] = {{.name = "keys", .help = "also list its keys"}};
+constexpr Flag kTimeToLiveFlags[] = {{kKeysFlag, {.help = "also list its keys"}}};
 
-constexpr Flag kKeepAliveFlags[] = {{.name = "once", .help = "renew once and exit"}};
+constexpr Flag kKeepAliveFlags[] = {{kKeepAliveOnceFlag, {.help = "renew once and exit"}}};
 
 constexpr Verb kLeaseVerbs[] = {
     {.name = "lease grant",

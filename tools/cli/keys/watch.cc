@@ -17,6 +17,9 @@ namespace {
 
 using etcdserverpb::WatchResponse;
 
+constexpr NumberFlag kWatchRevFlag{"rev"};
+constexpr BooleanFlag kProgressNotifyFlag{"progress-notify"};
+
 struct WatchFlags {
   Watch request{};
   std::chrono::milliseconds confirmation_timeout{};
@@ -26,10 +29,10 @@ WatchFlags watch_flags(const Arguments& arguments) {
   const KeyRange range = key_range(arguments);
   return {{.key = range.key,
            .range_end = range.range_end,
-           .start_revision = arguments.number("rev"),
-           .prev_kv = arguments.is_set("prev-kv"),
-           .progress_notify = arguments.is_set("progress-notify")},
-          arguments.duration("command-timeout")};
+           .start_revision = arguments.get(kWatchRevFlag),
+           .prev_kv = arguments.get(kPrevKvFlag),
+           .progress_notify = arguments.get(kProgressNotifyFlag)},
+          arguments.get(kCommandTimeoutFlag)};
 }
 
 // The command that runs for each event, one after the other.
@@ -143,10 +146,10 @@ int run_watch(const Arguments& arguments) {
 }
 
 constexpr Flag kWatchFlags[] = {
-    {.name = "prefix", .help = "all keys that begin with KEY", .excludes = "RANGE_END"},
-    {.name = "rev", .kind = ValueKind::number, .fallback = "0", .help = "from this revision on"},
-    {.name = "prev-kv", .help = "also print the former value"},
-    {.name = "progress-notify", .help = "let the store report its revision while nothing changes"},
+    {kPrefixFlag, {.help = "all keys that begin with KEY", .excludes = "RANGE_END"}},
+    {kWatchRevFlag, {.fallback = "0", .help = "from this revision on"}},
+    {kPrevKvFlag, {.help = "also print the former value"}},
+    {kProgressNotifyFlag, {.help = "let the store report its revision while nothing changes"}},
 };
 
 constexpr Verb kWatchVerbs[] = {

@@ -23,12 +23,17 @@
 namespace conclave::cli {
 namespace {
 
+constexpr BooleanFlag kSharedFlag{"shared"};
+constexpr BooleanFlag kDetachFlag{"detach"};
+constexpr TextFlag kRenewFlag{"renew", ValueKind::word};
+constexpr TextFlag kDowngradeFlag{"downgrade", ValueKind::word};
+
 // The flags of `lock` and `unlock`, but for those that supervisor_options() reads.
 struct LockFlags {
   enum class Action : std::uint8_t { hold, detach, list, break_lock, renew, downgrade, unlock };
   Action action = Action::hold;
-  std::string name{};  // empty only for --list
-  std::string format{};
+  std::string name{};             // empty only for --list
+  bool json = false;              // of --list or --detach
   runner::LockRequest request{};  // to hold or to detach
   std::int64_t fence = 0;         // of --break
   std::string token{};
@@ -40,21 +45,21 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
   const auto wrong = [](const std::string& why) {
     return usage_error(why + "; see conclave lock --help");
   };
-  LockFlags flags{.format = arguments.text("write-out"),
-                  .request_timeout = arguments.duration("command-timeout")};
+  LockFlags flags{.request_timeout = arguments.get(kCommandTimeoutFlag)};
   if (arguments.operands.size() == 2) {  // only `unlock` has a TOKEN
     flags.action = unlock;
     flags.token = arguments.operands.at(1);
-  } else if (arguments.is_set("list") || arguments.is_set("detach")) {
-    flags.action = arguments.is_set("list") ? list : detach;
+  } else if (arguments.get(kListFlag) || arguments.get(kDetachFlag)) {
+    flags.action = arguments.get(kListFlag) ? list : detach;
     const Result<bool> json = wants_json(arguments, flags.action == list ? "--list" : "--detach");
     if (!json) return json.error();
-  } else if (arguments.has("break")) {
+    flags.json = *json;
+  } else if (arguments.has(kBreakFlag)) {
     flags.action = break_lock;
-    flags.fence = arguments.number("break");
-  } else if (arguments.has("renew") || arguments.has("downgrade")) {
-    flags.action = arguments.has("renew") ? renew : downgrade;
-    flags.token = arguments.text(flags.action == renew ? "renew" : "downgrade");
+    flags.fence = arguments.get(kBreakFlag);
+  } else if (arguments.has(kRenewFlag) || arguments.has(kDowngradeFlag)) {
+    flags.action = arguments.has(kRenewFlag) ? renew : downgrade;
+    flags.token = arguments.get(flags.action == renew ? kRenewFlag : kDowngradeFlag);
   }
   if (arguments.operands.empty()) {
     if (flags.action == list) return flags;
@@ -63,16 +68,16 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
   flags.name = arguments.operands.front();
   if (flags.name.empty()) return usage_error("NAME must not be empty");
   if (flags.action != hold && flags.action != detach) return flags;
-  if (flags.action == detach && !arguments.has("ttl")) {
+  if (flags.action == detach && !arguments.has(kTtlFlag)) {
     return wrong("--detach needs --ttl, the time for which the lock stays held");
   }
   auto& [names, label, shared] = flags.request;
   names = {flags.name};
-  label = arguments.text("label");
+  label = arguments.get(kLabelFlag);
   if (label.empty() && !arguments.command.empty()) label = arguments.command.front();
-  shared = arguments.is_set("shared");
-  if (!arguments.has("also")) return flags;
-  const std::string also = arguments.text("also");
+  shared = arguments.get(kSharedFlag);
+  if (!arguments.has(kAlsoFlag)) return flags;
+  const std::string also = arguments.get(kAlsoFlag);
   for (const std::string_view name : items_of(also, ',')) {
     // It may be a variable that is not set.
     if (name.empty()) return wrong("--also has an empty name");
@@ -89,7 +94,7 @@ int take_lock(const Arguments& arguments, const LockFlags& flags) {
     const auto print_token = [&](const DetachedLock& lock) {
       Json json = Json::object().add("name", flags.name).add("token", lock.token);
       json.add("fence", lock.guard.fence().revision).add("ttl_s", options->ttl.count());
-      return print(flags.format == "json" ? json.line() : lock.token + "\n");
+      return print(flags.json ? json.line() : lock.token + "\n");
     };
     return finish(arguments, runner::take_detached_lock(*options, flags.request, print_token));
   }
@@ -97,7 +102,7 @@ int take_lock(const Arguments& arguments, const LockFlags& flags) {
   if (!printing) return fail(printing.error());
   // The simple format has only the key; the others have the store's whole record of it.
   const auto print_key = [&](Client& client, const std::string& key) {
-    if (flags.format == "simple") return print(key + "\n");
+    if (printing->format == Format::simple) return print(key + "\n");
     const auto reply = read_key(client, key);
     return reply ? print(formatted(*printing, *reply)) : fail(reply.error());
   };
@@ -107,8 +112,7 @@ int take_lock(const Arguments& arguments, const LockFlags& flags) {
 int list_queue(Client& client, const LockFlags& flags) {
   const auto queue = Mutex::list(client, flags.name);
   if (!queue) return fail(of_store(queue.error()));
-  return print(flags.format == "json" ? queue_json(flags.name, *queue)
-                                      : queue_text(flags.name, *queue));
+  return print(flags.json ? queue_json(flags.name, *queue) : queue_text(flags.name, *queue));
 }
 
 int list_all_locks(Client& client, bool in_json) {
@@ -164,49 +168,40 @@ int run_lock(const Arguments& arguments) {
   if (!client) return fail(client.error());
   if (flags->action == break_lock) return break_holder(*client, flags->name, flags->fence);
   if (flags->action != list) return use_token(*client, arguments, *flags);
-  return flags->name.empty() ? list_all_locks(*client, flags->format == "json")
-                             : list_queue(*client, *flags);
+  return flags->name.empty() ? list_all_locks(*client, flags->json) : list_queue(*client, *flags);
 }
 
 constexpr Flag kLockFlags[] = {
-    kTtlFlag,
-    {.name = "timeout",
-     .kind = ValueKind::duration,
-     .help = "how long to wait for the lock; 0 means do not wait (default: no limit)"},
-    kConflictFlag,
-    kQuietFlag,
-    {.name = "label",
-     .kind = ValueKind::text,
-     .help = "what you hold the lock for; waiters see this text"},
-    kMaxRuntimeFlag,
-    kLeaveRunningFlag,
-    {.name = "shared",
-     .help = "hold the lock as a reader, together with other readers",
-     .excludes = "renew downgrade list break"},
-    {.name = "also",
-     .kind = ValueKind::exclusive_name,
-     .help = "more locks to take in the same step, separated by commas",
-     .is_list = true,
-     .excludes = "renew downgrade list break",
-     .recipe = &kLockRecipe},
-    {.name = "detach",
-     .help = "take the lock, print a token and exit; the lock stays held for --ttl or until "
-             "conclave unlock",
-     .excludes = "list break max-runtime COMMAND"},
-    {.name = "renew",
-     .kind = ValueKind::word,
-     .help = "restart the TTL of the detached lock that has this token",
-     .acts_on_existing = true,
-     .excludes = "downgrade detach list break ttl max-runtime COMMAND"},
-    {.name = "downgrade",
-     .kind = ValueKind::word,
-     .help = "turn the holder that has this token into a reader",
-     .acts_on_existing = true,
-     .excludes = "detach list break ttl max-runtime COMMAND"},
-    {.name = "list",
-     .help = "show the holders and waiters of NAME, or of all locks",
-     .acts_on_existing = true},
-    kBreakFlag,
+    kTtlRow,
+    {kTimeoutFlag,
+     {.help = "how long to wait for the lock; 0 means do not wait (default: no limit)"}},
+    kConflictRow,
+    kQuietRow,
+    {kLabelFlag, {.help = "what you hold the lock for; waiters see this text"}},
+    kMaxRuntimeRow,
+    kLeaveRunningRow,
+    {kSharedFlag,
+     {.help = "hold the lock as a reader, together with other readers",
+      .excludes = "renew downgrade list break"}},
+    {kAlsoFlag,
+     {.help = "more locks to take in the same step, separated by commas",
+      .excludes = "renew downgrade list break",
+      .recipe = &kLockRecipe}},
+    {kDetachFlag,
+     {.help = "take the lock, print a token and exit; the lock stays held for --ttl or until "
+              "conclave unlock",
+      .excludes = "list break max-runtime COMMAND"}},
+    {kRenewFlag,
+     {.help = "restart the TTL of the detached lock that has this token",
+      .acts_on_existing = true,
+      .excludes = "downgrade detach list break ttl max-runtime COMMAND"}},
+    {kDowngradeFlag,
+     {.help = "turn the holder that has this token into a reader",
+      .acts_on_existing = true,
+      .excludes = "detach list break ttl max-runtime COMMAND"}},
+    {kListFlag,
+     {.help = "show the holders and waiters of NAME, or of all locks", .acts_on_existing = true}},
+    kBreakRow,
 };
 
 constexpr std::string_view kLockDetails =

@@ -14,6 +14,11 @@
 namespace conclave::cli {
 namespace {
 
+constexpr DurationFlag kEveryFlag{"every"};
+constexpr BooleanFlag kStandbyFlag{"standby"};
+constexpr NumberFlag kAttemptsFlag{"attempts"};
+constexpr BooleanFlag kRetireFlag{"retire"};
+
 // The flags of `once`, but for those that supervisor_options() reads.
 struct OnceFlags {
   std::string name{};  // empty only for --list
@@ -25,22 +30,22 @@ struct OnceFlags {
 
 Result<OnceFlags> once_flags(const Arguments& arguments) {
   const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
-  if (arguments.is_set("list")) {
+  if (arguments.get(kListFlag)) {
     const Result<bool> json = wants_json(arguments, "--list");
     if (!json) return json.error();
     return OnceFlags{.name = name, .lists = true, .in_json = *json};
   }
   if (arguments.operands.empty()) return usage_error("once needs a NAME, or --list");
-  if (arguments.is_set("retire")) return OnceFlags{.name = name, .retires = true};
-  if (!arguments.has("every")) {
+  if (arguments.get(kRetireFlag)) return OnceFlags{.name = name, .retires = true};
+  if (!arguments.has(kEveryFlag)) {
     return usage_error("--every is missing: the time from one run to the next, as in --every 1h");
   }
   if (arguments.command.empty()) return usage_error("once needs a COMMAND to run, after --");
-  const std::string label = arguments.text("label");
-  OnceOptions options{.every = arguments.duration("every"),
+  const std::string label = arguments.get(kLabelFlag);
+  OnceOptions options{.every = arguments.get(kEveryFlag),
                       .attempts = static_cast<int>(
-                          std::clamp<std::int64_t>(arguments.number("attempts"), 0, 1'000'000)),
-                      .standby = arguments.is_set("standby"),
+                          std::clamp<std::int64_t>(arguments.get(kAttemptsFlag), 0, 1'000'000)),
+                      .standby = arguments.get(kStandbyFlag),
                       .label = label.empty() ? arguments.command.front() : label};
   if (auto good = Once::check(name, options); !good) return good.error();
   return OnceFlags{.name = name, .job = options};
@@ -68,41 +73,34 @@ int run_once(const Arguments& arguments) {
 }
 
 constexpr Flag kOnceFlags[] = {
-    {.name = "every",
-     .kind = ValueKind::duration,
-     .help = "the time from one run to the next, such as 1h; use the same value on all machines"},
-    {.name = "standby",
-     .help = "wait while another machine runs COMMAND, and take over if that run fails or its "
-             "machine dies"},
-    {.name = "attempts",
-     .kind = ValueKind::number,
-     .fallback = "5",
-     .help = "how many times a failing COMMAND is tried in one period"},
-    {.name = "ttl",
-     .kind = ValueKind::duration,
-     .fallback = "10",
-     .help = "time after which another machine can take over if this one dies; at most 8760h"},
-    {.name = "timeout",
-     .kind = ValueKind::duration,
-     .help = "how long to wait for an unreachable cluster, or for another machine's run under "
-             "--standby (default: the value of --every)"},
-    kMaxRuntimeFlag,
-    {.name = "quiet",
-     .letter = 'q',
-     .help = "print no messages about waiting, or about why COMMAND does not run here"},
-    {.name = "label",
-     .kind = ValueKind::text,
-     .help = "the text that --list shows for this run (default: COMMAND's name)"},
-    {.name = "leave-running",
-     .help = "let processes that COMMAND leaves behind keep running, even during the next run"},
-    {.name = "list",
-     .help = "show the latest runs, with their start, result, duration and machine",
-     .acts_on_existing = true,
-     .excludes = "COMMAND"},
-    {.name = "retire",
-     .help = "forget a job that no machine starts any more",
-     .acts_on_existing = true,
-     .excludes = "COMMAND list"},
+    {kEveryFlag,
+     {.help = "the time from one run to the next, such as 1h; use the same value on all machines"}},
+    {kStandbyFlag,
+     {.help = "wait while another machine runs COMMAND, and take over if that run fails or its "
+              "machine dies"}},
+    {kAttemptsFlag,
+     {.fallback = "5", .help = "how many times a failing COMMAND is tried in one period"}},
+    {kTtlFlag,
+     {.fallback = "10",
+      .help = "time after which another machine can take over if this one dies; at most 8760h"}},
+    {kTimeoutFlag,
+     {.help = "how long to wait for an unreachable cluster, or for another machine's run under "
+              "--standby (default: the value of --every)"}},
+    kMaxRuntimeRow,
+    {kQuietFlag,
+     {.letter = 'q',
+      .help = "print no messages about waiting, or about why COMMAND does not run here"}},
+    {kLabelFlag, {.help = "the text that --list shows for this run (default: COMMAND's name)"}},
+    {kLeaveRunningFlag,
+     {.help = "let processes that COMMAND leaves behind keep running, even during the next run"}},
+    {kListFlag,
+     {.help = "show the latest runs, with their start, result, duration and machine",
+      .acts_on_existing = true,
+      .excludes = "COMMAND"}},
+    {kRetireFlag,
+     {.help = "forget a job that no machine starts any more",
+      .acts_on_existing = true,
+      .excludes = "COMMAND list"}},
 };
 
 constexpr std::string_view kOnceDetails =

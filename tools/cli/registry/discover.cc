@@ -38,8 +38,8 @@ struct DirectoryQuery {
 };
 
 Result<DirectoryQuery> directory_query(const Arguments& arguments) {
-  DirectoryQuery query{directory_options(arguments), arguments.text("write-out"),
-                       arguments.is_set("watch")};
+  DirectoryQuery query{directory_options(arguments), arguments.get(kWriteOutFlag),
+                       arguments.get(kWatchFlag)};
   if (!arguments.operands.empty()) {
     query.options.service = arguments.operands.front();
     if (query.options.service.empty()) {
@@ -105,14 +105,13 @@ int run_discover(const Arguments& arguments) {
   return follow(*directory, view, *query, outages);
 }
 
-constexpr Flag kWatchFlag{.name = "watch",
-                          .help = "keep running, and print the list again after each change"};
+constexpr Flag kWatchRow{kWatchFlag,
+                         {.help = "keep running, and print the list again after each change"}};
 
-constexpr Flag kServicesFlags[] = {kWatchFlag, kCopyFlag, kKeepMissingFlag};
+constexpr Flag kServicesFlags[] = {kWatchRow, kCopyRow, kKeepMissingRow};
 
-constexpr Flag kDiscoverFlags[] = {kSelectTagFlag,     kSelectMetaFlag, kSelectZoneFlag,
-                                   kSelectVersionFlag, kWatchFlag,      kCopyFlag,
-                                   kKeepMissingFlag};
+constexpr Flag kDiscoverFlags[] = {kSelectTagRow, kSelectMetaRow, kSelectZoneRow, kSelectVersionRow,
+                                   kWatchRow,     kCopyRow,       kKeepMissingRow};
 
 constexpr std::string_view kDiscoverDetails =
     "Prints the instances of SERVICE: id, address, status, weight, zone and version. If an\n"

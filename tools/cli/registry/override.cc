@@ -14,6 +14,11 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kOverrideStatusFlag{"status", ValueKind::word};
+constexpr NumberFlag kOverrideWeightFlag{"weight"};
+constexpr TextFlag kOverrideReasonFlag{"reason"};
+constexpr BooleanFlag kClearFlag{"clear"};
+
 // The flags of `override`.
 struct OverrideRequest {
   std::optional<std::string> host{};  // nullopt: one instance, which the next two fields name
@@ -23,31 +28,32 @@ struct OverrideRequest {
 };
 
 Result<OverrideRequest> override_request(const Arguments& arguments) {
-  const bool has_host = arguments.has("host");
+  const bool has_host = arguments.has(kOverrideHostFlag);
   if (arguments.operands.size() != (has_host ? 0U : 2U)) {
     return usage_error("override takes SERVICE and ID, or else --host");
   }
-  const bool has_decision = arguments.has("status") || arguments.has("weight");
-  const bool clears = arguments.is_set("clear");
+  const bool has_decision =
+      arguments.has(kOverrideStatusFlag) || arguments.has(kOverrideWeightFlag);
+  const bool clears = arguments.get(kClearFlag);
   if (clears ? has_decision : !has_decision && !has_host) {
     return usage_error("override takes --status or --weight, or else --clear");
   }
   OverrideRequest request;
   if (has_host) {
-    request.host = trimmed(arguments.text("host"));
+    request.host = trimmed(arguments.get(kOverrideHostFlag));
   } else {
     request.service = arguments.operands.at(0);
     request.id = arguments.operands.at(1);
   }
   if (clears) return request;
-  InstanceOverride decided{.reason = arguments.text("reason")};
+  InstanceOverride decided{.reason = arguments.get(kOverrideReasonFlag)};
   if (!has_decision) decided.status = InstanceStatus::draining;
-  if (arguments.has("status")) {
-    const auto status = parse_status(arguments.text("status"));
+  if (arguments.has(kOverrideStatusFlag)) {
+    const auto status = parse_status(arguments.get(kOverrideStatusFlag));
     if (!status) return status.error();
     decided.status = *status;
   }
-  if (arguments.has("weight")) decided.weight = arguments.number("weight");
+  if (arguments.has(kOverrideWeightFlag)) decided.weight = arguments.get(kOverrideWeightFlag);
   request.decided = decided;
   return request;
 }
@@ -98,16 +104,12 @@ int run_override(const Arguments& arguments) {
 }
 
 constexpr Flag kOverrideFlags[] = {
-    {.name = "host",
-     .kind = ValueKind::text,
-     .help = "select all instances whose address has this host, instead of SERVICE and ID"},
-    {.name = "status", .kind = ValueKind::word, .help = "starting, up, draining or down"},
-    {.name = "weight",
-     .kind = ValueKind::number,
-     .help = "the instance's share of the requests, from 0 to 256"},
-    {.name = "reason", .kind = ValueKind::text, .help = "reason that conclave discover shows"},
-    {.name = "clear",
-     .help = "remove the override: the instance's own status and weight apply again"},
+    {kOverrideHostFlag,
+     {.help = "select all instances whose address has this host, instead of SERVICE and ID"}},
+    {kOverrideStatusFlag, {.help = "starting, up, draining or down"}},
+    {kOverrideWeightFlag, {.help = "the instance's share of the requests, from 0 to 256"}},
+    {kOverrideReasonFlag, {.help = "reason that conclave discover shows"}},
+    {kClearFlag, {.help = "remove the override: the instance's own status and weight apply again"}},
 };
 
 constexpr Verb kOverrideVerbs[] = {

@@ -14,6 +14,12 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kRegisterIdFlag{"id", ValueKind::key_part};
+constexpr NumberFlag kRegisterWeightFlag{"weight"};
+constexpr TextFlag kRegisterZoneFlag{"zone", ValueKind::key_part};
+constexpr TextFlag kRegisterVersionFlag{"version"};
+constexpr DurationFlag kRegisterDrainFlag{"drain"};
+
 // The errors of OtherForms::check() name its fields, and not the user's flags.
 Result<void> check_forms(const OtherForms& forms) {
   if (!forms.go_naming_prefix.empty()) {
@@ -25,17 +31,17 @@ Result<void> check_forms(const OtherForms& forms) {
 }
 
 Result<Instance> instance_of(const Arguments& arguments) {
-  auto metadata = arguments.pairs("meta");
+  auto metadata = arguments.pairs(kMetaFlag);
   if (!metadata) return metadata.error();
   const std::string& address = arguments.operands.at(1);
   Instance instance;
   instance.service = arguments.operands.at(0);
-  instance.id = arguments.has("id") ? arguments.text("id") : address;
+  instance.id = arguments.has(kRegisterIdFlag) ? arguments.get(kRegisterIdFlag) : address;
   instance.address = address;
-  instance.status = arguments.has("check") ? InstanceStatus::starting : InstanceStatus::up;
-  instance.weight = arguments.number("weight");
-  instance.zone = arguments.text("zone");
-  instance.version = arguments.text("version");
+  instance.status = arguments.has(kCheckFlag) ? InstanceStatus::starting : InstanceStatus::up;
+  instance.weight = arguments.get(kRegisterWeightFlag);
+  instance.zone = arguments.get(kRegisterZoneFlag);
+  instance.version = arguments.get(kRegisterVersionFlag);
   instance.metadata = std::move(*metadata);
   instance.tags = tags_of(arguments);
   if (Result<void> good = instance.check(); !good) return good.error();
@@ -45,11 +51,11 @@ Result<Instance> instance_of(const Arguments& arguments) {
 Result<runner::RegistrationRequest> registration_request(const Arguments& arguments) {
   const auto instance = instance_of(arguments);
   if (!instance) return instance.error();
-  const OtherForms forms{arguments.text("go-naming"), arguments.text("skydns")};
+  const OtherForms forms{arguments.get(kGoNamingFlag), arguments.get(kSkydnsFlag)};
   if (const auto good = check_forms(forms); !good) return good.error();
   const auto check = check_options(arguments, /*allows_blank=*/true);
   if (!check) return check.error();
-  return runner::RegistrationRequest{*instance, forms, *check, arguments.duration("drain")};
+  return runner::RegistrationRequest{*instance, forms, *check, arguments.get(kRegisterDrainFlag)};
 }
 
 int run_register(const Arguments& arguments) {
@@ -61,41 +67,27 @@ int run_register(const Arguments& arguments) {
 }
 
 constexpr Flag kRegisterFlags[] = {
-    {.name = "id",
-     .kind = ValueKind::key_part,
-     .help = "the instance's name, which should survive restarts (default: ADDRESS)"},
-    {.name = "weight",
-     .kind = ValueKind::number,
-     .fallback = "100",
-     .help = "the instance's share of the requests, from 0 to 256"},
-    {.name = "zone", .kind = ValueKind::key_part, .help = "the instance's zone, such as its rack"},
-    {.name = "version", .kind = ValueKind::text, .help = "the version of the instance's software"},
-    {.name = "meta",
-     .kind = ValueKind::named_value,
-     .help = "metadata that clients can read: NAME=VALUE,NAME=VALUE",
-     .is_list = true},
-    {.name = "tag",
-     .kind = ValueKind::name,
-     .help = "a label by which clients can select the instance; may be repeated",
-     .is_list = true,
-     .items_have_commas = true},
-    {.name = "drain",
-     .kind = ValueKind::duration,
-     .fallback = "3s",
-     .help = "how long the instance may finish its requests before COMMAND gets the signal"},
-    {.name = "ttl",
-     .kind = ValueKind::duration,
-     .fallback = "10",
-     .help = "if conclave dies, the instance is removed after this time; at most 8760h"},
-    {.name = "go-naming",
-     .kind = ValueKind::key_part,
-     .help =
-         "also register the instance for grpc-go's etcd resolver, under the key TEXT/SERVICE/ID"},
-    {.name = "skydns",
-     .kind = ValueKind::word,
-     .help = "also register the instance for CoreDNS's etcd plugin, in this domain, such as "
-             "example.internal"},
-    {.name = "quiet", .letter = 'q', .help = "print nothing but errors"},
+    {kRegisterIdFlag,
+     {.help = "the instance's name, which should survive restarts (default: ADDRESS)"}},
+    {kRegisterWeightFlag,
+     {.fallback = "100", .help = "the instance's share of the requests, from 0 to 256"}},
+    {kRegisterZoneFlag, {.help = "the instance's zone, such as its rack"}},
+    {kRegisterVersionFlag, {.help = "the version of the instance's software"}},
+    {kMetaFlag, {.help = "metadata that clients can read: NAME=VALUE,NAME=VALUE"}},
+    {kTagFlag, {.help = "a label by which clients can select the instance; may be repeated"}},
+    {kRegisterDrainFlag,
+     {.fallback = "3s",
+      .help = "how long the instance may finish its requests before COMMAND gets the signal"}},
+    {kTtlFlag,
+     {.fallback = "10",
+      .help = "if conclave dies, the instance is removed after this time; at most 8760h"}},
+    {kGoNamingFlag,
+     {.help =
+          "also register the instance for grpc-go's etcd resolver, under the key TEXT/SERVICE/ID"}},
+    {kSkydnsFlag,
+     {.help = "also register the instance for CoreDNS's etcd plugin, in this domain, such as "
+              "example.internal"}},
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
 constexpr auto kRegisterAndCheckFlags = concatenated(kRegisterFlags, kCheckFlags);

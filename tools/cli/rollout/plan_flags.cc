@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
@@ -19,8 +20,8 @@ namespace conclave::cli {
 namespace {
 
 // An empty value is more likely a variable that is not set than the wish to do without a window.
-Error empty_plan_list(const std::string& flag) {
-  return usage_error("--" + flag + " is empty; to do without, say none");
+Error empty_plan_list(FlagId flag) {
+  return usage_error(dashed(flag) + " is empty; to do without, say none");
 }
 
 // Whether it names days, and whether it names a zone.
@@ -29,13 +30,16 @@ std::pair<bool, bool> parts_of_window(std::string_view window) {
           window.find_first_of(" \t", window.rfind(':')) != std::string_view::npos};
 }
 
-// The values of --window, which a NUL separates. Each may have several windows, but whoever writes
+// Each value of --window may have several windows, but whoever writes
 // 'Mon 02:00-03:00,14:00-15:00 Europe/Berlin' means neither UTC nor every day.
-Result<std::vector<std::string>> window_list(std::string_view text) {
+Result<std::vector<std::string>> plan_windows(const Arguments& arguments, RepeatedFlag flag) {
+  const std::string text =
+      cleaned_input(ValueKind::word, joined(arguments.get(flag), std::string_view("\0", 1)));
   std::vector<std::string> all;
+  if (text == "none") return all;
   for (const std::string_view value : items_of(text, '\0')) {
     const std::vector<std::string> windows = rollout::Windows::split(value);
-    if (windows.empty()) return empty_plan_list("window");
+    if (windows.empty()) return empty_plan_list(flag);
     const auto differs = [&windows](const std::string& window) {
       return parts_of_window(window) != parts_of_window(windows.front());
     };
@@ -44,39 +48,37 @@ Result<std::vector<std::string>> window_list(std::string_view text) {
                          " is ambiguous: give each window a --window of "
                          "its own, with its days and its zone");
     }
-    all.insert(all.end(), windows.begin(), windows.end());
+    for (const std::string& window : windows) all.push_back(cleaned_input(ValueKind::word, window));
   }
   return all;
 }
 
-Result<std::vector<std::string>> plan_list(const Arguments& arguments, const std::string& flag) {
-  const std::string text = cleaned_input(ValueKind::word, arguments.text(flag));
-  if (text == "none") return std::vector<std::string>();
-  Result<std::vector<std::string>> items =
-      flag == "window" ? window_list(text) : Result<std::vector<std::string>>(arguments.list(flag));
-  if (!items) return items;
-  if (items->empty()) return empty_plan_list(flag);
-  for (std::string& item : *items) item = cleaned_input(ValueKind::word, item);
+Result<std::vector<std::string>> plan_list(const Arguments& arguments, ListFlag flag) {
+  if (cleaned_input(ValueKind::word, arguments.get(flag)) == "none")
+    return std::vector<std::string>();
+  std::vector<std::string> items = arguments.list(flag);
+  if (items.empty()) return empty_plan_list(flag);
+  for (std::string& item : items) item = cleaned_input(ValueKind::word, item);
   return items;
 }
 
-Result<std::string> plan_version(const Arguments& arguments, const std::string& flag) {
-  if (!arguments.text(flag).empty()) return arguments.text(flag);
+Result<std::string> plan_version(const Arguments& arguments, TextFlag flag) {
+  if (!arguments.get(flag).empty()) return arguments.get(flag);
   return usage_error("--version is empty; leave it out for a standing plan");
 }
 
-Result<bool> plan_releases_overdue(const Arguments& arguments, const std::string& flag) {
-  const std::string choice(trimmed(arguments.text(flag)));
+Result<bool> plan_releases_overdue(const Arguments& arguments, TextFlag flag) {
+  const std::string choice(trimmed(arguments.get(flag)));
   if (choice == "hold" || choice == "release") return choice == "release";
   return usage_error("--on-overdue is hold or release, not " + go_quoted(choice));
 }
 
-Result<Share> plan_limit(const Arguments& arguments, const std::string& flag) {
-  return Share::parse(flag, arguments.text(flag));
+Result<Share> plan_limit(const Arguments& arguments, TextFlag flag) {
+  return Share::parse(std::string(flag.name), arguments.get(flag));
 }
 
-Result<std::optional<Share>> plan_zone_limit(const Arguments& arguments, const std::string& flag) {
-  if (arguments.text(flag) == "none") return std::optional<Share>();
+Result<std::optional<Share>> plan_zone_limit(const Arguments& arguments, TextFlag flag) {
+  if (arguments.get(flag) == "none") return std::optional<Share>();
   const Result<Share> limit = plan_limit(arguments, flag);
   if (!limit) return limit.error();
   return std::optional(*limit);
@@ -84,7 +86,7 @@ Result<std::optional<Share>> plan_zone_limit(const Arguments& arguments, const s
 
 // A list whose items `parse` reads.
 template <class Item, Result<Item> (*parse)(const std::string&)>
-Result<std::vector<Item>> plan_items(const Arguments& arguments, const std::string& flag) {
+Result<std::vector<Item>> plan_items(const Arguments& arguments, ListFlag flag) {
   const Result<std::vector<std::string>> texts = plan_list(arguments, flag);
   if (!texts) return texts.error();
   std::vector<Item> items;
@@ -111,8 +113,8 @@ Result<RolloutPlan::KeepUp> parse_keep_up(const std::string& text) {
 }
 
 Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const Arguments& arguments,
-                                                  const std::string& flag) {
-  const std::string path = arguments.text(flag);
+                                                  TextFlag flag) {
+  const std::string path = arguments.get(flag);
   if (path.empty()) return empty_plan_list(flag);
   if (path == "none") return std::vector<RolloutPlan::Host>();
   const Result<std::string> bytes = read_file(path);
@@ -130,28 +132,29 @@ Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const A
 Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks& remarks) {
   rollout::PlanChange settings;
   std::optional<Error> first_error;
-  const auto take = [&]<class T>(const char* flag, T RolloutPlan::*term, const auto& read) {
+  const auto take = [&]<class T>(auto flag, T RolloutPlan::*term, const auto& read) {
     if (first_error || !arguments.has(flag)) return;
-    Result<T> value = std::invoke(read, arguments, flag);
+    Result<T> value = read(arguments, flag);
     if (value) return settings.set(term, *std::move(value));
     first_error = value.error();
   };
-  take("version", &RolloutPlan::version, plan_version);
-  take("soak", &RolloutPlan::soak, &Arguments::duration);
-  take("deadline", &RolloutPlan::deadline, &Arguments::duration);
-  take("recheck", &RolloutPlan::recheck, &Arguments::is_set);
-  take("ignore-groups", &RolloutPlan::ignore_groups, &Arguments::is_set);
-  take("on-overdue", &RolloutPlan::release_overdue, plan_releases_overdue);
-  take("fleet", &RolloutPlan::fleet, &Arguments::number);
-  take("failure-budget", &RolloutPlan::failure_budget, &Arguments::number);
-  take("limit", &RolloutPlan::limit, plan_limit);
-  take("zone-limit", &RolloutPlan::zone_limit, plan_zone_limit);
-  take("window", &RolloutPlan::windows, plan_list);
-  take("blackout", &RolloutPlan::blackouts, plan_list);
-  take("canary", &RolloutPlan::canaries, plan_list);
-  take("waves", &RolloutPlan::waves, plan_items<Share, parse_wave>);
-  take("keep-up", &RolloutPlan::keep_up, plan_items<RolloutPlan::KeepUp, parse_keep_up>);
-  take("hosts", &RolloutPlan::hosts, std::bind_front(plan_hosts, std::ref(remarks)));
+  const auto as_given = [](const Arguments& given, auto flag) { return given.get(flag); };
+  take(kPlanVersionFlag, &RolloutPlan::version, plan_version);
+  take(kSoakFlag, &RolloutPlan::soak, as_given);
+  take(kPlanDeadlineFlag, &RolloutPlan::deadline, as_given);
+  take(kRecheckFlag, &RolloutPlan::recheck, as_given);
+  take(kIgnoreGroupsFlag, &RolloutPlan::ignore_groups, as_given);
+  take(kOnOverdueFlag, &RolloutPlan::release_overdue, plan_releases_overdue);
+  take(kPlanFleetFlag, &RolloutPlan::fleet, as_given);
+  take(kPlanFailureBudgetFlag, &RolloutPlan::failure_budget, as_given);
+  take(kLimitFlag, &RolloutPlan::limit, plan_limit);
+  take(kPlanZoneLimitFlag, &RolloutPlan::zone_limit, plan_zone_limit);
+  take(kWindowFlag, &RolloutPlan::windows, plan_windows);
+  take(kBlackoutFlag, &RolloutPlan::blackouts, plan_list);
+  take(kCanaryFlag, &RolloutPlan::canaries, plan_list);
+  take(kWavesFlag, &RolloutPlan::waves, plan_items<Share, parse_wave>);
+  take(kKeepUpFlag, &RolloutPlan::keep_up, plan_items<RolloutPlan::KeepUp, parse_keep_up>);
+  take(kHostsFlag, &RolloutPlan::hosts, std::bind_front(plan_hosts, std::ref(remarks)));
   if (first_error) return *first_error;
   return settings;
 }

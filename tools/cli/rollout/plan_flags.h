@@ -10,73 +10,63 @@
 
 namespace conclave::cli {
 
+inline constexpr TextFlag kPlanVersionFlag{"version", ValueKind::exclusive_name};
+inline constexpr NumberFlag kPlanFleetFlag{"fleet"};
+inline constexpr TextFlag kPlanZoneLimitFlag{"zone-limit", ValueKind::word};
+inline constexpr ListFlag kWavesFlag{"waves"};
+inline constexpr ListFlag kCanaryFlag{"canary"};
+inline constexpr DurationFlag kSoakFlag{"soak"};
+inline constexpr NumberFlag kPlanFailureBudgetFlag{"failure-budget"};
+inline constexpr DurationFlag kPlanDeadlineFlag{"deadline"};
+inline constexpr TextFlag kOnOverdueFlag{"on-overdue"};
+inline constexpr RepeatedFlag kWindowFlag{"window"};
+inline constexpr ListFlag kBlackoutFlag{"blackout"};
+inline constexpr ListFlag kKeepUpFlag{"keep-up"};
+inline constexpr BooleanFlag kRecheckFlag{"recheck"};
+inline constexpr BooleanFlag kIgnoreGroupsFlag{"ignore-groups"};
+inline constexpr TextFlag kHostsFlag{"hosts", ValueKind::path};
 inline constexpr Flag kRolloutPlanFlags[] = {
-    {.name = "version",
-     .kind = ValueKind::exclusive_name,
-     .help = "the version that each host installs once; without a version, the plan never ends"},
-    {.name = "fleet",
-     .kind = ValueKind::number,
-     .help = "number of hosts; the rollout is complete when this many are done or skipped"},
-    {.name = "limit",
-     .kind = ValueKind::word,
-     .help =
-         "how many hosts may upgrade at once: a number such as 6, or a share of the fleet such as "
-         "10% (in a new plan: 1)"},
-    {.name = "zone-limit",
-     .kind = ValueKind::word,
-     .help = "how many hosts of one zone may upgrade at once; none means no such limit"},
-    {.name = "waves",
-     .kind = ValueKind::text,
-     .help = "the waves, as running totals of hosts, such as 1,25%,100%",
-     .is_list = true},
-    {.name = "canary",
-     .kind = ValueKind::text,
-     .help = "hosts that must succeed before any other host starts",
-     .is_list = true},
-    {.name = "soak",
-     .kind = ValueKind::duration,
-     .help = "time between the end of one wave and the start of the next"},
-    {.name = "failure-budget",
-     .kind = ValueKind::number,
-     .help = "stop the rollout when N hosts have failed (in a new plan: 1)"},
-    {.name = "deadline",
-     .kind = ValueKind::duration,
-     .help = "a host that holds its permit for longer than this has failed; 0 means no deadline"},
-    {.name = "on-overdue",
-     .kind = ValueKind::text,
-     .help = "what happens to a permit after --deadline: hold or release (in a new plan: hold)"},
-    {.name = "window",
-     .kind = ValueKind::text,
-     .help = "when hosts may begin: '[DAYS] HH:MM-HH:MM [ZONE]'; may be repeated",
-     .is_list = true,
-     .items_have_commas = true},
-    {.name = "blackout",
-     .kind = ValueKind::text,
-     .help = "days on which no host may start: '2026-12-24[..2027-01-02] [ZONE]'",
-     .is_list = true},
-    {.name = "keep-up",
-     .kind = ValueKind::text,
-     .help = "SERVICE=N: admit a host only if N instances of SERVICE stay up without it; may be "
-             "repeated",
-     .is_list = true},
-    {.name = "recheck", .help = "after the soak, the hosts of a wave must pass --until again"},
-    {.name = "ignore-groups",
-     .help = "admit a host even if the cluster or one of its elections cannot spare it"},
-    {.name = "hosts",
-     .kind = ValueKind::path,
-     .help = "file that lists the hosts; it replaces --fleet, and other hosts are refused"},
+    {kPlanVersionFlag,
+     {.help = "the version that each host installs once; without a version, the plan never ends"}},
+    {kPlanFleetFlag,
+     {.help = "number of hosts; the rollout is complete when this many are done or skipped"}},
+    {kLimitFlag,
+     {.help = "how many hosts may upgrade at once: a number such as 6, or a share of the fleet "
+              "such as 10% (in a new plan: 1)"}},
+    {kPlanZoneLimitFlag,
+     {.help = "how many hosts of one zone may upgrade at once; none means no such limit"}},
+    {kWavesFlag, {.help = "the waves, as running totals of hosts, such as 1,25%,100%"}},
+    {kCanaryFlag, {.help = "hosts that must succeed before any other host starts"}},
+    {kSoakFlag, {.help = "time between the end of one wave and the start of the next"}},
+    {kPlanFailureBudgetFlag,
+     {.help = "stop the rollout when N hosts have failed (in a new plan: 1)"}},
+    {kPlanDeadlineFlag,
+     {.help = "a host that holds its permit for longer than this has failed; 0 means no deadline"}},
+    {kOnOverdueFlag,
+     {.help = "what happens to a permit after --deadline: hold or release (in a new plan: hold)"}},
+    {kWindowFlag, {.help = "when hosts may begin: '[DAYS] HH:MM-HH:MM [ZONE]'; may be repeated"}},
+    {kBlackoutFlag, {.help = "days on which no host may start: '2026-12-24[..2027-01-02] [ZONE]'"}},
+    {kKeepUpFlag,
+     {.help = "SERVICE=N: admit a host only if N instances of SERVICE stay up without it; may be "
+              "repeated"}},
+    {kRecheckFlag, {.help = "after the soak, the hosts of a wave must pass --until again"}},
+    {kIgnoreGroupsFlag,
+     {.help = "admit a host even if the cluster or one of its elections cannot spare it"}},
+    {kHostsFlag,
+     {.help = "file that lists the hosts; it replaces --fleet, and other hosts are refused"}},
 };
 
+inline constexpr BooleanFlag kResetFlag{"reset"};
 inline constexpr Flag kResetFlags[] = {
-    {.name = "reset",
-     .help = "do not inherit the safeguards of a version that failures have stopped"}};
+    {kResetFlag,
+     {.help = "do not inherit the safeguards of a version that failures have stopped"}}};
 inline constexpr auto kRolloutStartFlags = concatenated(kRolloutPlanFlags, kResetFlags);
 
 // `set` accepts these two flags so that one list of flags serves both `start` and `set`.
 inline constexpr auto kRolloutSetFlags = [] {
   auto flags = std::to_array(kRolloutPlanFlags);
   for (Flag& flag : flags) {
-    if (flag.name == "version" || flag.name == "canary") {
+    if (flag == kPlanVersionFlag || flag == kCanaryFlag) {
       flag.help = "cannot be changed; accepted only with the plan's current value";
     }
   }

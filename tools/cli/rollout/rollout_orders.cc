@@ -20,6 +20,9 @@ namespace {
 
 using OrderKind = RolloutOrder::Kind;
 
+constexpr TextFlag kOrderReasonFlag{"reason", ValueKind::word};
+constexpr BooleanFlag kOrderForceFlag{"force"};
+
 struct OrderFlags {
   RolloutOrder order{};
   rollout::PlanChange settings{};  // for start and set
@@ -29,17 +32,17 @@ struct OrderFlags {
 
 Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
   if (auto printing = print_options(arguments); !printing) return printing.error();
-  OrderFlags flags{.order = {.kind = kind}, .json = arguments.text("write-out") == "json"};
+  OrderFlags flags{.order = {.kind = kind}, .json = arguments.get(kWriteOutFlag) == "json"};
   RolloutOrder& order = flags.order;
   if (arguments.operands.size() > 1) order.host = arguments.operands[1];
-  if (arguments.takes("reason")) order.reason = arguments.text("reason");
-  if (order.kind == OrderKind::erase) order.force = arguments.is_set("force");
+  if (arguments.takes(kOrderReasonFlag)) order.reason = arguments.get(kOrderReasonFlag);
+  if (order.kind == OrderKind::erase) order.force = arguments.get(kOrderForceFlag);
   if (order.kind > OrderKind::set) return flags;
   Result<rollout::PlanChange> settings = plan_flags(arguments, flags.remarks);
   if (!settings) return settings.error();
   flags.settings = *std::move(settings);
   if (order.kind == OrderKind::start) {
-    if (arguments.is_set("reset")) flags.settings.reset();
+    if (arguments.get(kResetFlag)) flags.settings.reset();
   } else if (flags.settings.empty()) {
     return usage_error("nothing to set; see conclave rollout set --help");
   }
@@ -165,16 +168,13 @@ int run_order(const Arguments& arguments, OrderKind kind) {
 }
 
 constexpr Flag kRolloutReasonFlags[] = {
-    {.name = "reason",
-     .kind = ValueKind::word,
-     .help = "your reason, which conclave rollout status shows"},
+    {kOrderReasonFlag, {.help = "your reason, which conclave rollout status shows"}},
 };
 
 constexpr Flag kRolloutDeleteFlags[] = {
-    {.name = "force",
-     .help =
-         "delete the rollout even if it is damaged or hosts hold permits; the upgrades that are "
-         "running on those hosts are killed"},
+    {kOrderForceFlag,
+     {.help = "delete the rollout even if it is damaged or hosts hold permits; the upgrades that "
+              "are running on those hosts are killed"}},
 };
 
 constexpr std::string_view kRolloutStartDetails =

@@ -15,6 +15,17 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kIdFlag{"id", ValueKind::key_part};
+constexpr TextFlag kHostZoneFlag{"zone", ValueKind::key_part};
+constexpr TextFlag kOnlyIfFlag{"only-if", ValueKind::line};
+constexpr BooleanFlag kDrainFlag{"drain"};
+constexpr TextFlag kDrainHostFlag{"drain-host", ValueKind::word};
+constexpr DurationFlag kDrainTimeFlag{"drain-time"};
+constexpr BooleanFlag kRebootIfNeededFlag{"reboot-if-needed"};
+constexpr BooleanFlag kRebootFlag{"reboot"};
+constexpr BooleanFlag kHostResumeFlag{"resume"};
+constexpr TextFlag kBootIdFileFlag{"boot-id-file", ValueKind::path};
+
 Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments) {
   if (arguments.command.empty()) {
     return usage_error("conclave rollout run needs a COMMAND, after --");
@@ -23,35 +34,37 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
   if (const auto taken = take_permit_flags(arguments, options); !taken) return taken.error();
   const std::string& name = arguments.operands.front();
   const RolloutRequest request{
-      .id = arguments.has("id") ? arguments.text("id") : HolderInfo::of_this_process("").host,
-      .zone = arguments.text("zone"),
+      .id = arguments.has(kIdFlag) ? arguments.get(kIdFlag) : HolderInfo::of_this_process("").host,
+      .zone = arguments.get(kHostZoneFlag),
       .ttl = options.supervisor.ttl,
-      .drain_host = arguments.text("drain-host")};
+      .drain_host = arguments.get(kDrainHostFlag)};
   Result<void> good = session::check_part("the rollout's name", name);
   if (good) good = session::check_part("--id", request.id);
-  if (good && arguments.has("zone")) good = session::check_part("--zone", request.zone);
+  if (good && arguments.has(kHostZoneFlag)) good = session::check_part("--zone", request.zone);
   if (!good) return good.error();
-  if (arguments.has("drain-host")) {
+  if (arguments.has(kDrainHostFlag)) {
     if (const Result<std::string> host = registry::checked_host(request.drain_host); !host) {
       return usage_error("--drain-host: " + host.error().message);
     }
   }
-  if (arguments.has("drain-time") && !arguments.has("drain-host") && !arguments.is_set("drain")) {
+  if (arguments.has(kDrainTimeFlag) && !arguments.has(kDrainHostFlag) &&
+      !arguments.get(kDrainFlag)) {
     return usage_error("--drain-time needs --drain-host or --drain");
   }
   options.host = {.rollout = name,
                   .request = request,
-                  .reboots = arguments.is_set("reboot"),
-                  .resume_only = arguments.is_set("resume"),
+                  .reboots = arguments.get(kRebootFlag),
+                  .resume_only = arguments.get(kHostResumeFlag),
                   .timeout_status = options.supervisor.timeout_status,
-                  .drain_time = arguments.duration("drain-time"),
-                  .is_id_host_name = !arguments.has("id"),
-                  .drains_own_hosts = arguments.is_set("drain"),
-                  .reboots_if_needed = arguments.is_set("reboot-if-needed")};
-  options.only_if = arguments.text("only-if");
-  if (arguments.has("only-if") && options.only_if.empty()) return usage_error("--only-if is empty");
+                  .drain_time = arguments.get(kDrainTimeFlag),
+                  .is_id_host_name = !arguments.has(kIdFlag),
+                  .drains_own_hosts = arguments.get(kDrainFlag),
+                  .reboots_if_needed = arguments.get(kRebootIfNeededFlag)};
+  options.only_if = arguments.get(kOnlyIfFlag);
+  if (arguments.has(kOnlyIfFlag) && options.only_if.empty())
+    return usage_error("--only-if is empty");
   options.survey = survey_groups;
-  options.boot_id_file = arguments.text("boot-id-file");
+  options.boot_id_file = arguments.get(kBootIdFileFlag);
   return options;
 }
 
@@ -62,55 +75,43 @@ int run_rollout_run(const Arguments& arguments) {
 }
 
 constexpr Flag kRolloutRunFlags[] = {
-    {.name = "id",
-     .kind = ValueKind::key_part,
-     .help = "name of this host (default: the machine's host name)"},
-    {.name = "zone", .kind = ValueKind::key_part, .help = "this host's zone, such as its rack"},
-    {.name = "until",
-     .kind = ValueKind::line,
-     .help =
-         "health check: the host is done when this shell command succeeds; it is tried every 2 s"},
-    {.name = "settle",
-     .kind = ValueKind::duration,
-     .help = "instead of --until: the host is done this long after COMMAND has succeeded",
-     .excludes = "until"},
-    {.name = "only-if",
-     .kind = ValueKind::line,
-     .help = "leave this turn out unless this shell command succeeds within a minute"},
-    {.name = "drain",
-     .help = "take the instances at this machine's addresses out of service during the upgrade"},
-    {.name = "drain-host",
-     .kind = ValueKind::word,
-     .help = "like --drain, for the instances at this address or name"},
-    {.name = "drain-time",
-     .kind = ValueKind::duration,
-     .fallback = "3",
-     .help = "time between the drain and COMMAND, in which open requests can finish"},
-    {.name = "reboot-if-needed",
-     .help = "after COMMAND has succeeded, reboot the machine if its updates need that",
-     .excludes = "reboot"},
-    {.name = "reboot",
-     .help = "keep the permit until the machine has rebooted; use this if COMMAND reboots"},
-    {.name = "resume",
-     .help = "continue only if this host already has a permit; otherwise exit with status 0"},
-    {.name = "timeout",
-     .kind = ValueKind::duration,
-     .help = "how long to wait for a permit; 0 means do not wait (default: no limit)"},
-    kConflictFlag,
-    kQuietFlag,
-    {.name = "state-dir",
-     .kind = ValueKind::text,
-     .help = "directory for the permit and the checkpoint; it must survive a reboot"},
-    {.name = "boot-id-file",
-     .kind = ValueKind::path,
-     .fallback = "/proc/sys/kernel/random/boot_id",
-     .help = "a file whose text changes with each boot"},
-    {.name = "ttl",
-     .kind = ValueKind::duration,
-     .fallback = "10",
-     .help = "if this host dies while it waits, it delays the other hosts for this long"},
-    kMaxRuntimeFlag,
-    kLeaveRunningFlag,
+    {kIdFlag, {.help = "name of this host (default: the machine's host name)"}},
+    {kHostZoneFlag, {.help = "this host's zone, such as its rack"}},
+    {kUntilFlag,
+     {.help = "health check: the host is done when this shell command succeeds; it is tried every "
+              "2 s"}},
+    {kSettleFlag,
+     {.help = "instead of --until: the host is done this long after COMMAND has succeeded",
+      .excludes = "until"}},
+    {kOnlyIfFlag,
+     {.help = "leave this turn out unless this shell command succeeds within a minute"}},
+    {kDrainFlag,
+     {.help = "take the instances at this machine's addresses out of service during the upgrade"}},
+    {kDrainHostFlag, {.help = "like --drain, for the instances at this address or name"}},
+    {kDrainTimeFlag,
+     {.fallback = "3",
+      .help = "time between the drain and COMMAND, in which open requests can finish"}},
+    {kRebootIfNeededFlag,
+     {.help = "after COMMAND has succeeded, reboot the machine if its updates need that",
+      .excludes = "reboot"}},
+    {kRebootFlag,
+     {.help = "keep the permit until the machine has rebooted; use this if COMMAND reboots"}},
+    {kHostResumeFlag,
+     {.help = "continue only if this host already has a permit; otherwise exit with status 0"}},
+    {kTimeoutFlag,
+     {.help = "how long to wait for a permit; 0 means do not wait (default: no limit)"}},
+    kConflictRow,
+    kQuietRow,
+    {kStateDirFlag,
+     {.help = "directory for the permit and the checkpoint; it must survive a reboot"}},
+    {kBootIdFileFlag,
+     {.fallback = "/proc/sys/kernel/random/boot_id",
+      .help = "a file whose text changes with each boot"}},
+    {kTtlFlag,
+     {.fallback = "10",
+      .help = "if this host dies while it waits, it delays the other hosts for this long"}},
+    kMaxRuntimeRow,
+    kLeaveRunningRow,
 };
 
 constexpr std::string_view kRolloutRunDetails =

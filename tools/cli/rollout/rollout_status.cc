@@ -23,6 +23,9 @@
 namespace conclave::cli {
 namespace {
 
+constexpr TextFlag kEventExecFlag{"exec", ValueKind::line};
+constexpr DurationFlag kEventExecTimeoutFlag{"exec-timeout"};
+
 // The command line of `rollout status` or `rollout wait`.
 struct RolloutQuery {
   std::optional<std::string> name{};
@@ -32,12 +35,12 @@ struct RolloutQuery {
 };
 
 Result<RolloutQuery> rollout_query(const Arguments& arguments) {
-  RolloutQuery query{.json = arguments.text("write-out") == "json"};
+  RolloutQuery query{.json = arguments.get(kWriteOutFlag) == "json"};
   if (!arguments.operands.empty()) query.name = arguments.operands.front();
-  if (arguments.takes("watch")) {
-    query.watches = arguments.is_set("watch");
-  } else if (arguments.has("timeout")) {
-    query.timeout = arguments.duration("timeout");
+  if (arguments.takes(kWatchFlag)) {
+    query.watches = arguments.get(kWatchFlag);
+  } else if (arguments.has(kTimeoutFlag)) {
+    query.timeout = arguments.get(kTimeoutFlag);
   }
   if (query.watches && !query.name) {
     return usage_error("--watch needs the NAME of a rollout");
@@ -115,15 +118,15 @@ Result<runner::RolloutWatchOptions> rollout_watch_options(const Arguments& argum
       .supervisor = {.client_options = [&arguments] { return client_options(arguments); },
                      .command_line = arguments.command_line},
       .name = name,
-      .exec = arguments.text("exec"),
-      .exec_timeout = arguments.duration("exec-timeout"),
+      .exec = arguments.get(kEventExecFlag),
+      .exec_timeout = arguments.get(kEventExecTimeoutFlag),
       .text = [name](const RolloutEvent& event) { return rollout_event_line(name, event); },
       .print =
-          [name, as_json = arguments.text("write-out") == "json"](const RolloutEvent& event) {
+          [name, as_json = arguments.get(kWriteOutFlag) == "json"](const RolloutEvent& event) {
             return print(as_json ? rollout_event_json(name, event).line()
                                  : rollout_event_line(name, event));
           }};
-  if (!arguments.has("exec")) return options;
+  if (!arguments.has(kEventExecFlag)) return options;
   if (options.exec.empty() || options.exec_timeout.count() <= 0) {
     return usage_error("--exec needs a shell line, and time to run it");
   }
@@ -212,23 +215,17 @@ int run_rollout_watch(const Arguments& arguments) {
 }
 
 constexpr Flag kRolloutStatusFlags[] = {
-    {.name = "watch", .help = "keep running, and show the status again whenever it changes"},
+    {kWatchFlag, {.help = "keep running, and show the status again whenever it changes"}},
 };
 
 constexpr Flag kRolloutWaitFlags[] = {
-    {.name = "timeout",
-     .kind = ValueKind::duration,
-     .help = "exit with status 120 after this time (default: no limit)"},
+    {kTimeoutFlag, {.help = "exit with status 120 after this time (default: no limit)"}},
 };
 
 constexpr Flag kRolloutWatchFlags[] = {
-    {.name = "exec",
-     .kind = ValueKind::line,
-     .help = "shell command to run for each event, one event at a time"},
-    {.name = "exec-timeout",
-     .kind = ValueKind::duration,
-     .fallback = "1m",
-     .help = "terminate the command of --exec after this time"},
+    {kEventExecFlag, {.help = "shell command to run for each event, one event at a time"}},
+    {kEventExecTimeoutFlag,
+     {.fallback = "1m", .help = "terminate the command of --exec after this time"}},
 };
 
 constexpr std::string_view kRolloutWaitDetails =

@@ -38,7 +38,7 @@ struct CheckpointOptions {
 
 Result<CheckpointOptions> checkpoint_options(const Arguments& arguments) {
   CheckpointOptions options{.file = inherited(runner::kCheckpointFileVariable).value_or(""),
-                            .timeout = arguments.duration("command-timeout")};
+                            .timeout = arguments.get(kCommandTimeoutFlag)};
   if (runner::is_rollout_checkpoint(options.file)) return options;
   Result<runner::RunAccess> run = runner::RunAccess::from(inherited);
   if (!run) return run.error();

@@ -16,49 +16,71 @@ namespace {
 
 using SemaphoreAction = SemaphoreFlags::Action;
 
+constexpr TextFlag kInitialLimitFlag{"initial-limit", ValueKind::word};
+constexpr BooleanFlag kTransientFlag{"transient"};
+constexpr TextFlag kSemaphoreZoneLimitFlag{"zone-limit", ValueKind::word};
+constexpr NumberFlag kSemaphoreFleetFlag{"fleet"};
+constexpr NumberFlag kSemaphoreFailureBudgetFlag{"failure-budget"};
+constexpr NumberFlag kSemaphoreWeightFlag{"weight"};
+constexpr TextFlag kSemaphoreZoneFlag{"zone", ValueKind::key_part};
+constexpr TextFlag kSemaphoreIdFlag{"id", ValueKind::key_part};
+constexpr BooleanFlag kDurableFlag{"durable"};
+constexpr BooleanFlag kPinnedFlag{"pinned"};
+constexpr BooleanFlag kTakeOverFlag{"take-over"};
+constexpr BooleanFlag kSemaphoreResumeFlag{"resume"};
+constexpr DurationFlag kSemaphoreDeadlineFlag{"deadline"};
+constexpr TextFlag kSetLimitFlag{"set-limit", ValueKind::word};
+constexpr TextFlag kReleaseFlag{"release", ValueKind::key_part};
+constexpr BooleanFlag kFreezeFlag{"freeze"};
+constexpr TextFlag kSemaphoreReasonFlag{"reason"};
+constexpr BooleanFlag kUnfreezeFlag{"unfreeze"};
+constexpr TextFlag kSemaphoreForgetFlag{"forget", ValueKind::key_part};
+constexpr BooleanFlag kRemoveFlag{"remove"};
+
 Result<runner::LimitFields> limit_fields(const Arguments& arguments) {
   runner::LimitFields fields;
-  for (const char* flag : {"limit", "initial-limit", "set-limit"}) {
+  for (const TextFlag flag : {kLimitFlag, kInitialLimitFlag, kSetLimitFlag}) {
     if (!arguments.has(flag)) continue;
-    const Result<Share> total = Share::parse("limit", arguments.text(flag));
+    const Result<Share> total = Share::parse("limit", arguments.get(flag));
     if (!total) return total.error();
     fields.total = *total;
   }
-  if (arguments.text("zone-limit") == "none") {
+  if (arguments.get(kSemaphoreZoneLimitFlag) == "none") {
     fields.zone.emplace(std::nullopt);
-  } else if (arguments.has("zone-limit")) {
-    const Result<Share> zone = Share::parse("zone limit", arguments.text("zone-limit"));
+  } else if (arguments.has(kSemaphoreZoneLimitFlag)) {
+    const Result<Share> zone = Share::parse("zone limit", arguments.get(kSemaphoreZoneLimitFlag));
     if (!zone) return zone.error();
     fields.zone.emplace(*zone);
   }
-  if (arguments.has("fleet")) fields.fleet = arguments.number("fleet");
-  if (arguments.has("failure-budget")) fields.failure_budget = arguments.number("failure-budget");
+  if (arguments.has(kSemaphoreFleetFlag)) fields.fleet = arguments.get(kSemaphoreFleetFlag);
+  if (arguments.has(kSemaphoreFailureBudgetFlag))
+    fields.failure_budget = arguments.get(kSemaphoreFailureBudgetFlag);
   // Reports a wrong field before anything is asked of the store.
   if (const Result<SemaphoreLimit> limit = fields.applied_to({}); !limit) return limit.error();
   return fields;
 }
 
 Result<PermitOptions> permit_options(const Arguments& arguments) {
-  PermitOptions options{.weight = arguments.number("weight"),
-                        .zone = arguments.text("zone"),
-                        .id = arguments.text("id"),
-                        .durable = arguments.is_set("durable"),
+  PermitOptions options{.weight = arguments.get(kSemaphoreWeightFlag),
+                        .zone = arguments.get(kSemaphoreZoneFlag),
+                        .id = arguments.get(kSemaphoreIdFlag),
+                        .durable = arguments.get(kDurableFlag),
                         .lists_long_queue = false,
-                        .take_over = arguments.is_set("take-over")};
+                        .take_over = arguments.get(kTakeOverFlag)};
   if (options.weight < 1) return usage_error("weight must be at least 1");
   // An empty text is an error: it most likely comes from an unset variable in a script, and does
   // not mean "no zone" or "no id".
   Result<void> good;
-  if (arguments.has("zone")) good = semaphore::check_part("zone", options.zone);
-  if (good && arguments.has("id")) good = semaphore::check_id(options.id);
+  if (arguments.has(kSemaphoreZoneFlag)) good = semaphore::check_part("zone", options.zone);
+  if (good && arguments.has(kSemaphoreIdFlag)) good = semaphore::check_id(options.id);
   if (!good) return good.error();
   if (options.durable && options.id.empty()) return usage_error("--durable needs an --id");
-  for (const std::string flag : {"resume", "pinned", "take-over"}) {
-    if (arguments.is_set(flag) && !options.durable)
-      return usage_error("--" + flag + " needs --durable");
+  for (const BooleanFlag flag : {kSemaphoreResumeFlag, kPinnedFlag, kTakeOverFlag}) {
+    if (arguments.get(flag) && !options.durable)
+      return usage_error(dashed(flag) + " needs --durable");
   }
-  if (!arguments.has("deadline")) return options;
-  options.hold_for = arguments.duration("deadline");
+  if (!arguments.has(kSemaphoreDeadlineFlag)) return options;
+  options.hold_for = arguments.get(kSemaphoreDeadlineFlag);
   if (!options.durable) return usage_error("--deadline is for --durable permits only");
   if (options.hold_for.count() == 0) return usage_error("deadline must be longer than 0");
   return options;
@@ -75,52 +97,52 @@ Result<void> take_run_flags(const Arguments& arguments, runner::SemaphoreRunOpti
   }
   const auto permit = permit_options(arguments);
   if (!permit) return permit.error();
-  options.pinned = arguments.is_set("pinned");
-  if (arguments.has("state-dir") && !options.pinned)
+  options.pinned = arguments.get(kPinnedFlag);
+  if (arguments.has(kStateDirFlag) && !options.pinned)
     return usage_error("--state-dir needs --pinned");
   if (Result<void> taken = take_permit_flags(arguments, options); !taken) return taken;
   if (const auto printing = print_options(arguments); !printing) return printing.error();
-  options.label = arguments.text("label");
+  options.label = arguments.get(kLabelFlag);
   if (options.label.empty()) options.label = arguments.command.front();
   options.permit = *permit;
-  options.limit_is_initial = arguments.has("initial-limit");
-  options.transient = arguments.is_set("transient");
+  options.limit_is_initial = arguments.has(kInitialLimitFlag);
+  options.transient = arguments.get(kTransientFlag);
   if (options.transient && !options.limit.total) return usage_error("--transient needs a --limit");
-  options.resume_only = arguments.is_set("resume");
+  options.resume_only = arguments.get(kSemaphoreResumeFlag);
   options.endpoints = joined(endpoints_of(arguments), ",");
   return {};
 }
 
 // The operator's action with its flag. The rows of the flags let only one of them be given.
-std::pair<SemaphoreAction, std::string> action_of(const Arguments& arguments) {
-  if (arguments.is_set("watch")) return {SemaphoreAction::watch, "watch"};
-  if (arguments.is_set("status")) return {SemaphoreAction::status, "status"};
-  if (arguments.has("set-limit")) return {SemaphoreAction::set_limit, "set-limit"};
-  if (arguments.has("release")) return {SemaphoreAction::release, "release"};
-  if (arguments.is_set("freeze")) return {SemaphoreAction::freeze, "freeze"};
-  if (arguments.is_set("unfreeze")) return {SemaphoreAction::unfreeze, "unfreeze"};
-  if (arguments.has("forget")) return {SemaphoreAction::forget, "forget"};
-  if (arguments.is_set("remove")) return {SemaphoreAction::remove, "remove"};
-  return {SemaphoreAction::run, ""};
+std::pair<SemaphoreAction, FlagId> action_of(const Arguments& arguments) {
+  if (arguments.get(kWatchFlag)) return {SemaphoreAction::watch, kWatchFlag};
+  if (arguments.get(kStatusFlag)) return {SemaphoreAction::status, kStatusFlag};
+  if (arguments.has(kSetLimitFlag)) return {SemaphoreAction::set_limit, kSetLimitFlag};
+  if (arguments.has(kReleaseFlag)) return {SemaphoreAction::release, kReleaseFlag};
+  if (arguments.get(kFreezeFlag)) return {SemaphoreAction::freeze, kFreezeFlag};
+  if (arguments.get(kUnfreezeFlag)) return {SemaphoreAction::unfreeze, kUnfreezeFlag};
+  if (arguments.has(kSemaphoreForgetFlag)) return {SemaphoreAction::forget, kSemaphoreForgetFlag};
+  if (arguments.get(kRemoveFlag)) return {SemaphoreAction::remove, kRemoveFlag};
+  return {SemaphoreAction::run, {}};
 }
 
-Result<void> take_operator_flags(const Arguments& arguments, const std::string& flag,
-                                 SemaphoreFlags& flags) {
+Result<void> take_operator_flags(const Arguments& arguments, FlagId flag, SemaphoreFlags& flags) {
   if (!arguments.command.empty()) {
-    return usage_error("--" + flag + " runs no COMMAND: " + printable(arguments.command.front()));
+    return usage_error(dashed(flag) + " runs no COMMAND: " + printable(arguments.command.front()));
   }
   if (flags.action == SemaphoreAction::set_limit) {
-    if (!arguments.has("limit")) return {};
+    if (!arguments.has(kLimitFlag)) return {};
     return usage_error("--set-limit names the new limit; leave --limit out");
   }
   if (!flags.options.limit.empty()) {
-    return usage_error("--" + flag + " changes no limit: that is for --set-limit");
+    return usage_error(dashed(flag) + " changes no limit: that is for --set-limit");
   }
   if (flags.action == SemaphoreAction::release || flags.action == SemaphoreAction::forget) {
-    flags.value = arguments.text(flag);
+    flags.value = arguments.get(flag == kReleaseFlag ? kReleaseFlag : kSemaphoreForgetFlag);
     return semaphore::check_part("id", flags.value);
   }
-  flags.value = arguments.has("reason") ? arguments.text("reason") : "by an operator";
+  flags.value =
+      arguments.has(kSemaphoreReasonFlag) ? arguments.get(kSemaphoreReasonFlag) : "by an operator";
   if (flags.action > SemaphoreAction::watch) return {};
   const Result<bool> json = wants_json(arguments, "--status");
   if (!json) return json.error();
@@ -129,109 +151,83 @@ Result<void> take_operator_flags(const Arguments& arguments, const std::string& 
 }
 
 constexpr Flag kSemaphoreFlags[] = {
-    {.name = "limit",
-     .kind = ValueKind::word,
-     .help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%"},
-    {.name = "initial-limit",
-     .kind = ValueKind::word,
-     .help = "like --limit, but if the semaphore has a limit already, that one applies",
-     .excludes = "limit set-limit"},
-    {.name = "transient",
-     .help = "do not store the limit, so that the semaphore is gone when nobody uses it",
-     .excludes = "durable failure-budget set-limit"},
-    {.name = "zone-limit",
-     .kind = ValueKind::word,
-     .help = "how many permits one zone may hold (default: no such limit)"},
-    {.name = "fleet",
-     .kind = ValueKind::number,
-     .help = "number of machines, for a limit that is given in percent"},
-    {.name = "failure-budget",
-     .kind = ValueKind::number,
-     .help = "freeze the semaphore when N runs have failed; 0 means never"},
-    {.name = "weight",
-     .kind = ValueKind::number,
-     .fallback = "1",
-     .help = "how many permits this run counts as"},
-    {.name = "zone", .kind = ValueKind::key_part, .help = "this machine's zone, such as its rack"},
-    {.name = "id",
-     .kind = ValueKind::key_part,
-     .help = "name of the run, which must be the same on every attempt; needed for checkpoints"},
-    {.name = "durable", .help = "keep the permit for --id if conclave or its machine dies"},
-    {.name = "pinned",
-     .help =
-         "with --durable: tie the permit to this machine, so that COMMAND keeps running while the "
-         "cluster is unreachable"},
-    {.name = "take-over",
-     .help = "take the permit of --id although it is pinned to another machine"},
-    {.name = "state-dir",
-     .kind = ValueKind::text,
-     .help = "directory in which --pinned keeps the permit and the checkpoint; it must survive a "
-             "reboot"},
-    {.name = "resume",
-     .help =
-         "for use at boot: run only if --id still has a durable permit, and otherwise exit with "
-         "status 120",
-     .acts_on_existing = true},
-    {.name = "deadline",
-     .kind = ValueKind::duration,
-     .help = "a durable permit held for longer is overdue, which counts as a failure"},
-    {.name = "settle",
-     .kind = ValueKind::duration,
-     .help = "time to keep the permit after COMMAND has succeeded",
-     .excludes = "until"},
-    {.name = "until",
-     .kind = ValueKind::line,
-     .help =
-         "after COMMAND, keep the permit until this shell command succeeds; it is tried every 2 s"},
-    kTtlFlag,
-    {.name = "timeout",
-     .kind = ValueKind::duration,
-     .help = "how long to wait for a permit; 0 means do not wait (default: no limit)"},
-    kConflictFlag,
-    kQuietFlag,
-    {.name = "label",
-     .kind = ValueKind::text,
-     .help = "what you hold the permit for; waiters see this text"},
-    kMaxRuntimeFlag,
-    kLeaveRunningFlag,
-    {.name = "status",
-     .help = "show the limit, the holders, the waiters and the unfinished runs",
-     .acts_on_existing = true,
-     .excludes = "set-limit release freeze unfreeze forget"},
-    {.name = "watch",
-     .help = "keep running, and show the status again whenever it changes",
-     .acts_on_existing = true,
-     .excludes = "set-limit release freeze unfreeze forget"},
-    {.name = "set-limit",
-     .kind = ValueKind::word,
-     .help = "change the limit; you may also give a new --zone-limit, --fleet or --failure-budget",
-     .acts_on_existing = true,
-     .excludes = "release freeze unfreeze forget"},
-    {.name = "release",
-     .kind = ValueKind::key_part,
-     .help = "take the permit from the holder with this id (see --status); its COMMAND is killed",
-     .acts_on_existing = true,
-     .excludes = "freeze unfreeze forget"},
-    {.name = "freeze",
-     .help = "give no new permits until --unfreeze; present holders keep theirs",
-     .acts_on_existing = true,
-     .excludes = "unfreeze forget"},
-    {.name = "reason",
-     .kind = ValueKind::text,
-     .help = "your reason for --freeze; waiters see this text",
-     .needs = "freeze"},
-    {.name = "unfreeze",
-     .help = "give permits again, and set the number of failed runs to 0",
-     .acts_on_existing = true,
-     .excludes = "forget"},
-    {.name = "forget",
-     .kind = ValueKind::key_part,
-     .help = "remove the unfinished run with this id, and its checkpoint",
-     .acts_on_existing = true},
-    {.name = "remove",
-     .help = "remove the semaphore with its limit, unless it is in use",
-     .acts_on_existing = true,
-     .excludes = "status watch set-limit release freeze unfreeze forget"},
+    {kLimitFlag,
+     {.help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%"}},
+    {kInitialLimitFlag,
+     {.help = "like --limit, but if the semaphore has a limit already, that one applies",
+      .excludes = "limit set-limit"}},
+    {kTransientFlag,
+     {.help = "do not store the limit, so that the semaphore is gone when nobody uses it",
+      .excludes = "durable failure-budget set-limit"}},
+    {kSemaphoreZoneLimitFlag,
+     {.help = "how many permits one zone may hold (default: no such limit)"}},
+    {kSemaphoreFleetFlag, {.help = "number of machines, for a limit that is given in percent"}},
+    {kSemaphoreFailureBudgetFlag,
+     {.help = "freeze the semaphore when N runs have failed; 0 means never"}},
+    {kSemaphoreWeightFlag, {.fallback = "1", .help = "how many permits this run counts as"}},
+    {kSemaphoreZoneFlag, {.help = "this machine's zone, such as its rack"}},
+    {kSemaphoreIdFlag,
+     {.help = "name of the run, which must be the same on every attempt; needed for checkpoints"}},
+    {kDurableFlag, {.help = "keep the permit for --id if conclave or its machine dies"}},
+    {kPinnedFlag,
+     {.help = "with --durable: tie the permit to this machine, so that COMMAND keeps running while "
+              "the cluster is unreachable"}},
+    {kTakeOverFlag, {.help = "take the permit of --id although it is pinned to another machine"}},
+    {kStateDirFlag,
+     {.help = "directory in which --pinned keeps the permit and the checkpoint; it must survive a "
+              "reboot"}},
+    {kSemaphoreResumeFlag,
+     {.help = "for use at boot: run only if --id still has a durable permit, and otherwise exit "
+              "with status 120",
+      .acts_on_existing = true}},
+    {kSemaphoreDeadlineFlag,
+     {.help = "a durable permit held for longer is overdue, which counts as a failure"}},
+    {kSettleFlag,
+     {.help = "time to keep the permit after COMMAND has succeeded", .excludes = "until"}},
+    {kUntilFlag,
+     {.help = "after COMMAND, keep the permit until this shell command succeeds; it is tried every "
+              "2 s"}},
+    kTtlRow,
+    {kTimeoutFlag,
+     {.help = "how long to wait for a permit; 0 means do not wait (default: no limit)"}},
+    kConflictRow,
+    kQuietRow,
+    {kLabelFlag, {.help = "what you hold the permit for; waiters see this text"}},
+    kMaxRuntimeRow,
+    kLeaveRunningRow,
+    {kStatusFlag,
+     {.help = "show the limit, the holders, the waiters and the unfinished runs",
+      .acts_on_existing = true,
+      .excludes = "set-limit release freeze unfreeze forget"}},
+    {kWatchFlag,
+     {.help = "keep running, and show the status again whenever it changes",
+      .acts_on_existing = true,
+      .excludes = "set-limit release freeze unfreeze forget"}},
+    {kSetLimitFlag,
+     {.help = "change the limit; you may also give a new --zone-limit, --fleet or --failure-budget",
+      .acts_on_existing = true,
+      .excludes = "release freeze unfreeze forget"}},
+    {kReleaseFlag,
+     {.help = "take the permit from the holder with this id (see --status); its COMMAND is killed",
+      .acts_on_existing = true,
+      .excludes = "freeze unfreeze forget"}},
+    {kFreezeFlag,
+     {.help = "give no new permits until --unfreeze; present holders keep theirs",
+      .acts_on_existing = true,
+      .excludes = "unfreeze forget"}},
+    {kSemaphoreReasonFlag,
+     {.help = "your reason for --freeze; waiters see this text", .needs = "freeze"}},
+    {kUnfreezeFlag,
+     {.help = "give permits again, and set the number of failed runs to 0",
+      .acts_on_existing = true,
+      .excludes = "forget"}},
+    {kSemaphoreForgetFlag,
+     {.help = "remove the unfinished run with this id, and its checkpoint",
+      .acts_on_existing = true}},
+    {kRemoveFlag,
+     {.help = "remove the semaphore with its limit, unless it is in use",
+      .acts_on_existing = true,
+      .excludes = "status watch set-limit release freeze unfreeze forget"}},
 };
 
 constexpr std::string_view kSemaphoreDetails =

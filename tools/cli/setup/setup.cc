@@ -10,20 +10,28 @@
 namespace conclave::cli {
 namespace {
 
+constexpr BooleanFlag kDryRunFlag{"dry-run"};
+constexpr TextFlag kDirFlag{"dir", ValueKind::path};
+constexpr NumberFlag kDaysFlag{"days"};
+constexpr BooleanFlag kEnableAuthFlag{"enable-auth"};
+constexpr TextFlag kReplacesFlag{"replaces", ValueKind::word};
+constexpr BooleanFlag kSetupForceFlag{"force"};
+constexpr TextFlag kRootFlag{"root", ValueKind::path};
+
 Result<void> issue_cluster(const setup::IssuingOptions& options, const Arguments& arguments) {
   return setup::set_up_cluster(options, arguments.operands);
 }
 
 Result<void> issue_client(setup::IssuingOptions options, const Arguments& arguments) {
-  const auto rights = rights_for(arguments.values("for"));
+  const auto rights = rights_for(arguments.get(kForFlag));
   if (!rights) return rights.error();
-  options.enables_authentication = arguments.is_set("enable-auth");
+  options.enables_authentication = arguments.get(kEnableAuthFlag);
   return setup::set_up_client(options, arguments.operands.front(),
-                              arguments.has("for") ? std::optional(*rights) : std::nullopt);
+                              arguments.has(kForFlag) ? std::optional(*rights) : std::nullopt);
 }
 
 Result<void> issue_member(const setup::IssuingOptions& options, const Arguments& arguments) {
-  return setup::set_up_member(options, arguments.text("replaces"), arguments.operands.front());
+  return setup::set_up_member(options, arguments.get(kReplacesFlag), arguments.operands.front());
 }
 
 Result<void> issue_administrator(const setup::IssuingOptions& options,
@@ -35,10 +43,10 @@ template <auto kIssue>
 int run_setup(const Arguments& arguments) {
   Result<ClientOptions> connection = client_options(arguments);
   if (!connection) return fail(connection.error());
-  if (!arguments.has("endpoints")) connection->endpoints.clear();
-  const setup::IssuingOptions options{.directory = arguments.text("dir"),
-                                      .days = arguments.number("days"),
-                                      .is_dry_run = arguments.is_set("dry-run"),
+  if (!arguments.has(kEndpointsFlag)) connection->endpoints.clear();
+  const setup::IssuingOptions options{.directory = arguments.get(kDirFlag),
+                                      .days = arguments.get(kDaysFlag),
+                                      .is_dry_run = arguments.get(kDryRunFlag),
                                       .connection = *connection};
   const Result<void> done = kIssue(options, arguments);
   return done ? 0 : fail(done.error());
@@ -48,39 +56,30 @@ int run_install(const Arguments& arguments) {
   // gRPC would log a failed handshake, whose cause our own message names.
   ::setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe): one thread yet
   const Result<void> done = setup::install({.bundle_path = arguments.operands.front(),
-                                            .root = arguments.text("root"),
-                                            .is_forced = arguments.is_set("force"),
-                                            .is_dry_run = arguments.is_set("dry-run")});
+                                            .root = arguments.get(kRootFlag),
+                                            .is_forced = arguments.get(kSetupForceFlag),
+                                            .is_dry_run = arguments.get(kDryRunFlag)});
   return done ? 0 : fail(done.error());
 }
 
-constexpr Flag kSetupDryRunFlag{.name = "dry-run", .help = "only say what would change"};
+constexpr Flag kSetupDryRunRow{kDryRunFlag, {.help = "only say what would change"}};
 constexpr Flag kIssuerFlags[] = {
-    {.name = "dir",
-     .kind = ValueKind::path,
-     .help = "directory of the CA and the bundles (default: ~/conclave-ca)"},
-    {.name = "days",
-     .kind = ValueKind::number,
-     .fallback = "730",
-     .help = "how long new certificates are valid"},
-    kSetupDryRunFlag};
-constexpr auto kSetupClientFlags =
-    concatenated({kForFlag,
-                  {.name = "enable-auth",
-                   .help = "turn authentication on, also if you have made the CA yourself"}},
-                 kIssuerFlags);
-constexpr auto kSetupMemberFlags = concatenated(
-    {{.name = "replaces", .kind = ValueKind::word, .help = "name of the member that goes"}},
+    {kDirFlag, {.help = "directory of the CA and the bundles (default: ~/conclave-ca)"}},
+    {kDaysFlag, {.fallback = "730", .help = "how long new certificates are valid"}},
+    kSetupDryRunRow};
+constexpr auto kSetupClientFlags = concatenated(
+    {kForRow,
+     {kEnableAuthFlag, {.help = "turn authentication on, also if you have made the CA yourself"}}},
     kIssuerFlags);
+constexpr auto kSetupMemberFlags =
+    concatenated({{kReplacesFlag, {.help = "name of the member that goes"}}}, kIssuerFlags);
 constexpr Flag kInstallFlags[] = {
-    {.name = "force",
-     .help = "install although this machine has another name or address, or has used other "
-             "endpoints; it never replaces a CA or data"},
-    {.name = "root",
-     .kind = ValueKind::path,
-     .fallback = "/",
-     .help = "write the files below this directory instead, and start nothing"},
-    kSetupDryRunFlag};
+    {kSetupForceFlag,
+     {.help = "install although this machine has another name or address, or has used other "
+              "endpoints; it never replaces a CA or data"}},
+    {kRootFlag,
+     {.fallback = "/", .help = "write the files below this directory instead, and start nothing"}},
+    kSetupDryRunRow};
 
 constexpr Verb kSetupVerbs[] = {
     {.name = "setup cluster",

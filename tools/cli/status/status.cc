@@ -29,6 +29,8 @@ using console::MemberState;
 using console::Model;
 using console::Section;
 
+constexpr BooleanFlag kAllFlag{"all"};
+
 // As monitoring plugins say "critical".
 constexpr int kNeedsAttention = 2;
 constexpr std::size_t kLinesWithoutTerminal = 40;
@@ -46,7 +48,7 @@ Result<StatusFlags> status_flags(const Arguments& arguments) {
   if (!json) return json.error();
   Result<console::InformerOptions> source = informer_options(arguments);
   if (!source) return source.error();
-  return StatusFlags{*std::move(source), arguments.is_set("watch"), arguments.is_set("all"), *json};
+  return StatusFlags{*std::move(source), arguments.get(kWatchFlag), arguments.get(kAllFlag), *json};
 }
 
 // A heading, and a name with a text in each row.
@@ -268,7 +270,7 @@ std::string status_json(const console::Model& model) {
     const std::string why = model.cache.why_incomplete(section);
     if (!why.empty()) unknown.add(recipe.plural, why);
   }
-  return out.add("unknown", std::move(unknown)).line();
+  return out.add("unknown", unknown).line();
 }
 
 std::string status_output(const StatusFlags& flags, const console::Model& model,
@@ -318,11 +320,11 @@ int run_status(const Arguments& arguments) {
 }
 
 constexpr Flag kOverallStatusFlags[] = {
-    {.name = "watch", .help = "keep running, and show the status again whenever it changes"},
-    {.name = "all", .help = "list everything, not only what fits on the screen"},
-    kExpectElectionsFlag,
-    kExpectServicesFlag,
-    kPrefixesFlag,
+    {kWatchFlag, {.help = "keep running, and show the status again whenever it changes"}},
+    {kAllFlag, {.help = "list everything, not only what fits on the screen"}},
+    kExpectElectionsRow,
+    kExpectServicesRow,
+    kPrefixesRow,
 };
 
 constexpr std::string_view kOverallStatusDetails =

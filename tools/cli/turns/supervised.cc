@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <string_view>
 #include <utility>
 
 #include "conclave/cli/verbs/recipe_rights.h"
@@ -18,16 +17,14 @@ constexpr std::chrono::hours kLongestTtl(8760);
 }  // namespace
 
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments) {
-  const std::chrono::milliseconds ttl = arguments.duration("ttl");
+  const std::chrono::milliseconds ttl = arguments.get(kTtlFlag);
   if (ttl < std::chrono::seconds(1)) return usage_error("--ttl is at least 1 s");
   if (ttl > kLongestTtl) return usage_error("--ttl is at most 8760h (a year)");
   return std::chrono::ceil<std::chrono::seconds>(ttl);
 }
 
 Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments) {
-  const auto given = [&](std::string_view flag) {
-    return arguments.takes(flag) && arguments.has(flag);
-  };
+  const auto given = [&](FlagId flag) { return arguments.takes(flag) && arguments.has(flag); };
   const Result<std::chrono::seconds> ttl = ttl_of(arguments);
   if (!ttl) return ttl.error();
   runner::SupervisorOptions options{
@@ -35,18 +32,18 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
       .command_line = arguments.command_line,
       .command = arguments.command,
       .ttl = *ttl,
-      .request_timeout = arguments.duration("command-timeout"),
-      .quiet = arguments.is_set("quiet")};
-  if (given("timeout")) options.timeout = arguments.duration("timeout");
-  if (given("conflict-exit-code")) {
-    const std::int64_t status = arguments.number("conflict-exit-code");
+      .request_timeout = arguments.get(kCommandTimeoutFlag),
+      .quiet = arguments.get(kQuietFlag)};
+  if (given(kTimeoutFlag)) options.timeout = arguments.get(kTimeoutFlag);
+  if (given(kConflictFlag)) {
+    const std::int64_t status = arguments.get(kConflictFlag);
     if (status < 0 || status > 255)
       return usage_error("--conflict-exit-code is a number from 0 to 255");
     options.timeout_status = static_cast<int>(status);
   }
-  options.guard.leave_running = given("leave-running") && arguments.is_set("leave-running");
-  if (given("max-runtime")) {
-    const std::chrono::milliseconds most = arguments.duration("max-runtime");
+  options.guard.leave_running = given(kLeaveRunningFlag) && arguments.get(kLeaveRunningFlag);
+  if (given(kMaxRuntimeFlag)) {
+    const std::chrono::milliseconds most = arguments.get(kMaxRuntimeFlag);
     if (arguments.command.empty()) return usage_error("--max-runtime needs a COMMAND");
     if (most.count() <= 0) return usage_error("--max-runtime must be longer than 0");
     options.guard.max_runtime = std::min<std::chrono::milliseconds>(most, 100 * kLongestTtl);
@@ -55,14 +52,14 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
 }
 
 Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOptions& options) {
-  if (arguments.has("state-dir")) {
-    if (options.state_directory.emplace(arguments.text("state-dir")).empty()) {
+  if (arguments.has(kStateDirFlag)) {
+    if (options.state_directory.emplace(arguments.get(kStateDirFlag)).empty()) {
       return usage_error("--state-dir must not be empty");
     }
   }
-  options.settle = arguments.duration("settle");
-  options.until = arguments.text("until");
-  if (arguments.has("until") && options.until.empty()) {
+  options.settle = arguments.get(kSettleFlag);
+  options.until = arguments.get(kUntilFlag);
+  if (arguments.has(kUntilFlag) && options.until.empty()) {
     return usage_error("--until needs a shell line");
   }
   Result<runner::SupervisorOptions> supervisor = supervisor_options(arguments);

@@ -9,32 +9,35 @@
 namespace conclave::cli {
 
 // The flags that the verbs share which wait for a turn and run a command under it.
-inline constexpr Flag kTtlFlag{
-    .name = "ttl",
-    .kind = ValueKind::duration,
-    .fallback = "10",
-    .help =
-        "how long it takes until another machine can take over if this one dies; at most 8760h"};
-inline constexpr Flag kConflictFlag{
-    .name = "conflict-exit-code",
-    .letter = 'E',
-    .kind = ValueKind::number,
-    .help = "exit with this status instead of 120 if --timeout passes"};
-inline constexpr Flag kQuietFlag{
-    .name = "quiet", .letter = 'q', .help = "print no messages about waiting or about --timeout"};
-inline constexpr Flag kLeaveRunningFlag{
-    .name = "leave-running",
-    .help = "let processes that COMMAND leaves behind keep running after the release"};
-inline constexpr Flag kBreakFlag{
-    .name = "break",
-    .kind = ValueKind::number,
-    .help = "remove the holder whose fence is N; --list shows the fence",
-    .acts_on_existing = true};
-inline constexpr Flag kMaxRuntimeFlag{.name = "max-runtime",
-                                      .kind = ValueKind::duration,
-                                      .help =
-                                          "terminate COMMAND after this time (SIGTERM, then "
-                                          "SIGKILL 2 s later), and exit with status 124"};
+inline constexpr TextFlag kLabelFlag{"label"};
+inline constexpr BooleanFlag kLeaveRunningFlag{"leave-running"};
+inline constexpr TextFlag kUntilFlag{"until", ValueKind::line};
+inline constexpr DurationFlag kSettleFlag{"settle"};
+inline constexpr TextFlag kStateDirFlag{"state-dir"};
+inline constexpr NumberFlag kConflictFlag{"conflict-exit-code"};
+inline constexpr NumberFlag kBreakFlag{"break"};
+inline constexpr DurationFlag kMaxRuntimeFlag{"max-runtime"};
+
+inline constexpr Flag kTtlRow{
+    kTtlFlag,
+    {.fallback = "10",
+     .help =
+         "how long it takes until another machine can take over if this one dies; at most 8760h"}};
+inline constexpr Flag kConflictRow{
+    kConflictFlag,
+    {.letter = 'E', .help = "exit with this status instead of 120 if --timeout passes"}};
+inline constexpr Flag kQuietRow{
+    kQuietFlag, {.letter = 'q', .help = "print no messages about waiting or about --timeout"}};
+inline constexpr Flag kLeaveRunningRow{
+    kLeaveRunningFlag,
+    {.help = "let processes that COMMAND leaves behind keep running after the release"}};
+inline constexpr Flag kBreakRow{
+    kBreakFlag,
+    {.help = "remove the holder whose fence is N; --list shows the fence",
+     .acts_on_existing = true}};
+inline constexpr Flag kMaxRuntimeRow{kMaxRuntimeFlag,
+                                     {.help = "terminate COMMAND after this time (SIGTERM, then "
+                                              "SIGKILL 2 s later), and exit with status 124"}};
 
 // Reads --ttl. Errors: invalid_argument.
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments);

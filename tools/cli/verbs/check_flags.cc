@@ -1,6 +1,7 @@
 #include "conclave/cli/verbs/check_flags.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -20,23 +21,23 @@ namespace {
 
 constexpr std::int64_t kInARowMax = 1000;
 
-Error wrong_check_flag(std::string_view flag, const std::string& why) {
-  return usage_error("--" + std::string(flag) + why);
+Error wrong_check_flag(FlagId flag, const std::string& why) {
+  return usage_error(dashed(flag) + why);
 }
 
 Result<runner::CheckOptions::Pace> check_pace_of(const Arguments& arguments) {
-  for (const char* flag : {"rise", "fall"}) {
-    if (arguments.number(flag) < 1 || arguments.number(flag) > kInARowMax) {
+  for (const NumberFlag flag : {kRiseFlag, kFallFlag}) {
+    if (arguments.get(flag) < 1 || arguments.get(flag) > kInARowMax) {
       return wrong_check_flag(flag, " is a number from 1 to 1000");
     }
   }
-  if (std::min(arguments.duration("check-interval"), arguments.duration("check-timeout")) <
+  if (std::min(arguments.get(kCheckIntervalFlag), arguments.get(kCheckTimeoutFlag)) <
       std::chrono::milliseconds(10)) {
-    return wrong_check_flag("check-interval", " and --check-timeout are at least 10ms");
+    return wrong_check_flag(kCheckIntervalFlag, " and --check-timeout are at least 10ms");
   }
-  return runner::CheckOptions::Pace{static_cast<int>(arguments.number("rise")),
-                                    static_cast<int>(arguments.number("fall")),
-                                    arguments.duration("check-interval")};
+  return runner::CheckOptions::Pace{static_cast<int>(arguments.get(kRiseFlag)),
+                                    static_cast<int>(arguments.get(kFallFlag)),
+                                    arguments.get(kCheckIntervalFlag)};
 }
 
 // A flag without effect would let the user believe that more is checked than is.
@@ -52,14 +53,15 @@ Result<void> refuse_flags_without_effect(const Arguments& arguments,
     has_headers = has_headers || target->protocol != ProbeTarget::Protocol::tcp;
     has_tls = has_tls || target->has_tls;
   }
-  if (arguments.has("check-status") && !has_http) {
-    return wrong_check_flag("check-status", " needs --check http://… or https://…");
+  if (arguments.has(kCheckStatusFlag) && !has_http) {
+    return wrong_check_flag(kCheckStatusFlag, " needs --check http://… or https://…");
   }
-  if (arguments.has("check-header") && !has_headers) {
-    return wrong_check_flag("check-header", " needs --check with http[s]://… or grpc[s]://…");
+  if (arguments.has(kCheckHeaderFlag) && !has_headers) {
+    return wrong_check_flag(kCheckHeaderFlag, " needs --check with http[s]://… or grpc[s]://…");
   }
-  for (const char* flag :
-       {"check-cacert", "check-server-name", "check-insecure", "check-cert", "check-key"}) {
+  for (const FlagId flag :
+       std::array<FlagId, 5>{kCheckCacertFlag, kCheckServerNameFlag, kCheckInsecureFlag,
+                             kCheckCertFlag, kCheckKeyFlag}) {
     if (arguments.has(flag) && !has_tls) {
       return wrong_check_flag(flag, " needs --check https://… or grpcs://…");
     }
@@ -68,19 +70,19 @@ Result<void> refuse_flags_without_effect(const Arguments& arguments,
 }
 
 Result<ProbeTarget> with_probe_flags(const Arguments& arguments, ProbeTarget target) {
-  if (const auto set = target.set_statuses(arguments.text("check-status")); !set) {
-    return wrong_check_flag("check-status", ": " + set.error().message);
+  if (const auto set = target.set_statuses(arguments.get(kCheckStatusFlag)); !set) {
+    return wrong_check_flag(kCheckStatusFlag, ": " + set.error().message);
   }
-  for (const std::string& line : arguments.values("check-header")) {
+  for (const std::string& line : arguments.get(kCheckHeaderFlag)) {
     if (const auto added = target.add_header(line); !added) {
-      return wrong_check_flag("check-header", ": " + added.error().message);
+      return wrong_check_flag(kCheckHeaderFlag, ": " + added.error().message);
     }
   }
-  target.server_name = trimmed(arguments.text("check-server-name"));
-  target.trusted_ca = arguments.text("check-cacert");
-  target.certificate = arguments.text("check-cert");
-  target.private_key = arguments.text("check-key");
-  target.trusts_any = arguments.is_set("check-insecure");
+  target.server_name = trimmed(arguments.get(kCheckServerNameFlag));
+  target.trusted_ca = arguments.get(kCheckCacertFlag);
+  target.certificate = arguments.get(kCheckCertFlag);
+  target.private_key = arguments.get(kCheckKeyFlag);
+  target.trusts_any = arguments.get(kCheckInsecureFlag);
   return target;
 }
 
@@ -108,14 +110,14 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
                                             bool allows_blank) {
   if (is_check_address(what)) {
     Result<ProbeTarget> target = ProbeTarget::parse(what);
-    if (!target) return wrong_check_flag("check", ": " + target.error().message);
+    if (!target) return wrong_check_flag(kCheckFlag, ": " + target.error().message);
     target = with_probe_flags(arguments, *std::move(target));
     if (!target) return target.error();
     return runner::CheckTarget(*std::move(target));
   }
   const bool is_blank = trimmed(what).empty();
   if (what.empty() || (is_blank && !allows_blank)) {
-    return wrong_check_flag("check",
+    return wrong_check_flag(kCheckFlag,
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");
   }
   if (is_blank) say("--check is blank, and so always succeeds");
@@ -127,8 +129,8 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
 Result<runner::CheckOptions> check_options(const Arguments& arguments, bool allows_blank) {
   const Result<runner::CheckOptions::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
-  runner::CheckOptions options{.pace = *pace, .timeout = arguments.duration("check-timeout")};
-  const std::vector<std::string> values = arguments.values("check");
+  runner::CheckOptions options{.pace = *pace, .timeout = arguments.get(kCheckTimeoutFlag)};
+  const std::vector<std::string> values = arguments.get(kCheckFlag);
   for (const std::string& what : values) {
     // Releases up to 0.2 look only at the last value, so their users may give an empty one before.
     if (what.empty() && &what != &values.back()) continue;

@@ -1,5 +1,6 @@
 #include "conclave/cli/verbs/context.h"
 
+#include <array>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
@@ -15,6 +16,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"
+#include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
@@ -132,7 +134,7 @@ int print(const Result<std::string>& text) {
 }
 
 std::vector<std::string> endpoints_of(const Arguments& arguments) {
-  return arguments.list("endpoints");
+  return arguments.list(kEndpointsFlag);
 }
 
 Result<ClientOptions> client_options(const Arguments& arguments) {
@@ -144,17 +146,18 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   if (options.endpoints.empty()) {
     return usage_error("--endpoints names no address");
   }
-  options.dial_timeout = arguments.duration("dial-timeout");
-  options.request_timeout = arguments.duration("command-timeout");
-  options.tls.ca_file = arguments.text("cacert");
-  options.tls.cert_file = arguments.text("cert");
-  options.tls.key_file = arguments.text("key");
-  set_login(arguments, "", options);
+  options.dial_timeout = arguments.get(kDialTimeoutFlag);
+  options.request_timeout = arguments.get(kCommandTimeoutFlag);
+  options.tls.ca_file = arguments.get(kCacertFlag);
+  options.tls.cert_file = arguments.get(kCertFlag);
+  options.tls.key_file = arguments.get(kKeyFlag);
+  set_login(arguments, kUserFlag, kPasswordFileFlag, options);
   options.on_request_failed = note_failed_request;
   options.on_clusters_differ = [](const std::string& line) { say("warning: " + printable(line)); };
   options.on_warning = options.on_clusters_differ;
   advice().has_said_line = false;
-  const bool has_password = arguments.has("password") || options.user != arguments.text("user");
+  const bool has_password =
+      arguments.has(kPasswordFlag) || options.user != arguments.get(kUserFlag);
   if (!options.user.empty() && !has_password) {
     const char* typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): one thread yet
     if (typed == nullptr) return usage_error("--user needs --password or --password-file");
@@ -165,26 +168,25 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   return options;
 }
 
-void set_login(const Arguments& arguments, const std::string& prefix, ClientOptions& options) {
-  options.user = arguments.text(prefix + "user");
-  if (prefix.empty() && arguments.has("password")) {
-    options.password = arguments.text("password");
-    options.fallback_password = arguments.raw_text("password");
+void set_login(const Arguments& arguments, TextFlag user, TextFlag file, ClientOptions& options) {
+  options.user = arguments.get(user);
+  if (user == kUserFlag && arguments.has(kPasswordFlag)) {
+    options.password = arguments.get(kPasswordFlag);
+    options.fallback_password = arguments.raw_text(kPasswordFlag);
   } else if (const std::size_t colon = options.user.find(':'); colon != std::string::npos) {
-    const std::string given = arguments.raw_text(prefix + "user");
+    const std::string given = arguments.raw_text(user);
     options.password = options.user.substr(colon + 1);
     options.fallback_password = given.substr(given.find(':') + 1);
     options.user.resize(colon);
   }
-  const std::string file = prefix + "password-file";
-  if (arguments.has(file) && can_be_read_again(arguments.text(file))) {
-    options.password_file = arguments.text(file);
+  if (arguments.has(file) && can_be_read_again(arguments.get(file))) {
+    options.password_file = arguments.get(file);
   }
   const std::string remedy = options.password_file.empty()
                                  ? "restart with the current password"
                                  : "write the current password into " + options.password_file;
-  options.on_login_refused = [user = printable(options.user), remedy](const Error& error) {
-    say("the cluster refuses the login of " + user + " (" + error.message + "); " + remedy);
+  options.on_login_refused = [name = printable(options.user), remedy](const Error& error) {
+    say("the cluster refuses the login of " + name + " (" + error.message + "); " + remedy);
   };
 }
 
@@ -192,31 +194,31 @@ std::vector<std::pair<std::string, std::string>> connection_variables(const Argu
   std::vector<std::pair<std::string, std::string>> variables;
   // The command reads that file by itself, unless it names another cluster.
   if (arguments.has_installed_settings) return variables;
-  for (const char* flag : {"endpoints", "dial-timeout", "user"}) {
+  for (const FlagId flag : std::array<FlagId, 3>{kEndpointsFlag, kDialTimeoutFlag, kUserFlag}) {
     if (arguments.has(flag)) variables.emplace_back(variable_of(flag), arguments.raw_text(flag));
   }
   // A password from a file or a pipe stays out of the environment. The variable that is not used is
   // set to nothing, in case the command would inherit it.
-  std::vector<const char*> files{"cacert", "cert", "key"};
-  if (arguments.has("password-file")) {
-    variables.emplace_back(variable_of("password"), "");
-    if (can_be_read_again(arguments.text("password-file"))) {
-      files.push_back("password-file");
+  std::vector<TextFlag> files{kCacertFlag, kCertFlag, kKeyFlag};
+  if (arguments.has(kPasswordFileFlag)) {
+    variables.emplace_back(variable_of(kPasswordFlag), "");
+    if (can_be_read_again(arguments.get(kPasswordFileFlag))) {
+      files.push_back(kPasswordFileFlag);
     } else {
-      static const std::string kept = keep_password_in_memory(arguments.raw_text("password"));
-      static const std::string key = share_password_copy(kept, arguments.raw_text("password"));
-      variables.emplace_back(variable_of("password-file"), kept);
+      static const std::string kept = keep_password_in_memory(arguments.raw_text(kPasswordFlag));
+      static const std::string key = share_password_copy(kept, arguments.raw_text(kPasswordFlag));
+      variables.emplace_back(variable_of(kPasswordFileFlag), kept);
       variables.emplace_back(kPasswordCopyVariable, key);
     }
-  } else if (arguments.has("user")) {
-    variables.emplace_back(variable_of("password"), arguments.raw_text("password"));
-    variables.emplace_back(variable_of("password-file"), "");
+  } else if (arguments.has(kUserFlag)) {
+    variables.emplace_back(variable_of(kPasswordFlag), arguments.raw_text(kPasswordFlag));
+    variables.emplace_back(variable_of(kPasswordFileFlag), "");
   }
-  for (const char* flag : files) {
+  for (const TextFlag flag : files) {
     if (!arguments.has(flag)) continue;
     std::error_code unknown;  // on failure, the name is kept
-    const auto path = std::filesystem::absolute(arguments.text(flag), unknown);
-    variables.emplace_back(variable_of(flag), unknown ? arguments.text(flag) : path.string());
+    const auto path = std::filesystem::absolute(arguments.get(flag), unknown);
+    variables.emplace_back(variable_of(flag), unknown ? arguments.get(flag) : path.string());
   }
   return variables;
 }
@@ -229,16 +231,16 @@ Result<Client> connect(const Arguments& arguments) {
 
 Result<PrintOptions> print_options(const Arguments& arguments) {
   PrintOptions options;
-  options.hex = arguments.is_set("hex");
-  if (arguments.takes("print-value-only")) {
-    options.value_only = arguments.is_set("print-value-only");
-    options.count_only = arguments.is_set("count-only");
+  options.hex = arguments.get(kHexFlag);
+  if (arguments.takes(kPrintValueOnlyFlag)) {
+    options.value_only = arguments.get(kPrintValueOnlyFlag);
+    options.count_only = arguments.get(kCountOnlyFlag);
   }
-  return with_format(arguments.text("write-out"), options);
+  return with_format(arguments.get(kWriteOutFlag), options);
 }
 
 Result<bool> wants_json(const Arguments& arguments, const std::string& action) {
-  const std::string format = arguments.text("write-out");
+  const std::string format = arguments.get(kWriteOutFlag);
   if (format == "simple" || format == "json") return format == "json";
   return usage_error(action + " goes with --write-out simple or json");
 }

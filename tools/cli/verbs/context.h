@@ -38,9 +38,9 @@ std::vector<std::string> endpoints_of(const Arguments& arguments);
 // Makes the client's options from the global flags. Asks for a password if a user is named without
 // one.
 Result<ClientOptions> client_options(const Arguments& arguments);
-// Sets user and password from --user, --password and --password-file, or from their twins that
-// begin with `prefix`. The client then says on stderr when the store stops accepting the login.
-void set_login(const Arguments& arguments, const std::string& prefix, ClientOptions& options);
+// Sets user and password from --user, --password and --password-file, or from the twins of the
+// first and the last. The client then says on stderr when the store stops accepting the login.
+void set_login(const Arguments& arguments, TextFlag user, TextFlag file, ClientOptions& options);
 // The flags for reaching the store, as environment variables for a command that may run `conclave`
 // itself. Names of files become absolute, since the command may change its directory.
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments);

@@ -39,11 +39,10 @@ struct Needs {
                  command.operands.front() == kOmittedOperand;
     return lacks_name ? "" : command.operands.front();
   }
-  bool has(std::string_view flag) const {
-    const auto found = std::ranges::find(command.verb->flags, flag, &Flag::name);
-    return found != command.verb->flags.end() && command.is_in_effect(*found);
+  bool has(FlagId flag) const { return command.takes(flag) && command.is_in_effect(flag); }
+  bool only_looks() const {
+    return has(kListFlag) || has(kStatusFlag) || has(kWatchFlag) || has(kHistoryFlag);
   }
-  bool only_looks() const { return has("list") || has("status") || has("watch") || has("history"); }
 
   void prefix(const std::string& key, bool reads, bool writes) {
     add_right(rights, {reads, writes, key.empty() ? std::string(1, '\0') : key, prefix_end(key)});
@@ -68,17 +67,17 @@ void needs_of_reader(Needs& needs) {
 
 void needs_of_lock(Needs& needs) {
   needs_of_item(needs);
-  for (const std::string& other : needs.command.list("also")) needs.item(other, true);
+  for (const std::string& other : needs.command.list(kAlsoFlag)) needs.item(other, true);
 }
 
 // Whoever reads an election's own keys has the secret of its failsafe mode.
 void needs_of_election(Needs& needs) {
-  if (needs.has("leader") || needs.has("listen"))
+  if (needs.has(kLeaderFlag) || needs.has(kElectListenFlag))
     return needs.read(election::Keys(needs.name()).queue);
   needs_of_item(needs);
-  if (!needs.has("register")) return;
+  if (!needs.has(kRegisterFlag)) return;
   for (const char* suffix : {"", "-replica"})
-    needs.use(registry::service_prefix(needs.command.text("register") + suffix));
+    needs.use(registry::service_prefix(needs.command.get(kRegisterFlag) + suffix));
 }
 
 // A host gets no right to write the plan, which has the version that all other hosts install. It
@@ -93,28 +92,28 @@ void needs_of_host(Needs& needs, const std::string& plan) {
 }
 
 void needs_of_fleetlock(Needs& needs) {
-  for (const std::string& group : needs.command.list("groups")) needs_of_host(needs, group);
+  for (const std::string& group : needs.command.list(kGroupsFlag)) needs_of_host(needs, group);
   needs.lacks_name = needs.rights.empty();
 }
 
 void needs_of_instance(Needs& needs) {
   const Instance instance{.service = needs.name(), .id = "id", .address = "host:1"};
   needs.use(registry::service_prefix(instance.service));
-  const OtherForms forms{needs.command.text("go-naming"), needs.command.text("skydns")};
+  const OtherForms forms{needs.command.get(kGoNamingFlag), needs.command.get(kSkydnsFlag)};
   for (const registry::OtherForm& form : registry::other_forms(instance, forms)) {
     needs.use(form.key.substr(0, form.key.rfind('/') + 1));
   }
 }
 
 void needs_of_override(Needs& needs) {
-  needs.use(needs.has("host") ? registry::registry_prefix()
-                              : registry::service_prefix(needs.name()));
+  needs.use(needs.has(kOverrideHostFlag) ? registry::registry_prefix()
+                                         : registry::service_prefix(needs.name()));
 }
 
 void needs_of_bridge(Needs& needs) {
   needs.read(registry::registry_prefix());
   needs.prefix(std::string(registry::kMissingRoot), false, true);
-  if (needs.has("prefix")) needs.read(needs.command.text("prefix"));
+  if (needs.has(kRenderPrefixFlag)) needs.read(needs.command.get(kRenderPrefixFlag));
 }
 
 void needs_of_mirror(Needs& needs) {

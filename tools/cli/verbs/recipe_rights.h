@@ -10,12 +10,10 @@
 // Which rights a command needs. Pure.
 namespace conclave::cli {
 
-inline constexpr Flag kForFlag{
-    .name = "for",
-    .kind = ValueKind::text,
-    .help = "grant the rights that this command needs, such as 'lock deploy'; may be repeated",
-    .is_list = true,
-    .items_have_commas = true};
+inline constexpr RepeatedFlag kForFlag{"for"};
+inline constexpr Flag kForRow{
+    kForFlag,
+    {.help = "grant the rights that this command needs, such as 'lock deploy'; may be repeated"}};
 
 // For command lines such as "elect db --register db". Operands that the rights do not depend on may
 // be left out. Errors: invalid_argument, quoting the line.

@@ -13,41 +13,40 @@
 namespace conclave::cli {
 
 // Of the verbs that show some of a service's instances.
-inline constexpr Flag kSelectTagFlag{
-    .name = "tag",
-    .kind = ValueKind::name,
-    .help = "only instances with this tag; if you repeat the flag, they must have all the tags",
-    .is_list = true,
-    .items_have_commas = true};
-inline constexpr Flag kSelectMetaFlag{.name = "meta",
-                                      .kind = ValueKind::named_value,
-                                      .help = "only instances with this metadata: NAME=VALUE,…",
-                                      .is_list = true};
-inline constexpr Flag kSelectZoneFlag{
-    .name = "zone", .kind = ValueKind::name, .help = "only instances in this zone"};
-inline constexpr Flag kSelectVersionFlag{
-    .name = "version", .kind = ValueKind::name, .help = "only instances of this version"};
+inline constexpr RepeatedFlag kTagFlag{"tag", ValueKind::name};
+inline constexpr Flag kSelectTagRow{
+    kTagFlag,
+    {.help = "only instances with this tag; if you repeat the flag, they must have all the tags"}};
+inline constexpr ListFlag kMetaFlag{"meta", ValueKind::named_value};
+inline constexpr Flag kSelectMetaRow{kMetaFlag,
+                                     {.help = "only instances with this metadata: NAME=VALUE,…"}};
+inline constexpr TextFlag kSelectZoneFlag{"zone", ValueKind::name};
+inline constexpr Flag kSelectZoneRow{kSelectZoneFlag, {.help = "only instances in this zone"}};
+inline constexpr TextFlag kSelectVersionFlag{"version", ValueKind::name};
+inline constexpr Flag kSelectVersionRow{kSelectVersionFlag,
+                                        {.help = "only instances of this version"}};
 
 // One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {
-  std::vector<std::string> tags = arguments.values("tag");
+  std::vector<std::string> tags = arguments.get(kTagFlag);
   for (std::string& tag : tags) tag = std::string(trimmed(tag));
   return tags;
 }
 
 // Errors: invalid_argument, naming the flag.
 inline Result<InstanceSelector> selector_of(const Arguments& arguments) {
-  auto metadata = arguments.pairs("meta");
+  auto metadata = arguments.pairs(kMetaFlag);
   if (!metadata) return metadata.error();
-  InstanceSelector selector{tags_of(arguments), std::move(*metadata), arguments.text("zone"),
-                            arguments.text("version")};
+  InstanceSelector selector{tags_of(arguments), std::move(*metadata),
+                            arguments.get(kSelectZoneFlag), arguments.get(kSelectVersionFlag)};
   // An unset shell variable must not select every instance.
-  for (const auto& [flag, is_empty] :
-       {std::pair("tag", std::ranges::count(selector.tags, "") > 0),
-        std::pair("meta", selector.metadata.empty()), std::pair("zone", selector.zone.empty()),
-        std::pair("version", selector.version.empty())}) {
-    if (!arguments.has(flag) || !is_empty) continue;
-    return usage_error("--" + std::string(flag) + " must not be empty");
+  const std::pair<FlagId, bool> emptiness[] = {
+      {kTagFlag, std::ranges::count(selector.tags, "") > 0},
+      {kMetaFlag, selector.metadata.empty()},
+      {kSelectZoneFlag, selector.zone.empty()},
+      {kSelectVersionFlag, selector.version.empty()}};
+  for (const auto& [flag, is_empty] : emptiness) {
+    if (arguments.has(flag) && is_empty) return usage_error(dashed(flag) + " must not be empty");
   }
   return selector;
 }

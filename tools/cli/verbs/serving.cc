@@ -9,25 +9,25 @@
 
 namespace conclave::cli {
 
-Result<Url> listen_url(const Arguments& arguments, std::string_view flag) {
-  const std::string text = arguments.text(flag);
+Result<Url> listen_url(const Arguments& arguments, TextFlag flag) {
+  const std::string text = arguments.get(flag);
   Result<Url> url = parse_url((text.starts_with(':') ? "http://0.0.0.0" : "http://") + text);
   if (url) return url;
-  return usage_error("--" + std::string(flag) + ": \"" + text +
+  return usage_error(dashed(flag) + ": \"" + text +
                      "\" is not of the form HOST:PORT, as 127.0.0.1:8080");
 }
 
 Result<http::ServerOptions> listener_options(const Arguments& arguments) {
   const Result<Url> url = listen_url(arguments);
   if (!url) return url.error();
-  if (!arguments.has("cert-file") && !arguments.has("key-file") &&
-      !arguments.has("trusted-ca-file")) {
+  if (!arguments.has(kCertFileFlag) && !arguments.has(kKeyFileFlag) &&
+      !arguments.has(kTrustedCaFileFlag)) {
     return http::ServerOptions{.url = *url};
   }
-  tls::Files files{.certificate = arguments.text("cert-file"),
-                   .private_key = arguments.text("key-file"),
-                   .trusted_ca = arguments.text("trusted-ca-file"),
-                   .require_client_certificate = arguments.has("trusted-ca-file")};
+  tls::Files files{.certificate = arguments.get(kCertFileFlag),
+                   .private_key = arguments.get(kKeyFileFlag),
+                   .trusted_ca = arguments.get(kTrustedCaFileFlag),
+                   .require_client_certificate = arguments.has(kTrustedCaFileFlag)};
   if (files.certificate.empty() || files.private_key.empty()) {
     return usage_error("TLS needs both --cert-file and --key-file");
   }
@@ -39,14 +39,14 @@ Result<http::ServerOptions> listener_options(const Arguments& arguments) {
 }
 
 Result<std::optional<Url>> metrics_url(const Arguments& arguments) {
-  if (!arguments.has(kListenMetricsFlag.name)) return std::optional<Url>();
-  const Result<Url> url = listen_url(arguments, kListenMetricsFlag.name);
+  if (!arguments.has(kListenMetricsFlag)) return std::optional<Url>();
+  const Result<Url> url = listen_url(arguments, kListenMetricsFlag);
   if (!url) return url.error();
   return std::optional(*url);
 }
 
 http::OperatorLog operator_log(const Arguments& arguments) {
-  return arguments.is_set("quiet") ? http::OperatorLog{.warn = say} : http::OperatorLog{say, say};
+  return arguments.get(kQuietFlag) ? http::OperatorLog{.warn = say} : http::OperatorLog{say, say};
 }
 
 int run_serving(const Arguments& arguments, const StoppableWork& serve) {

@@ -13,34 +13,32 @@ namespace conclave::cli {
 
 // What the verbs that serve have in common: their flags, and the way they run and end.
 
-constexpr Flag listen_flag(std::string_view fallback) {
-  return {.name = "listen",
-          .kind = ValueKind::word,
-          .fallback = fallback,
-          .help = "HOST:PORT to serve on"};
+inline constexpr TextFlag kListenFlag{"listen", ValueKind::word};
+constexpr Flag listen_row(std::string_view fallback) {
+  return {kListenFlag, {.fallback = fallback, .help = "HOST:PORT to serve on"}};
 }
 // TLS for the verb's own clients, by the names that conclaved has for it. --cert, --key and
 // --cacert are for the connection to the store.
-inline constexpr Flag kCertFileFlag{
-    .name = "cert-file",
-    .kind = ValueKind::path,
-    .help = "PEM file: serve with TLS and this certificate; read again when it changes"};
-inline constexpr Flag kKeyFileFlag{
-    .name = "key-file", .kind = ValueKind::path, .help = "PEM file: the key of --cert-file"};
-inline constexpr Flag kTrustedCaFileFlag{
-    .name = "trusted-ca-file",
-    .kind = ValueKind::path,
-    .help = "PEM file: serve only clients with a certificate of this authority"};
+inline constexpr TextFlag kCertFileFlag{"cert-file", ValueKind::path};
+inline constexpr Flag kCertFileRow{
+    kCertFileFlag,
+    {.help = "PEM file: serve with TLS and this certificate; read again when it changes"}};
+inline constexpr TextFlag kKeyFileFlag{"key-file", ValueKind::path};
+inline constexpr Flag kKeyFileRow{kKeyFileFlag, {.help = "PEM file: the key of --cert-file"}};
+inline constexpr TextFlag kTrustedCaFileFlag{"trusted-ca-file", ValueKind::path};
+inline constexpr Flag kTrustedCaFileRow{
+    kTrustedCaFileFlag,
+    {.help = "PEM file: serve only clients with a certificate of this authority"}};
 // For a verb whose own protocol is not HTTP.
-inline constexpr Flag kListenMetricsFlag{.name = "listen-metrics",
-                                         .kind = ValueKind::word,
-                                         .help = "HOST:PORT for /health and /metrics"};
+inline constexpr TextFlag kListenMetricsFlag{"listen-metrics", ValueKind::word};
+inline constexpr Flag kListenMetricsRow{kListenMetricsFlag,
+                                        {.help = "HOST:PORT for /health and /metrics"}};
 
 // From --listen and the three flags of TLS. ":PORT" means every address; with port 0 the system
 // chooses one. Errors: invalid_argument, naming the flag.
 Result<http::ServerOptions> listener_options(const Arguments& arguments);
 // The address of --listen alone, and that of --listen-metrics if it is given. Errors: as above.
-Result<Url> listen_url(const Arguments& arguments, std::string_view flag = "listen");
+Result<Url> listen_url(const Arguments& arguments, TextFlag flag = kListenFlag);
 Result<std::optional<Url>> metrics_url(const Arguments& arguments);
 // Writes to stderr; with --quiet, only the warnings.
 http::OperatorLog operator_log(const Arguments& arguments);

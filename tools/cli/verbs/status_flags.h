@@ -6,29 +6,24 @@
 namespace conclave::cli {
 
 // The flags that `status` and `console` share.
-inline constexpr Flag kExpectElectionsFlag{
-    .name = "expect-elections",
-    .kind = ValueKind::name,
-    .help = "elections that must have a leader, separated by commas",
-    .is_list = true};
-inline constexpr Flag kExpectServicesFlag{
-    .name = "expect-services",
-    .kind = ValueKind::name,
-    .help = "services that must have an instance, separated by commas",
-    .is_list = true};
-inline constexpr Flag kPrefixesFlag{
-    .name = "prefixes",
-    .kind = ValueKind::prefix,
-    .help = "read only the keys with these prefixes, such as locks/,+svc/ (default: all keys)",
-    .is_list = true};
+inline constexpr ListFlag kExpectElectionsFlag{"expect-elections", ValueKind::name};
+inline constexpr Flag kExpectElectionsRow{
+    kExpectElectionsFlag, {.help = "elections that must have a leader, separated by commas"}};
+inline constexpr ListFlag kExpectServicesFlag{"expect-services", ValueKind::name};
+inline constexpr Flag kExpectServicesRow{
+    kExpectServicesFlag, {.help = "services that must have an instance, separated by commas"}};
+inline constexpr ListFlag kPrefixesFlag{"prefixes", ValueKind::prefix};
+inline constexpr Flag kPrefixesRow{
+    kPrefixesFlag,
+    {.help = "read only the keys with these prefixes, such as locks/,+svc/ (default: all keys)"}};
 
 inline Result<console::InformerOptions> informer_options(const Arguments& arguments) {
-  const console::Scope scope{arguments.list(kPrefixesFlag.name)};
-  if (arguments.has(kPrefixesFlag.name) && scope.prefixes.empty()) {
+  const console::Scope scope{arguments.list(kPrefixesFlag)};
+  if (arguments.has(kPrefixesFlag) && scope.prefixes.empty()) {
     return usage_error("--prefixes names no prefix");
   }
   return console::InformerOptions{
-      {arguments.list(kExpectElectionsFlag.name), arguments.list(kExpectServicesFlag.name)}, scope};
+      {arguments.list(kExpectElectionsFlag), arguments.list(kExpectServicesFlag)}, scope};
 }
 
 }  // namespace conclave::cli
