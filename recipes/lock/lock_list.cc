@@ -12,6 +12,7 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
@@ -21,7 +22,7 @@ namespace {
 
 constexpr std::int64_t kListPageKeys = 10'000;
 constexpr int kListAttempts = 3;
-constexpr std::string_view kJobLockBegin = "+once/";
+constexpr std::string_view kJobLockBegin = roots::kJobs;
 constexpr std::string_view kJobLockEnd = "/lock";
 
 // etcdctl and Go's client end their keys with the lease id in hex. Returns that id, or 0.

@@ -8,6 +8,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/registry/instance.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/store/types.h"
 
 namespace conclave::registry {
@@ -26,7 +27,7 @@ namespace conclave::registry {
 //
 // In a service's name and in an id the characters / + % stand as %2f %2b %25.
 
-inline constexpr std::string_view kAllServices = "+svc/";
+inline constexpr std::string_view kAllServices = roots::kServices;
 
 std::string registry_prefix();
 std::string service_prefix(std::string_view service);

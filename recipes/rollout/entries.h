@@ -14,11 +14,12 @@
 #include "conclave/machine/store_timer.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/session/fields.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/store/types.h"
 
 namespace conclave::rollout {
 
-inline constexpr std::string_view kAllRollouts = "+rollout/";
+inline constexpr std::string_view kAllRollouts = roots::kRollouts;
 
 // The keys of a rollout, below "+rollout/<name>/". KEYS.md describes their values. Only operators
 // write `plan`, `holds`, `list` and `deleted`. A new key that hosts write must be in host_ranges().

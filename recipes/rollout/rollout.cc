@@ -23,6 +23,7 @@
 #include "conclave/rollout/status.h"
 #include "conclave/rollout/time_zones.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave {
@@ -413,11 +414,11 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   Result<void> done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/false);
   if (done && order.kind == RolloutOrder::Kind::retire) {
     done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
-    if (done) done = end_drains(*store_, "+elect/", name_, order.host);
+    if (done) done = end_drains(*store_, roots::kElections, name_, order.host);
     if (done) return done;
-    return Error{done.error().code,
-                 order.host + " is retired, but drains may be left in '+svc/' or '+elect/': " +
-                     done.error().message};
+    return Error{done.error().code, order.host + " is retired, but drains may be left in '" +
+                                        roots::kServices + "' or '" + roots::kElections +
+                                        "': " + done.error().message};
   }
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;

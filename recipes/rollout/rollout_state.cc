@@ -17,6 +17,7 @@
 #include "conclave/rollout/orders.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/status.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave {
 namespace rollout {
@@ -345,7 +346,8 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
     host.note = host.uncovered
                     ? "keep-up does not cover it, because no instance has an address at " + machine
                     : "keep-up does not cover it; whether another service has an instance at " +
-                          machine + " is unknown, because this user may not read all of '+svc/'";
+                          machine + " is unknown, because this user may not read all of '" +
+                          roots::kServices + "'";
   }
 }
 

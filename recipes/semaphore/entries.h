@@ -10,6 +10,7 @@
 #include "conclave/semaphore/limit.h"
 #include "conclave/semaphore/semaphore_state.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/queue.h"
 #include "conclave/store/types.h"
 
@@ -19,7 +20,7 @@ namespace conclave::semaphore {
 //
 // Without a zone, the holder's <zone> is empty. Without an id, a run's <id> is "+<nonce>". Nothing
 // lies below "<name>/", since a lock of that name would wait for it.
-inline constexpr std::string_view kAllSemaphores = "+sem/";
+inline constexpr std::string_view kAllSemaphores = roots::kSemaphores;
 
 using session::check_part;
 using session::decode_part;

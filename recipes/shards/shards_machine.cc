@@ -8,6 +8,7 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/shards/planted_bugs.h"
 
 namespace conclave::shards {
@@ -23,7 +24,7 @@ constexpr Duration kPatience = std::chrono::milliseconds(500);
 constexpr int kAbsenceInJoinDelays = 3;
 
 std::string prefix_of_group(const std::string& group) {
-  return "+shards/" + session::encode_part(group) + "/";
+  return roots::kShards + session::encode_part(group) + "/";
 }
 
 machine::FollowOptions whole(const std::string& prefix) {

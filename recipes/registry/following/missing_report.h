@@ -13,6 +13,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/registry/directory_view.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/session.h"
 #include "conclave/store/store.h"
 
@@ -24,7 +25,7 @@
 // `status` read. The key has a lease, and disappears with the bridge.
 namespace conclave::registry {
 
-inline constexpr std::string_view kMissingRoot = "+missing/";
+inline constexpr std::string_view kMissingRoot = roots::kMissing;
 
 // Maps the id of each missing instance to its address.
 using MissingAddresses = std::map<std::string, std::string>;

@@ -18,6 +18,7 @@
 #include "conclave/rollout/summary.h"
 #include "conclave/runner/policies/rollout_watch.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::cli {
@@ -84,8 +85,8 @@ std::string as_screen(std::string text) {
 int list_rollouts(Client& client, bool json) {
   Result<std::vector<std::string>> names = Rollout::names(client);
   if (!names && names.error().reason == ErrorReason::missing_right) {
-    const std::string need =
-        "the user needs: conclave role grant-permission ROLE read '+rollout/' --prefix";
+    const std::string need = "the user needs: conclave role grant-permission ROLE read '" +
+                             std::string(roots::kRollouts) + "' --prefix";
     Error refusal = names.error();
     refusal.message += "; " + need;
     names = console::read_visible_names(client, kRolloutRecipe);

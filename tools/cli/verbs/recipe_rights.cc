@@ -12,11 +12,10 @@
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/election/failover/stored/entries.h"
-#include "conclave/mirror/state.h"
 #include "conclave/registry/entries.h"
-#include "conclave/registry/following/missing_report.h"
 #include "conclave/registry/other_forms.h"
 #include "conclave/rollout/entries.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/summary.h"
 
 namespace conclave::cli {
@@ -112,13 +111,13 @@ void needs_of_override(Needs& needs) {
 
 void needs_of_bridge(Needs& needs) {
   needs.read(registry::registry_prefix());
-  needs.prefix(std::string(registry::kMissingRoot), false, true);
+  needs.prefix(roots::kMissing, false, true);
   if (needs.has(kRenderPrefixFlag)) needs.read(needs.command.get(kRenderPrefixFlag));
 }
 
 void needs_of_mirror(Needs& needs) {
   needs.read(needs.name());
-  needs.read(mirror::kMirrorStates);
+  needs.read(roots::kMirrors);
 }
 
 void needs_of_range(Needs& needs) {

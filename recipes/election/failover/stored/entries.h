@@ -13,6 +13,7 @@
 #include "conclave/election/failover/rules/reason.h"
 #include "conclave/election/failover/stored/memory.h"
 #include "conclave/session/fields.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/queue.h"
 #include "conclave/store/types.h"
 
@@ -39,7 +40,7 @@ namespace conclave::election {
 //
 // A *foreign* candidate, such as etcdctl, has a key in the queue but no entry. It does not support
 // priorities and hand-overs, so it is never displaced.
-inline constexpr std::string_view kElectionsRoot = "+elect/";
+inline constexpr std::string_view kElectionsRoot = roots::kElections;
 
 struct Entry;
 
