@@ -2,6 +2,8 @@
 
 #include <fstream>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -332,7 +334,7 @@ TEST_F(MirrorCaseOfHalfAWrite, AmongManyOthersLeavesTheRestToTheMirror) {
 
 TEST_F(MirrorCase, ManyKeysOfOthersAreToldFromOwnOnesAfterACompaction) {
   const auto lists = [this] {
-    return target_.store().get(mirror::range_of(mirror::kMirrorLists)).value().kvs;
+    return target_.store().get(mirror::range_of(mirror::foreign_lists_prefix())).value().kvs;
   };
   put_abc();
   ASSERT_TRUE(rig_.run_once());
@@ -356,7 +358,7 @@ TEST_F(MirrorCase, KeysOfOthersStayIfTheirListIsLost) {
   put_others(100);
   ASSERT_TRUE(rig_.run_once());
   Txn txn;
-  txn.success.emplace_back(Delete{.key = std::string(mirror::kMirrorLists) + "p%2f"});
+  txn.success.emplace_back(Delete{.key = mirror::foreign_lists_prefix() + "p%2f"});
   ASSERT_TRUE(target_.store().txn(txn));
   compact();
   EXPECT_TRUE(rig_.run_once());
@@ -443,6 +445,78 @@ TEST_F(MirrorCase, ALeasedKeyLivesAsLongAsAMirrorRuns) {
   EXPECT_EQ(rig_.copy().size(), 2U);
   rig_.pass(65s);
   EXPECT_EQ(rig_.copy().size(), 0U);
+}
+
+// The keys below the roots of docs/keys.md.
+class MirrorOfRecipeKeys : public MirrorCase {
+ protected:
+  void SetUp() override {
+    rig_.prefix = rig_.dest_prefix = "+";
+    ASSERT_TRUE(source_.store().grant(3s, 3, rig_.now()));
+  }
+  void put(const std::string& key, LeaseId lease) {
+    Txn txn;
+    txn.success.emplace_back(Put{.key = key, .value = "1", .lease = lease});
+    ASSERT_TRUE(source_.store().txn(txn));
+  }
+  void erase(const std::string& key) {
+    Txn txn;
+    txn.success.emplace_back(Delete{.key = key});
+    ASSERT_TRUE(source_.store().txn(txn));
+  }
+  bool has_copy(const std::string& key) const { return target_.store().keys().contains(key); }
+
+  const std::vector<std::string> keys_{
+      "+elect/db/c/3-a",    "+missing/bridge-3", "+once/job/lock/a",   "+rollout/os/s/t/soak",
+      "+sem/hosts/o/web-1", "+shards/g/shard/0", "+svc/web/a/instance"};
+};
+
+TEST_F(MirrorOfRecipeKeys, TheirCopiesExpireInEveryMode) {
+  for (const std::string& key : keys_) put(key, 3);
+  for (const auto& [once, replaces] :
+       {std::pair(true, false), {true, true}, {false, false}, {false, true}}) {
+    ASSERT_TRUE(rig_.run(10s, once, replaces)) << rig_.said;
+    for (const std::string& key : keys_) EXPECT_TRUE(has_copy(key)) << key;
+    rig_.pass(65s);
+    for (const std::string& key : keys_) EXPECT_FALSE(has_copy(key)) << key << " " << once;
+  }
+}
+
+TEST_F(MirrorOfRecipeKeys, ACopyThatLandsBelowARootExpires) {
+  rig_.prefix = "site/+";
+  for (const std::string& key : keys_) put("site/" + key, 3);
+  put("site/+other/a", 3);
+  ASSERT_TRUE(rig_.run_once()) << rig_.said;
+  for (const std::string& key : keys_) EXPECT_TRUE(has_copy(key)) << key;
+  rig_.pass(5s);
+  for (const std::string& key : keys_) EXPECT_FALSE(has_copy(key)) << key;
+  EXPECT_TRUE(has_copy("+other/a"));
+}
+
+// Earlier releases have left copies without the leases of their originals. This test and the next
+// get such copies from originals that have no lease yet.
+TEST_F(MirrorOfRecipeKeys, ACopyWithoutALeaseGetsOne) {
+  put("+missing/bridge-3", 0);
+  ASSERT_TRUE(rig_.run_once()) << rig_.said;
+  put("+missing/bridge-3", 3);
+  ASSERT_TRUE(rig_.run_once()) << rig_.said;
+  EXPECT_TRUE(has_copy("+missing/bridge-3"));
+  rig_.pass(5s);
+  EXPECT_FALSE(has_copy("+missing/bridge-3"));
+}
+
+TEST_F(MirrorOfRecipeKeys, ACopyWithoutALeaseGoesWithItsOriginalAfterACompaction) {
+  const std::vector<std::string> leased{"+missing/bridge-3", "+shards/g/shard/0",
+                                        "+once/job/lock/3+lock-5f"};
+  for (const std::string& key : leased) put(key, 0);
+  put("+sem/hosts/limit", 0);
+  ASSERT_TRUE(rig_.run_once()) << rig_.said;
+  for (const std::string& key : leased) erase(key);
+  erase("+sem/hosts/limit");
+  compact();
+  EXPECT_FALSE(rig_.run_once());
+  for (const std::string& key : leased) EXPECT_FALSE(has_copy(key)) << key;
+  EXPECT_TRUE(has_copy("+sem/hosts/limit")) << "a restore may have lost it";
 }
 
 TEST_F(MirrorCase, AChangeCostsLittleHoweverLargeTheCopy) {

@@ -228,7 +228,7 @@ Result<void> MirrorRig::run(Duration time, bool once, bool replaces) {
   RigLink from(*this, source);
   RigLink to(*this, target);
   const mirror::Options options{
-      .prefix = "p/", .dest_prefix = "p/", .once = once, .replaces = replaces};
+      .prefix = prefix, .dest_prefix = dest_prefix, .once = once, .replaces = replaces};
   mirror::Cluster cluster(from, *this, "the source", options.prefix, options);
   const auto destination = directory.empty()
                                ? make_cluster_target(to, cluster, options, below(1ULL << 62) + 1)

@@ -48,6 +48,9 @@ class MirrorRig : public Simulation, public mirror::Process {
   MirrorSide source{server};
   MirrorSide target{target_server};
   std::filesystem::path directory{};  // if not empty, it is the target
+  // The mirror's two prefixes. copy() and MirrorSide's functions see only the keys below "p/".
+  std::string prefix = "p/";
+  std::string dest_prefix = "p/";
   std::string said{};
   // Gets the copy before and after each of the mirror's writes.
   std::function<void(const Texts&, const Texts&)> on_write{};

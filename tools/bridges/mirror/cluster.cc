@@ -7,6 +7,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/machine/actions.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::mirror {
 namespace {
@@ -138,7 +139,7 @@ Result<void> Cluster::wait(const Error& error, bool may_be_slow, Instant& answer
 }
 
 bool is_copied(const std::string& key) {
-  return !key.starts_with(kMirrorStates);
+  return !key.starts_with(roots::kMirrors);
 }
 
 Result<void> read_pages(Cluster& cluster, Get& range, bool at_one_revision,

@@ -166,9 +166,11 @@ std::vector<Copier::Intent> Copier::intents_for(const Snapshot& keys, const Snap
   for (const auto& [name, copied] : manifest_.keys()) {
     if (keys.find(name) != nullptr) continue;
     const bool was_there = past != nullptr && past->find(name) != nullptr;
-    // A key with a lease was never meant to outlive its owner.
-    const bool was_deleted = (is_witnessed && !unproven.contains(digest_of(name))) ||
-                             copied.is_leased || (history == History::unbroken && was_there);
+    // A key with a lease was never meant to outlive its owner. Its copy has no lease if it is a
+    // file, or if an earlier release has written it.
+    const bool was_leased = copied.is_leased || is_always_leased(options_.prefix + name);
+    const bool was_deleted = (is_witnessed && !unproven.contains(digest_of(name))) || was_leased ||
+                             (history == History::unbroken && was_there);
     intents.push_back({.name = name, .was_deleted = was_deleted});
   }
   for (const auto& [name, key] : keys.keys()) intents.push_back({.name = name, .wanted = key});
@@ -409,10 +411,11 @@ void Copier::record_action(const Intent& intent, Action action) {
 }
 
 // Nothing renews the leases after --once, so copies would vanish while their originals live on.
-// Only a recipe's key gets one then, since a copied lock must not block for ever.
+// Only a key that is a recipe's on either side gets one then: no copied lock may block for ever.
 bool Copier::needs_lease(const Intent& intent) const {
   if (!intent.wanted || intent.wanted->lease == 0 || !target_.has_leases()) return false;
-  return !options_.once || is_recipe_key(options_.prefix + intent.name, intent.wanted->lease);
+  return !options_.once || is_recipe_key(options_.prefix + intent.name, intent.wanted->lease) ||
+         is_recipe_key(options_.dest_prefix + intent.name, intent.wanted->lease);
 }
 
 Result<Change> Copier::change_of(const Intent& intent) {

@@ -1,6 +1,9 @@
 #include "conclave/mirror/keys.h"
 
+#include <algorithm>
+
 #include "conclave/base/bytes.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::mirror {
 namespace {
@@ -83,13 +86,20 @@ void Snapshot::drop_values() {
   for (auto& [name, key] : keys_) key.value.reset();
 }
 
-bool is_recipe_key(std::string_view key, LeaseId lease) {
-  for (const char* root : {"+elect/", "+once/", "+rollout/", "+sem/", "+shards/", "+svc/"}) {
-    if (key.starts_with(root)) return true;
-  }
+bool is_always_leased(std::string_view key) {
   const std::string_view last = key.substr(key.rfind('/') + 1);
-  return last == hex(static_cast<std::uint64_t>(lease)) || last.find("+lock-") != last.npos ||
-         last.find("+elect-") != last.npos;
+  return last.find("+lock-") != last.npos || last.find("+elect-") != last.npos ||
+         std::ranges::any_of(roots::kAll, [key](const roots::Root& root) {
+           return root.is_always_leased && key.starts_with(root.prefix);
+         });
+}
+
+bool is_recipe_key(std::string_view key, LeaseId lease) {
+  for (const roots::Root& root : roots::kAll) {
+    if (key.starts_with(root.prefix)) return root.is_recipe;
+  }
+  return is_always_leased(key) ||
+         key.substr(key.rfind('/') + 1) == hex(static_cast<std::uint64_t>(lease));
 }
 
 Digest summand_of(std::string_view name, const CopiedKey& copied) {

@@ -100,6 +100,8 @@ class Manifest {
   bool foreign_changed_ = false;                            // since that copy
 };
 
+// Whether the key's name shows that a recipe has written it with a lease.
+bool is_always_leased(std::string_view key);
 // Whether a key with this lease belongs to a lock, an election or another recipe, of Conclave or of
 // etcd's clients.
 bool is_recipe_key(std::string_view key, LeaseId lease);

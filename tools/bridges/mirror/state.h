@@ -10,15 +10,16 @@
 #include <vector>
 
 #include "conclave/base/digest.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::mirror {
 
-// Each mirror has a key below this prefix, in the cluster to which it writes.
-inline constexpr char kMirrorStates[] = "+mirror/";
-
-// A list of many names of others is below this one, which sorts behind all states of prefixes that
-// are text. A state's key has no second "/".
-inline constexpr char kMirrorLists[] = "+mirror/\xff\xff/";
+// Each mirror keeps its state in a key below roots::kMirrors, in the cluster to which it writes. A
+// long list of other writers' keys is below this prefix, which sorts behind the states of all
+// prefixes that are text. A state's key has no second "/".
+inline std::string foreign_lists_prefix() {
+  return std::string(roots::kMirrors) + "\xff\xff/";
+}
 
 // Which keys the target has a copy of.
 struct MirrorOrigin {
