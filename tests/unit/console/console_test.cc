@@ -247,6 +247,13 @@ TEST(Scope, IncludesTheEntriesOfItsElectionsAndLimitsBrowsing) {
   EXPECT_TRUE(has(scope.browsable_without_login(), "db/config/a"));
   EXPECT_TRUE(has(scope.browsable_without_login(), "+svc/web/a/instance"));
   EXPECT_FALSE(has(scope.browsable_without_login(), "db/password"));
+
+  const KeyRanges own = Scope{{}, std::vector<std::string>()}.browsable_without_login();
+  for (const char* key :
+       {"+elect/a", "+missing/a", "+once/a", "+rollout/a", "+sem/a", "+shards/a", "+svc/a"}) {
+    EXPECT_TRUE(has(own, key)) << key;
+  }
+  for (const char* key : {"+mirror/a", "+other/a", "a"}) EXPECT_FALSE(has(own, key)) << key;
 }
 
 TEST(Action, WarnsIfAServiceWouldHaveNoInstanceLeft) {

@@ -10,6 +10,7 @@
 #include "conclave/client/core/cluster_check.h"
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/console/reading/store_reading.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::console {
 namespace {
@@ -174,8 +175,8 @@ void measure_history(Client& client, const CallOptions& options, ClusterState& c
   constexpr std::int64_t kLongHistoryRevisions = 200'000;
   if (cluster.revision < kYoungRevisions || !cluster.has_leader) return;
   const auto has = [&](std::int64_t revision) {
-    return client.get({.key = "+elect/", .revision = revision, .count_only = true}, options)
-        .has_value();
+    const Get probe{.key = roots::kElections, .revision = revision, .count_only = true};
+    return client.get(probe, options).has_value();
   };
   cluster.has_long_history =
       has(std::max(cluster.revision / 2, cluster.revision - kLongHistoryRevisions));

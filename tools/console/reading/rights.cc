@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/console/reading/recipes.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::console {
 
@@ -53,11 +54,11 @@ bool covers(const KeyRanges& ranges, const KeyRange& wanted) {
 }
 
 KeyRanges recipe_roots() {
-  std::vector<KeyRange> roots;
+  std::vector<KeyRange> all;
   for (const auto& [section, recipe] : kRecipes) {
-    if (!recipe.root.empty()) roots.push_back(KeyRange::of_prefix(std::string(recipe.root)));
+    if (!recipe.root.empty()) all.push_back(KeyRange::of_prefix(std::string(recipe.root)));
   }
-  return merged(std::move(roots));
+  return merged(std::move(all));
 }
 
 KeyRanges Scope::ranges() const {
@@ -67,8 +68,7 @@ KeyRanges Scope::ranges() const {
     all.push_back(KeyRange::of_prefix(prefix));
     if (prefix.starts_with('+')) continue;
     // "db/" covers the election "db", and all elections whose names begin with "db/".
-    all.push_back(
-        KeyRange::of_prefix(std::string(election::kElectionsRoot) + session::encode_part(prefix)));
+    all.push_back(KeyRange::of_prefix(roots::kElections + session::encode_part(prefix)));
     if (prefix.ends_with('/')) {
       all.push_back(KeyRange::of_prefix(election::Keys(prefix.substr(0, prefix.size() - 1)).root));
     }
@@ -78,9 +78,10 @@ KeyRanges Scope::ranges() const {
 
 KeyRanges Scope::browsable_without_login() const {
   if (!browsable_prefixes) return ranges();
-  std::vector<KeyRange> all = recipe_roots();
-  // Shards have no summary, but their keys are Conclave's own, too.
-  all.push_back(KeyRange::of_prefix("+shards/"));
+  std::vector<KeyRange> all;
+  for (const roots::Root& root : roots::kAll) {
+    if (root.is_recipe) all.push_back(KeyRange::of_prefix(std::string(root.prefix)));
+  }
   for (const std::string& prefix : *browsable_prefixes) all.push_back(KeyRange::of_prefix(prefix));
   return intersection(ranges(), merged(std::move(all)));
 }

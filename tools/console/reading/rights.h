@@ -35,7 +35,7 @@ bool covers(const KeyRanges& ranges, const KeyRange& wanted);
 inline KeyRanges all_keys() {
   return {KeyRange{}};
 }
-// The keys that the recipes keep below prefixes of their own. Locks are not among them.
+// The roots of the recipes that have a summary, which are all that `status` must be able to read.
 KeyRanges recipe_roots();
 
 // What the operator lets `conclave status` or the console read, whatever the user may do.
