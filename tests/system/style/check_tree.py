@@ -4,6 +4,7 @@
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
 what those may include), and the top-level folders stand in floors. tools/cli/ only parses and prints. Nothing decides
 by an error's text. Lines stay short. The project speaks of itself alone.
+The roots of Conclave's keys are spelled in one table. Comments name files that exist.
 Documents name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
@@ -39,6 +40,11 @@ DECIDES_BY_MESSAGE = r'\b(message|what\(\))(\.(r?find|starts_with|ends_with|cont
 # The benchmark is a client of its own.
 # A Store that a user wrote for release 0.1 sets no reasons, so has_reason() falls back on etcd's text.
 MAY_READ_MESSAGES = ("client/", "kvcore/proxy/", "bench/", "recipes/machine/actions.h")
+
+ROOTS_TABLE = "recipes/session/key_roots.h"
+KEY_ROOT = r"(?<![\w)\]])\+[a-z]+/"
+# A comment may name a file by the end of its path. A script's name without a folder is a user's, as in an example.
+FILE_IN_COMMENT = r"(?<![\w/.<-])(?:[\w/]+\.(?:h|cc|proto|cmake|md)|\w+/[\w/]+\.(?:py|sh))\b"
 
 # The rooms of the map; demos may use whatever they show.
 ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
@@ -136,6 +142,39 @@ def check_errors(findings: list[str]) -> None:
                     findings.append(f"{name}:{number}: decide by Error::reason, not by the text of a message")
 
 
+def check_key_roots(findings: list[str], files: list[pathlib.Path]) -> None:
+    """A root that the table lacks is unknown to the mirror and the console."""
+    table = (ROOT / ROOTS_TABLE).read_text()
+    manual = (ROOT / "docs/keys.md").read_text()
+    for constant, root in re.findall(rf'(\w+)\[\] = "({KEY_ROOT})"', table):
+        if not re.search(rf"\.prefix = {constant}\b", table):
+            findings.append(f"{ROOTS_TABLE}: kAll lacks {constant}")
+        if not re.search(rf"^\|.*`{re.escape(root)}", manual, re.M):
+            findings.append(f"docs/keys.md: its table lacks the root {root}")
+    product = tuple(f"{folder}/" for folder in [*ROOM_FOLDERS, "hooks", "python"])
+    for path in files:
+        name = str(path.relative_to(ROOT))
+        if not name.startswith(product) or name == ROOTS_TABLE or path.suffix not in {".h", ".cc", ".js", ".py", ".sh", ""}:
+            continue
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            # Comments and the examples in a flag's help are for people.
+            code = re.sub(r'(^|\s)(//|#) .*|such as [^"]*', "", line)
+            findings += [f"{name}:{number}: take the root {root} from {ROOTS_TABLE}" for root in re.findall(KEY_ROOT, code)]
+
+
+def check_named_files(findings: list[str], files: list[pathlib.Path]) -> None:
+    """The files that comments name exist."""
+    paths = [path.relative_to(ROOT) for path in files]
+    endings = {"/".join(path.parts[depth:]) for path in paths for depth in range(len(path.parts))}
+    for path in paths:
+        # The samples of a release name the files of their time.
+        if path.suffix not in {".h", ".cc", ".proto"} or re.match(r"tests/releases/\d", str(path)):
+            continue
+        for number, line in enumerate((ROOT / path).read_text().splitlines(), 1):
+            findings += [f"{path}:{number}: there is no {name}" for name in re.findall(FILE_IN_COMMENT, line.partition("//")[2])
+                         if name.removeprefix("conclave/") not in endings]
+
+
 def check_sizes(findings, files):
     for path in files:
         if path.suffix not in {".h", ".cc", ".py", ".sh"}:
@@ -181,6 +220,8 @@ def main():
     check_floors(findings)
     check_command(findings)
     check_errors(findings)
+    check_key_roots(findings, files)
+    check_named_files(findings, files)
     check_sizes(findings, files)
     check_words(findings, files)
     check_version(findings, files)

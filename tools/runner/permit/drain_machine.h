@@ -18,11 +18,11 @@
 
 namespace conclave::runner {
 
-// Takes a rollout's host out of service, or puts it back; see rollout/draining/drains.h. This is an
+// Takes a rollout's host out of service, or puts it back; see rollout/drains.h. This is an
 // operation; see machine/operation.h.
 //
-// A leader that sees the drain hands over by itself (election/rules/drain.h). The drain time begins
-// when it has, or when it is clear that it will not.
+// A leader that sees the drain hands over by itself (election/failover/rules/drain.h). The drain
+// time begins when it has, or when it is clear that it will not.
 //
 // The drain belongs to the machine, whose instances may get new ids at each start. So an instance
 // that has gone counts as up if a new instance of its service is up on the machine, one for one.
