@@ -1,8 +1,8 @@
 conclave_room(client
   SOURCES client.cc convert.cc endpoint.cc raw.cc txn.cc
-          core/caller.cc core/cluster_check.cc core/core.cc core/endpoints.cc core/failure_text.cc
+          core/caller.cc core/cluster_check.cc core/core.cc core/dialer.cc core/endpoints.cc core/failure_text.cc
           core/reconnecting_stream.cc core/renewer.cc core/settings_check.cc core/txn_batcher.cc core/verdict.cc core/watch_hub.cc
-          grpc/dialer.cc grpc/grpc_channel.cc grpc/loop.cc grpc/poller.cc grpc/process_settings.cc
+          grpc/grpc_channel.cc grpc/loop.cc grpc/poller.cc grpc/process_settings.cc
           grpc/tls_curves.cc grpc/tls_files.cc grpc/txn_stream.cc
   DEPENDS base api store
   LIBRARIES gRPC::grpc++ OpenSSL::SSL

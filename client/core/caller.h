@@ -14,10 +14,10 @@
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
 #include "conclave/client/call_kind.h"
+#include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/retry_delays.h"
 #include "conclave/client/core/verdict.h"
-#include "conclave/client/grpc/dialer.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::client {

@@ -8,10 +8,10 @@
 
 #include "conclave/base/random.h"
 #include "conclave/client/core/caller.h"
+#include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/renewer.h"
 #include "conclave/client/core/watch_hub.h"
-#include "conclave/client/grpc/dialer.h"
 #include "conclave/store/store.h"
 
 namespace conclave::client {

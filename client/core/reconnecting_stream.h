@@ -10,8 +10,8 @@
 
 #include "conclave/base/random.h"
 #include "conclave/client/core/caller.h"
+#include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
-#include "conclave/client/grpc/dialer.h"
 
 namespace conclave::client {
 

@@ -1,8 +1,8 @@
 #pragma once
 
 #include "conclave/base/random.h"
+#include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
-#include "conclave/client/grpc/dialer.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::proxy {

@@ -1,4 +1,4 @@
-#include "conclave/client/grpc/dialer.h"
+#include "conclave/client/core/dialer.h"
 
 #include <algorithm>
 #include <utility>
