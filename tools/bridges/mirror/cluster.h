@@ -101,8 +101,8 @@ Result<void> read_pages(Cluster& cluster, Get& range, bool at_one_revision,
 
 // Reads the keys below `prefix` at `revision`, or for 0 at the present one. Values that `known` has
 // are not fetched. If the store compacts meanwhile, a reading of the present goes on at a later
-// revision and keeps what has not changed, so that it ends on any link. Errors: compacted;
-// mismatch: another store has taken this one's place; those of Cluster::call().
+// revision and keeps what has not changed, so that it finishes even over a slow link. Errors:
+// compacted; mismatch: another store has taken this one's place; those of Cluster::call().
 Result<Snapshot> read_source(Cluster& source, const std::string& prefix, std::int64_t revision,
                              const SourceKeys& known, const Progress& progress);
 

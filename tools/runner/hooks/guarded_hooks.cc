@@ -246,9 +246,9 @@ class HookGuardian {
     if (!failure.empty()) {
       const std::string text = std::string("--") + hook_name(job_) + " " + failure +
                                (report.error.empty() ? "" : ": " + report.error);
-      if (std::exchange(told_, text) != text) tell_in_passing("conclave: " + text);
+      if (std::exchange(last_failure_, text) != text) tell_in_passing("conclave: " + text);
     } else {
-      told_.clear();
+      last_failure_.clear();
     }
     if (failure.empty() || report.error.empty())
       report.error = failure.empty() ? "" : "it " + failure;
@@ -337,8 +337,8 @@ class HookGuardian {
   Instant give_up_hook_at_ = Instant::max();
   std::optional<GuardedCommand> command_;
   CommandEnd command_end_;
-  std::string told_;       // the last failure
-  std::string passed_on_;  // the last HookEnd
+  std::string last_failure_;  // so that a repeated failure is logged once
+  std::string passed_on_;     // the last HookEnd
 
   // Once the supervisor is gone.
   UniqueFd listener_;
