@@ -80,15 +80,6 @@ bool is_abandoned(const sockaddr_un& address) {
   return refused;
 }
 
-std::uint16_t port_of(int fd) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof(address);
-  getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size);
-  return ntohs(address.ss_family == AF_INET6
-                   ? reinterpret_cast<const sockaddr_in6&>(address).sin6_port
-                   : reinterpret_cast<const sockaddr_in&>(address).sin_port);
-}
-
 std::string shortage_text(const Url& url) {
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
@@ -119,7 +110,7 @@ Result<void> Acceptor::bind_all() {
     const int fd = bind_to(address, url_.port, addresses->size() == 1);
     if (fd >= 0) {
       listeners_.push_back(fd);
-      url_.port = port_of(fd);
+      url_.port = SocketAddress::of_socket(fd).port();
       continue;
     }
     why = -fd;

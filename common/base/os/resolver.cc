@@ -11,6 +11,23 @@
 
 namespace conclave {
 
+SocketAddress SocketAddress::of_socket(int fd) {
+  SocketAddress own{.size = sizeof(sockaddr_storage)};
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own.storage), &own.size) != 0) return {};
+  return own;
+}
+
+std::string SocketAddress::ip() const {
+  char text[NI_MAXHOST];
+  return ::getnameinfo(get(), size, text, sizeof(text), nullptr, 0, NI_NUMERICHOST) == 0 ? text
+                                                                                         : "";
+}
+
+std::uint16_t SocketAddress::port() const {
+  return ntohs(family() == AF_INET6 ? reinterpret_cast<const sockaddr_in6&>(storage).sin6_port
+                                    : reinterpret_cast<const sockaddr_in&>(storage).sin_port);
+}
+
 Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::uint16_t port,
                                                 int flags) {
   addrinfo hints{};
@@ -50,6 +67,7 @@ Result<std::vector<InterfaceAddress>> interface_addresses() {
     if (family != AF_INET && family != AF_INET6) continue;
     InterfaceAddress& own = addresses.emplace_back();
     own.is_up = (one->ifa_flags & IFF_UP) != 0;
+    own.is_on_loopback = (one->ifa_flags & IFF_LOOPBACK) != 0;
     own.address.size = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
     std::memcpy(&own.address.storage, one->ifa_addr, own.address.size);
   }

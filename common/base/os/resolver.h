@@ -14,6 +14,10 @@ struct SocketAddress {
   sockaddr_storage storage{};
   socklen_t size = 0;
 
+  // The address to which a socket is bound.
+  static SocketAddress of_socket(int fd);
+  std::string ip() const;  // "10.0.0.7" or "fe80::1%eth0"; empty if there is no address
+  std::uint16_t port() const;
   int family() const { return storage.ss_family; }
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
 };
@@ -28,6 +32,7 @@ Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::ui
 struct InterfaceAddress {
   SocketAddress address{};
   bool is_up = false;  // its interface
+  bool is_on_loopback = false;
 };
 
 // The IPv4 and IPv6 addresses of this machine. Errors: io.

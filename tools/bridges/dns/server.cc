@@ -43,15 +43,6 @@ Error cannot_listen(const HostPort& at, const std::string& why) {
           "cannot listen on " + at.host + " port " + std::to_string(at.port) + ": " + why};
 }
 
-std::uint16_t port_of(const Socket& socket) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof(address);
-  ::getsockname(socket.fd(), reinterpret_cast<sockaddr*>(&address), &size);
-  const bool v6 = address.ss_family == AF_INET6;
-  return ntohs(v6 ? reinterpret_cast<const sockaddr_in6&>(address).sin6_port
-                  : reinterpret_cast<const sockaddr_in&>(address).sin_port);
-}
-
 Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   const auto found = resolve_host(at.host, at.port, AI_NUMERICHOST | AI_PASSIVE);
   if (!found) return cannot_listen(at, found.error().message);
@@ -123,7 +114,7 @@ Result<DnsServer> DnsServer::listen(const HostPort& at) {
   for (int attempt = 1;; ++attempt) {
     auto tcp = open_socket(at, SOCK_STREAM);
     if (!tcp) return tcp.error();
-    const std::uint16_t port = port_of(**tcp);
+    const std::uint16_t port = SocketAddress::of_socket((*tcp)->fd()).port();
     auto udp = open_socket({at.host, port}, SOCK_DGRAM);
     if (udp) return DnsServer(std::move(*udp), std::move(*tcp), port);
     if (at.port != 0 || attempt == 10) return udp.error();
@@ -131,9 +122,7 @@ Result<DnsServer> DnsServer::listen(const HostPort& at) {
 }
 
 std::vector<std::string> DnsServer::addresses() const {
-  sockaddr_storage own{};
-  socklen_t size = sizeof(own);
-  ::getsockname(udp_->fd(), reinterpret_cast<sockaddr*>(&own), &size);
+  const sockaddr_storage own = SocketAddress::of_socket(udp_->fd()).storage;
   const std::string bound = address_of(own);
   if (bound.find_first_not_of('\0') != std::string::npos) return {bound};
   const auto all = interface_addresses();

@@ -12,7 +12,6 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/basic_stream_descriptor.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
@@ -52,14 +51,9 @@ constexpr std::array<std::string_view, 6> kCauses = {"slow_request", "unread_ans
 // Empty if the client has left already.
 inline std::string peer_ip_of(int fd) {
   SocketAddress peer{.size = sizeof(sockaddr_storage)};
-  std::array<char, NI_MAXHOST> text{};
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0 ||
-      ::getnameinfo(peer.get(), peer.size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) !=
-          0) {
-    return "";
-  }
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0) return "";
   // A socket for both families shows an IPv4 client as ::ffff:10.0.0.7.
-  const std::string ip = text.data();
+  const std::string ip = peer.ip();
   return ip.find('.') == std::string::npos ? ip : ip.substr(ip.rfind(':') + 1);
 }
 

@@ -1,6 +1,5 @@
 #include "conclave/xds/server.h"
 
-#include <array>
 #include <chrono>
 #include <exception>
 #include <mutex>
@@ -9,11 +8,10 @@
 #include <unordered_map>
 #include <utility>
 
-#include <arpa/inet.h>
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/grpcpp.h>
 #include <linux/tcp.h>
-#include <netdb.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include "conclave/base/os/host_lookups.h"
@@ -43,11 +41,8 @@ Result<std::string> lowest_ip_of(const HostLookups::Answer& answer) {
   if (!answer.addresses) return answer.addresses.error();
   std::set<std::pair<bool, std::string>> ips;
   for (const SocketAddress& address : *answer.addresses) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(address.get(), address.size, text.data(), text.size(), nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-      ips.emplace(address.family() != AF_INET, text.data());
-    }
+    if (const std::string ip = address.ip(); !ip.empty())
+      ips.emplace(address.family() != AF_INET, ip);
   }
   if (ips.empty()) return Error{Errc::not_found, "it has no IP address"};
   return ips.begin()->second;
@@ -92,22 +87,15 @@ grpc::Slice slice_of_response(std::string response) {
 }
 
 std::string grpc_peer_of(int socket) {
-  sockaddr_in6 peer{};
-  socklen_t size = sizeof(peer);
-  if (::getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return {};
-  const bool is_v6 = peer.sin6_family == AF_INET6;
-  // Both families have the port at one place, and IPv4 its address where IPv6 has the flow.
-  const std::string port = ":" + std::to_string(ntohs(peer.sin6_port));
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  if (!is_v6 || IN6_IS_ADDR_V4MAPPED(&peer.sin6_addr)) {
-    const auto* address = is_v6 ? &peer.sin6_addr.s6_addr32[3] : &peer.sin6_flowinfo;
-    ::inet_ntop(AF_INET, address, text.data(), text.size());
-    return "ipv4:" + std::string(text.data()) + port;
-  }
-  ::inet_ntop(AF_INET6, &peer.sin6_addr, text.data(), text.size());
-  const std::string scope =
-      peer.sin6_scope_id == 0 ? "" : "%25" + std::to_string(peer.sin6_scope_id);
-  return "ipv6:%5B" + std::string(text.data()) + scope + "%5D" + port;
+  SocketAddress peer{.size = sizeof(sockaddr_storage)};
+  if (::getpeername(socket, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0) return {};
+  const std::string ip = peer.ip();
+  const std::string port = ":" + std::to_string(peer.port());
+  const auto& v6 = reinterpret_cast<const sockaddr_in6&>(peer.storage);
+  if (peer.family() != AF_INET6 || IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr))
+    return "ipv4:" + ip.substr(ip.rfind(':') + 1) + port;
+  const std::string scope = v6.sin6_scope_id == 0 ? "" : "%25" + std::to_string(v6.sin6_scope_id);
+  return "ipv6:%5B" + ip.substr(0, ip.find('%')) + scope + "%5D" + port;
 }
 
 // Finds the socket of a call by gRPC's name for its peer, such as "ipv4:10.0.0.7:4711".

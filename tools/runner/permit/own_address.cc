@@ -1,11 +1,8 @@
 #include "conclave/runner/permit/own_address.h"
 
 #include <algorithm>
-#include <array>
 #include <memory>
 
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <netdb.h>
 
 #include "conclave/base/os/resolver.h"
@@ -16,9 +13,7 @@ namespace conclave::runner {
 namespace {
 
 std::string numeric_host_of(const SocketAddress& address) {
-  std::array<char, NI_MAXHOST> text{};
-  ::getnameinfo(address.get(), address.size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST);
-  const std::string host = text.data();
+  const std::string host = address.ip();
   return host.substr(0, host.find('%'));
 }
 
@@ -26,19 +21,13 @@ std::string numeric_host_of(const SocketAddress& address) {
 
 // Several machines may have the same address on their loopback interfaces, so those come last.
 std::vector<std::string> own_addresses() {
-  ifaddrs* first = nullptr;
-  if (::getifaddrs(&first) != 0) return {};
-  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(first, ::freeifaddrs);
+  const Result<std::vector<InterfaceAddress>> interfaces = interface_addresses();
+  if (!interfaces) return {};
   std::vector<std::string> addresses;
   for (const bool on_loopback : {false, true}) {
-    for (const ifaddrs* one = first; one != nullptr; one = one->ifa_next) {
-      if (one->ifa_addr == nullptr || ((one->ifa_flags & IFF_LOOPBACK) != 0) != on_loopback)
-        continue;
-      const socklen_t size =
-          one->ifa_addr->sa_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-      std::array<char, NI_MAXHOST> text{};
-      ::getnameinfo(one->ifa_addr, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST);
-      const std::string host = text.data();
+    for (const InterfaceAddress& own : *interfaces) {
+      if (own.is_on_loopback != on_loopback) continue;
+      const std::string host = own.address.ip();
       const bool is_local = host.starts_with("127.") || host.starts_with("169.254.") ||
                             host == "::1" || host.starts_with("fe80:");
       if (!host.empty() && !is_local) addresses.push_back(registry::canonical_host(host));

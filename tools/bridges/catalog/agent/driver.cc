@@ -13,8 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include <arpa/inet.h>
-
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
@@ -42,10 +40,7 @@ std::string only_own_address() {
   std::set<std::string> found;
   for (const InterfaceAddress& one : *all) {
     if (!one.is_up || one.address.family() != AF_INET) continue;
-    char text[INET_ADDRSTRLEN];
-    const auto& address = reinterpret_cast<const sockaddr_in&>(one.address.storage);
-    const std::string ip = ::inet_ntop(AF_INET, &address.sin_addr, text, sizeof(text));
-    if (!ip.starts_with("127.")) found.insert(ip);
+    if (const std::string ip = one.address.ip(); !ip.starts_with("127.")) found.insert(ip);
   }
   return found.size() == 1 ? *found.begin() : "";
 }
