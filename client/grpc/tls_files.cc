@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdint>
 #include <ctime>
 #include <filesystem>
 #include <memory>
@@ -28,10 +29,12 @@ Error unusable(const std::string& path, const std::string& why) {
   return {Errc::io, "the TLS file " + path + " " + why};
 }
 
-// `wanted`: "certificate" or "private key".
-Error lacks(const std::string& path, const std::string& text, const std::string& wanted) {
+enum class PemKind : std::uint8_t { certificate, private_key };
+
+Error lacks(const std::string& path, const std::string& text, PemKind kind) {
   const auto has = [&text](const char* part) { return text.find(part) != std::string::npos; };
-  const bool wants_key = wanted != "certificate";
+  const bool wants_key = kind == PemKind::private_key;
+  const std::string wanted = wants_key ? "private key" : "certificate";
   if (!has("-----BEGIN")) {
     return unusable(path, "is not in PEM form; convert a DER file with: openssl " +
                               std::string(wants_key ? "pkey" : "x509") + " -inform der");
@@ -47,13 +50,13 @@ Error lacks(const std::string& path, const std::string& text, const std::string&
 
 std::optional<Error> problem_of(const TlsOptions& files, const TlsTexts& texts) {
   if (!files.ca_file.empty() && !first_certificate(texts.authorities)) {
-    return lacks(files.ca_file, texts.authorities, "certificate");
+    return lacks(files.ca_file, texts.authorities, PemKind::certificate);
   }
   if (files.cert_file.empty()) return std::nullopt;
   const auto certificate = first_certificate(texts.certificate);
-  if (!certificate) return lacks(files.cert_file, texts.certificate, "certificate");
+  if (!certificate) return lacks(files.cert_file, texts.certificate, PemKind::certificate);
   const auto key = first_private_key(texts.key);
-  if (!key) return lacks(files.key_file, texts.key, "private key");
+  if (!key) return lacks(files.key_file, texts.key, PemKind::private_key);
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_client_method()),
                                                                   SSL_CTX_free);
   std::optional<Error> problem;

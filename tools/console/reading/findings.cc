@@ -128,7 +128,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
     add(Section::services, name, {false, "no_instance", "has no instance any more"});
   }
   for (const auto& [item, why] : state.unreadable) {
-    add(item.first, item.second, {true, "unreadable", why});
+    add(item.first, item.second, {true, Finding::kUnreadable, why});
   }
   for (const auto& [item, finding] : state.unknown) add(item.first, item.second, finding);
   std::ranges::stable_sort(all, [](const Finding& one, const Finding& other) {

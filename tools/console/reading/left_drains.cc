@@ -46,7 +46,7 @@ class UnattendedDrains {
           "has " + unknown_.subject +
           " drained by a rollout; whether that is still at work is unknown, because " +
           keys_.visibility.why_hidden(rollout::Keys(unknown_.drain.rollout).root);
-      found.push_back({{false, "unknown", text}, section, name});
+      found.push_back({{false, Finding::kUnknown, text}, section, name});
     }
   }
 

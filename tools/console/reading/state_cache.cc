@@ -34,7 +34,7 @@ void admit_only_queue(summary::Summary& election, const std::string& why) {
   for (summary::Finding& finding : election.findings) {
     if (finding.kind == "no_leader") finding.text = "has no leader";
   }
-  election.notice("unknown",
+  election.notice(Finding::kUnknown,
                   "may be paused, or have failing hooks; that is unknown, because " + why);
 }
 
@@ -248,7 +248,7 @@ bool StateCache::is_expected(Section section, const std::string& name) const {
 void StateCache::hide(Section section, const std::string& name, const std::string& prefix) {
   touch(section);
   state_[section].erase(name);
-  state_.unknown[{section, name}] = {is_expected(section, name), "unknown",
+  state_.unknown[{section, name}] = {is_expected(section, name), Finding::kUnknown,
                                      "is unknown, because " + keys_.visibility.why_hidden(prefix)};
 }
 
@@ -288,8 +288,8 @@ void StateCache::complete_rollout(summary::Summary& item, std::int64_t now_ms) {
   for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {
     const std::string prefix = registry::service_prefix(kept.service);
     if (keys_.visibility.shows(prefix)) continue;
-    item.notice("unknown", "may wait for --keep-up; that is unknown, because " +
-                               keys_.visibility.why_hidden(prefix));
+    item.notice(Finding::kUnknown, "may wait for --keep-up; that is unknown, because " +
+                                       keys_.visibility.why_hidden(prefix));
   }
 }
 

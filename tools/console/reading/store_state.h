@@ -80,6 +80,10 @@ using Items = std::map<std::string, summary::Summary>;
 
 // A finding with the item that it is about.
 struct Finding : summary::Finding {
+  // The kinds that the console gives to any recipe's items.
+  static constexpr char kUnknown[] = "unknown";        // the user may not read enough to tell
+  static constexpr char kUnreadable[] = "unreadable";  // the item's keys cannot be decoded
+
   Section section = Section::cluster;
   std::string name{};  // of the member, the rollout and so on; empty: the whole section
 };

@@ -19,12 +19,14 @@ constexpr std::size_t kLargestLimit = 10'000;
 constexpr std::size_t kRowsInList = 8;
 constexpr std::size_t kCandidateValueBytesMax = 4'096;
 
-std::optional<Section> section_of_view(std::string_view view) {
-  if (view == "overview") return Section::cluster;
-  if (view == "rollout") return Section::rollouts;
-  if (view == "service" || view == "host") return Section::services;
+std::optional<PageQuery> query_of_view(std::string_view view) {
+  if (view == "overview") return PageQuery{Section::cluster};
+  if (view == "rollout") return PageQuery{Section::rollouts, PageQuery::Page::rollout};
+  if (view == "service") return PageQuery{Section::services, PageQuery::Page::service};
+  if (view == "host") return PageQuery{Section::services, PageQuery::Page::host};
   for (std::size_t number = 1; number < kSections; ++number) {
-    if (view == name_of(static_cast<Section>(number))) return static_cast<Section>(number);
+    const auto section = static_cast<Section>(number);
+    if (view == name_of(section)) return PageQuery{section};
   }
   return std::nullopt;
 }
@@ -203,15 +205,16 @@ Json item_json(const Model& model, Section section, const Items::value_type& ite
 }
 
 // The items whose names pass the query, those with a problem first.
-Json list_page(const Model& model, const PageQuery& query, Section section) {
+Json list_page(const Model& model, const PageQuery& query) {
+  const Section section = query.section;
   const Items& items = model.cache.state()[section];
   std::set<std::string_view> with_problem;
   Json unreadable = Json::array();
   for (const Finding& finding : model.cache.findings()) {
     if (finding.section != section) continue;
     if (finding.is_problem) with_problem.insert(finding.name);
-    if ((finding.kind == "unreadable" ||
-         (finding.kind == "unknown" && !items.contains(finding.name))) &&
+    if ((finding.kind == Finding::kUnreadable ||
+         (finding.kind == Finding::kUnknown && !items.contains(finding.name))) &&
         unreadable.size() < kRowsInList) {
       unreadable.push_back(finding_json(finding));
     }
@@ -271,13 +274,11 @@ Json overview_page(const Model& model, const PageQuery& query) {
 }
 
 Json content_of(const Model& model, const PageQuery& query) {
-  if (query.view == "rollout") return rollout_page(model, query);
-  if (query.view == "service") return service_page(model, query);
-  if (query.view == "host") return host_page(model, query);
-  const Section section = section_of_view(query.view).value_or(Section::cluster);
-  if (section == Section::keys) return keys_page(model, query);
-  return section == Section::cluster ? overview_page(model, query)
-                                     : list_page(model, query, section);
+  if (query.page == PageQuery::Page::rollout) return rollout_page(model, query);
+  if (query.page == PageQuery::Page::service) return service_page(model, query);
+  if (query.page == PageQuery::Page::host) return host_page(model, query);
+  if (query.section == Section::keys) return keys_page(model, query);
+  return query.section == Section::cluster ? overview_page(model, query) : list_page(model, query);
 }
 
 // The part of the frame that changes.
@@ -337,16 +338,18 @@ std::optional<PageQuery> PageQuery::of(const http::Request& request) {
   const auto text = [&](const char* name) {
     return bytes_of_page_text(request.parameter(name).value_or(""));
   };
-  PageQuery query{text("view"), text("name"), text("filter"), text("chosen"), kUsualLimit};
+  const std::optional<PageQuery> view = query_of_view(text("view"));
+  if (!view) return std::nullopt;
+  PageQuery query{view->section,  view->page,     text("name"),
+                  text("filter"), text("chosen"), kUsualLimit};
   const std::string limit = text("limit");
   std::from_chars(limit.data(), limit.data() + limit.size(), query.limit);
   query.limit = std::clamp<std::size_t>(query.limit, 1, kLargestLimit);
-  if (!section_of_view(query.view)) return std::nullopt;
   return query;
 }
 
 std::string page_version(const Model& model, const PageQuery& query) {
-  const Section section = section_of_view(query.view).value_or(Section::cluster);
+  const Section section = query.section;
   std::uint64_t generation = model.cache.generation(section);
   if (section == Section::keys) generation += model.names_generation;
   if (section == Section::cluster) {

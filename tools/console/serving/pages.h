@@ -16,7 +16,9 @@ namespace conclave::console {
 // while nothing happens. Pure, but for key_versions().
 
 struct PageQuery {
-  std::string view{};    // "overview", "locks", "rollout" …
+  enum class Page : std::uint8_t { of_section, rollout, service, host };
+  Section section = Section::cluster;  // whose changes the page shows
+  Page page = Page::of_section;
   std::string name{};    // of the one item to show; of keys, the folder
   std::string filter{};  // a part of the names to show
   std::string chosen{};  // a rollout's host, or a key

@@ -329,7 +329,7 @@ class Site {
       send_protected(waiter.reply, login_request());
       return true;
     }
-    const bool lists_keys = waiter.query.view == name_of(Section::keys);
+    const bool lists_keys = waiter.query.section == Section::keys;
     if (lists_keys) viewer->informer.want_names();
     return viewer->informer.with_model([&](const Model& model) {
       const bool awaits_names =

@@ -4,6 +4,7 @@
 #include <array>
 #include <cctype>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include <nlohmann/json.hpp>
@@ -214,13 +215,15 @@ void read_target(FieldReader& fields, CheckDefinition& check) {
   const bool tcp_has_tls = fields.flag("TCPUseTLS");
   ProbeTarget target;
   std::optional<std::string> login;
-  for (const auto& [field, scheme] : {std::pair<std::string, std::string>("HTTP", ""),
-                                      {"TCP", "tcp://"},
-                                      {"GRPC", grpc_scheme}}) {
+  using Form = std::tuple<CheckType, std::string, std::string>;
+  for (const auto& [type, field, scheme] : {Form(CheckType::http, "HTTP", ""),
+                                            {CheckType::tcp, "TCP", "tcp://"},
+                                            {CheckType::grpc, "GRPC", grpc_scheme}}) {
     std::string address = fields.text(field);
     if (address.empty()) continue;
-    if (!check.type.empty()) fields.refuse(field, "a check has one of HTTP, TCP, GRPC and TTL");
-    check.type = lower_cased(field);
+    if (check.type != CheckType::none)
+      fields.refuse(field, "a check has one of HTTP, TCP, GRPC and TTL");
+    check.type = type;
     if (address.starts_with(':')) address.insert(0, "localhost");
     if (scheme.empty()) login = take_login(address);
     Result<ProbeTarget> parsed = ProbeTarget::parse(scheme + address);
@@ -230,7 +233,7 @@ void read_target(FieldReader& fields, CheckDefinition& check) {
     if (!parsed) fields.refuse(field, parsed.error().message);
     if (parsed) target = *std::move(parsed);
   }
-  if (check.type == "tcp") target.has_tls = tcp_has_tls;
+  if (check.type == CheckType::tcp) target.has_tls = tcp_has_tls;
   target.trusts_any = fields.flag("TLSSkipVerify");
   target.server_name = fields.text("TLSServerName");
   read_request(fields, target);
@@ -238,7 +241,8 @@ void read_target(FieldReader& fields, CheckDefinition& check) {
   if (login && std::ranges::none_of(target.headers, is_login)) {
     static_cast<void>(target.add_header(*login));
   }
-  if (check.type != "ttl" && !check.type.empty()) check.target = std::move(target);
+  if (check.type != CheckType::ttl && check.type != CheckType::none)
+    check.target = std::move(target);
 }
 
 // The id and the name may be empty.
@@ -251,7 +255,7 @@ CheckDefinition read_check(FieldReader& fields, const Value& sent) {
                         .timeout = fields.time("Timeout"),
                         .json = text_of(sent)};
   if (std::string id = fields.id("ID"); !id.empty()) check.id = std::move(id);
-  if (check.period > 0s) check.type = "ttl";
+  if (check.period > 0s) check.type = CheckType::ttl;
   read_target(fields, check);
   const Duration interval = fields.time("Interval");
   check.status = fields.status("Status").value_or(CheckStatus::critical);
@@ -263,7 +267,8 @@ CheckDefinition read_check(FieldReader& fields, const Value& sent) {
   fields.take("FailuresBeforeWarning");
   fields.take("OutputMaxSize");
   fields.refuse_rest();
-  if (check.type.empty()) fields.refuse("TTL", "a check needs one of HTTP, TCP, GRPC and TTL");
+  if (check.type == CheckType::none)
+    fields.refuse("TTL", "a check needs one of HTTP, TCP, GRPC and TTL");
   if (!check.target) return check;
   if (interval == 0s) fields.refuse("Interval", "this check needs one, such as 10s");
   check.timeout = std::min(check.timeout, kTimeoutMax);

@@ -21,12 +21,13 @@ namespace conclave::catalog {
 
 enum class CheckStatus : std::uint8_t { passing, warning, critical };
 std::string_view name_of(CheckStatus status);
+enum class CheckType : std::uint8_t { none, http, tcp, grpc, ttl, maintenance };
 
 struct CheckDefinition {
   std::string id{};  // unique within the agent
   std::string name{};
   std::string notes{};
-  std::string type{};                   // "http", "tcp", "grpc" or "ttl"
+  CheckType type = CheckType::none;
   std::optional<ProbeTarget> target{};  // nullopt: the application reports within each `period`
   Duration period{};                    // the interval, or the TTL
   Duration timeout{};

@@ -1,5 +1,6 @@
 #include "conclave/catalog/agent/routes.h"
 
+#include <array>
 #include <string>
 #include <utility>
 
@@ -105,14 +106,16 @@ AgentAnswer get_services(const AgentCall& call) {
 }
 
 AgentAnswer get_checks(const AgentCall& call) {
+  static constexpr std::array kTypeNames{"", "http", "tcp", "grpc", "ttl", "maintenance"};
   auto all = nlohmann::json::object();
   const auto add = [&all](const ServiceDefinition& service, const CheckDefinition& check,
                           const std::string& output) {
+    const char* const check_type = kTypeNames.at(static_cast<std::size_t>(check.type));
     all[check.id] = {{"Node", "conclave"},      {"CheckID", check.id},
                      {"Name", check.name},      {"Status", name_of(check.status)},
                      {"Notes", check.notes},    {"Output", output},
                      {"ServiceID", service.id}, {"ServiceName", service.name},
-                     {"Type", check.type},      {"ServiceTags", service.tags}};
+                     {"Type", check_type},      {"ServiceTags", service.tags}};
   };
   for (const auto& [id, service] : call.agent.services()) {
     for (const Agent::Check& check : service.checks) {
@@ -123,7 +126,7 @@ AgentAnswer get_checks(const AgentCall& call) {
         {.id = marks::kMaintenancePrefix + id,
          .name = marks::kMaintenanceName,
          .notes = *service.maintenance,
-         .type = "maintenance"},
+         .type = CheckType::maintenance},
         "");
   }
   return json_answer(all);
