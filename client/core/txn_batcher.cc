@@ -1,6 +1,5 @@
 #include "conclave/client/core/txn_batcher.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "conclave/store/patience.h"
 
 #include <algorithm>
-#include <string>
 
 #include "conclave/base/timeout.h"
 

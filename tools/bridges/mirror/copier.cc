@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/machine/actions.h"
 #include "conclave/mirror/planted_bugs.h"
 
@@ -31,7 +32,24 @@ Error mismatch_error(const std::string& why) {
   return {Errc::mismatch, why};
 }
 
+// Makes a key fit on one line.
+std::string key_text(const std::string& key) {
+  constexpr std::size_t kLengthMax = 80;
+  return printable(key.size() > kLengthMax ? key.substr(0, kLengthMax) + "…" : key);
+}
+
 }  // namespace
+
+void Differences::report(Process& process, const std::string& prefix) {
+  constexpr std::size_t kNamesMax = 5;
+  const std::vector<std::string> news = std::exchange(to_report, {});
+  for (std::size_t i = 0; i < std::min(news.size(), kNamesMax); ++i) {
+    process.warn(key_text(prefix + news[i]) + " is " + reason);
+  }
+  if (news.size() > kNamesMax) {
+    process.warn("and so are " + std::to_string(news.size() - kNamesMax) + " more keys");
+  }
+}
 
 Copier::Copier(Cluster& source, MirrorTarget& target, Options options)
     : source_(source),

@@ -5,17 +5,36 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "conclave/mirror/cluster.h"
-#include "conclave/mirror/differences.h"
 #include "conclave/mirror/keys.h"
 #include "conclave/mirror/rules.h"
 #include "conclave/mirror/target.h"
 
 namespace conclave::mirror {
+
+// The names at which the copy differs from the source for one reason. The operator is told of each
+// name once, however often the two sides are compared.
+struct Differences {
+  const char* reason;
+  std::set<std::string> names{};
+  std::set<std::string> reported{};
+  std::vector<std::string> to_report{};
+
+  void add(const std::string& name) {
+    names.insert(name);
+    if (reported.insert(name).second) to_report.push_back(name);
+  }
+  void remove(const std::string& name) {
+    names.erase(name);
+    reported.erase(name);
+  }
+  void report(Process& process, const std::string& prefix);
+};
 
 // A mirror from its start to its end. It compares source and copy, makes the changes that rules.h
 // allows, and then follows the source's events. Whenever one side is not as it should be, it

@@ -1,7 +1,6 @@
 #include "conclave/pipe/holds.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 #include <vector>
 

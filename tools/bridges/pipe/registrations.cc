@@ -1,6 +1,5 @@
 #include "conclave/pipe/registrations.h"
 
-#include <string>
 #include <utility>
 
 #include "conclave/pipe/holds.h"

@@ -1,6 +1,5 @@
 #include "conclave/pipe/services.h"
 
-#include <chrono>
 #include <utility>
 
 #include "conclave/machine/actions.h"

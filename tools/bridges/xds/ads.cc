@@ -1,7 +1,6 @@
 #include "conclave/xds/ads.h"
 
 #include <algorithm>
-#include <functional>
 #include <iterator>
 
 #include "conclave/base/bytes.h"
