@@ -16,3 +16,6 @@ target_link_libraries(service PRIVATE Conclave::registry)
 
 add_executable(service_client service_client.cc)
 target_link_libraries(service_client PRIVATE Conclave::registry)
+
+add_executable(barrier barrier.cc)
+target_link_libraries(barrier PRIVATE Conclave::session)

@@ -1,11 +1,16 @@
 """Projects that are built by themselves, against an install."""
+import contextlib
 import os
 import pathlib
+import select
 import shutil
+import signal
+import socket
 import subprocess
 import sys
+import threading
 
-from rig import BIN, Rig
+from rig import BIN, Process, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[2]
@@ -35,6 +40,49 @@ class Project(Rig):
         return path.read_text().splitlines()
 
 
+class LosingRelay(threading.Thread):
+    """Leads to a store. It drops the answers from the first request that contains `word`, until cut() ends that connection."""
+
+    def __init__(self, store: str, word: bytes) -> None:
+        super().__init__()
+        self.store = ("127.0.0.1", int(store.split(":")[1]))
+        self.word = word
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.endpoint = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.muted: socket.socket | None = None
+        self.ends = threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        other_end: dict[socket.socket, socket.socket] = {}
+        while not self.ends.is_set():
+            for source in select.select([self.listener, *other_end], [], [], 0.05)[0][:1]:
+                if source is self.listener:
+                    client, server = source.accept()[0], socket.create_connection(self.store)
+                    other_end |= {client: server, server: client}
+                    continue
+                data = b""
+                with contextlib.suppress(OSError):
+                    data = source.recv(65536)
+                    if self.muted is None and self.word in data:
+                        self.muted = other_end[source]
+                    if source is not self.muted:
+                        other_end[source].sendall(data)
+                if not data:
+                    other_end.pop(other_end[source]).close()
+                    other_end.pop(source).close()
+        for each in [self.listener, *other_end]:
+            each.close()
+
+    def cut(self) -> None:
+        assert self.muted is not None
+        self.muted.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self.ends.set()
+        self.join()
+
+
 class Examples(Project):
     def test_each_does_what_it_says(self) -> None:
         built = self.build(SOURCE / "demos/examples")
@@ -60,6 +108,70 @@ class Examples(Project):
             self.assertEqual(picked(), sorted(addresses * 2))
             services[0].communicate("\n")
             self.assertEqual((services[0].returncode, picked()), (0, addresses[1:] * 4))
+        self.barrier = built / "barrier"
+        for check in [self.barrier_passes_groups_of_three, self.barrier_does_not_count_the_dead,
+                      self.barrier_stays_open_for_the_slow, self.barrier_survives_lost_answers]:
+            with self.subTest(check.__name__):
+                check()
+
+    def until_barrier_has(self, *states: str) -> None:
+        self.until(f"the barrier has {states}",
+                   lambda: sorted(self.output("get", "--prefix", "barrier/", "--print-value-only").split()) == sorted(states))
+
+    def arrive(self, *states: str, endpoint: str = "") -> Process:
+        """Starts a participant, and waits until the barrier has these states, if there are any."""
+        process = self.start(self.barrier, endpoint or self.endpoints)
+        if states:
+            self.until_barrier_has(*states)
+        return process
+
+    def assert_pass(self, *processes: Process) -> None:
+        self.assertEqual([process.wait(60) for process in processes], [0] * len(processes), self.recent())
+
+    def barrier_passes_groups_of_three(self) -> None:
+        crowd = [self.arrive() for _ in range(7)]
+        self.until("two groups pass", lambda: sum(process.poll() is not None for process in crowd) >= 6)
+        self.until_barrier_has("waiting")
+        self.assertEqual([process.poll() for process in crowd].count(None), 1)
+        self.assert_pass(self.arrive(), self.arrive(), *crowd)
+        self.until_barrier_has()
+
+    def barrier_does_not_count_the_dead(self) -> None:
+        dead, first = self.arrive("waiting"), self.arrive("waiting", "waiting")
+        dead.kill()
+        self.until_barrier_has("waiting")
+        second = self.arrive("waiting", "waiting")
+        self.assertEqual([first.poll(), second.poll()], [None, None])
+        self.assert_pass(self.arrive(), first, second)
+
+    def barrier_stays_open_for_the_slow(self) -> None:
+        slow, dead = self.arrive("waiting"), self.arrive("waiting", "waiting")
+        for process in (slow, dead):
+            process.send_signal(signal.SIGSTOP)
+        self.assert_pass(self.arrive())
+        dead.kill()
+        # The keys of the first group do not count for the next.
+        late = self.arrive("passed", "passed", "waiting")
+        slow.send_signal(signal.SIGCONT)
+        self.assert_pass(slow)
+        self.until_barrier_has("waiting")
+        self.assert_pass(self.arrive(), self.arrive(), late)
+
+    def barrier_survives_lost_answers(self) -> None:
+        joining, opening = (self.enterContext(contextlib.closing(LosingRelay(self.endpoints, word)))
+                            for word in (b"waiting", b"passed"))
+        first = self.arrive("waiting", endpoint=joining.endpoint)
+        joining.cut()
+        second = self.arrive("waiting", "waiting")
+        # Only the third can open the barrier now.
+        for process in (first, second):
+            process.send_signal(signal.SIGSTOP)
+        third = self.arrive("passed", "passed", "passed", endpoint=opening.endpoint)
+        opening.cut()
+        for process in (first, second):
+            process.send_signal(signal.SIGCONT)
+        self.assert_pass(first, second, third)
+        self.until_barrier_has()
 
 
 class Plugins(Project):
