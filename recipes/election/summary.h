@@ -46,7 +46,7 @@ inline constexpr summary::Gauge kElectionGauges[] = {
      "How far the most advanced running successor is below the last leader's position."}};
 
 inline constexpr summary::Recipe kElectionRecipe{.plural = "elections",
-                                                 .root = election::kElectionsRoot,
+                                                 .root = roots::kElections,
                                                  .prefixes_of =
                                                      [](std::string_view name) {
                                                        const election::Keys keys(name);

@@ -22,7 +22,6 @@ namespace {
 
 constexpr std::int64_t kListPageKeys = 10'000;
 constexpr int kListAttempts = 3;
-constexpr std::string_view kJobLockBegin = roots::kJobs;
 constexpr std::string_view kJobLockEnd = "/lock";
 
 // etcdctl and Go's client end their keys with the lease id in hex. Returns that id, or 0.
@@ -79,7 +78,7 @@ class ContenderScan {
     const std::size_t slash = key.rfind('/');
     if (slash == std::string_view::npos || slash == 0) return false;
     // Keys such as "+sem/…" and "+svc/…" belong to other recipes.
-    if (key.starts_with('+') && key.find('/') != slash && !key.starts_with(kJobLockBegin)) {
+    if (key.starts_with('+') && key.find('/') != slash && !key.starts_with(roots::kJobs)) {
       return false;
     }
     if (session::has_our_tag(key.substr(0, slash + 1), key)) return true;
@@ -117,10 +116,10 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
     const auto kind = session::kind_of_key(session::queue_prefix(name), one.key);
     return kind ? *kind == session::TurnKind::lock : one.value.empty();
   });
-  const std::size_t around_job = kJobLockBegin.size() + kJobLockEnd.size();
-  if (name.starts_with(kJobLockBegin) && name.ends_with(kJobLockEnd) && name.size() > around_job) {
+  const std::size_t around_job = roots::kJobs.size() + kJobLockEnd.size();
+  if (name.starts_with(roots::kJobs) && name.ends_with(kJobLockEnd) && name.size() > around_job) {
     listed.kind = QueueKind::job;
-    listed.name = session::decode_part(name.substr(kJobLockBegin.size(), name.size() - around_job));
+    listed.name = session::decode_part(name.substr(roots::kJobs.size(), name.size() - around_job));
   } else if (!locks) {
     listed.kind = QueueKind::election;
   }

@@ -13,7 +13,7 @@ namespace conclave::once {
 using session::Fields;
 
 Keys::Keys(std::string_view name)
-    : root(std::string(kAllJobs) + session::encode_part(name) + "/"),
+    : root(std::string(roots::kJobs) + session::encode_part(name) + "/"),
       lock(root + "lock"),
       runs(root + "run/") {}
 
@@ -116,7 +116,7 @@ JobList job_list(const GetResult& read, std::int64_t now_ms) {
         run->state = JobRun::State::died;
       }
     }
-    const std::string_view rest = std::string_view(kv.key).substr(kAllJobs.size());
+    const std::string_view rest = std::string_view(kv.key).substr(roots::kJobs.size());
     std::string name = session::decode_part(rest.substr(0, rest.find('/')));
     const std::string asks = Keys(name).asks(run->number);
     const auto later = std::ranges::lower_bound(read.kvs, asks, {}, &KeyValue::key);

@@ -15,7 +15,7 @@ namespace conclave::once {
 // The keys of a job and their values. KEYS.md describes each key.
 //
 // Nothing lies below "<name>/", so a lock of that name has nothing to do with it.
-inline constexpr std::string_view kAllJobs = roots::kJobs;
+
 inline constexpr std::int64_t kKeptRuns = 20;
 
 struct Keys {

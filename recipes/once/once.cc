@@ -275,7 +275,7 @@ Result<void> Once::retire(Store& store, const std::string& name) {
 }
 
 Result<JobList> Once::list(Store& store, const std::string& name) {
-  std::string prefix(once::kAllJobs);
+  std::string prefix(roots::kJobs);
   if (!name.empty()) {
     if (Result<void> good = session::check_part("name", name); !good) return good.error();
     prefix = Keys(name).root;

@@ -92,7 +92,7 @@ inline constexpr summary::Gauge kJobGauges[] = {
 
 inline constexpr summary::Recipe kJobRecipe{
     .plural = "jobs",
-    .root = once::kAllJobs,
+    .root = roots::kJobs,
     .prefixes_of = [](std::string_view name) { return std::vector{once::Keys(name).root}; },
     .gauges = kJobGauges,
     .read = read_job_summary};

@@ -70,7 +70,7 @@ std::string encode_marked(const InstanceOverride& decided, const HostMark& mark)
 }  // namespace
 
 std::string registry_prefix() {
-  return std::string(kAllServices);
+  return std::string(roots::kServices);
 }
 std::string service_prefix(std::string_view service) {
   return registry_prefix() + session::encode_part(service) + "/";
@@ -86,8 +86,8 @@ std::string override_key(std::string_view service, std::string_view id) {
 }
 
 std::optional<EntryName> parse_key(std::string_view key) {
-  if (!key.starts_with(kAllServices)) return std::nullopt;
-  key.remove_prefix(kAllServices.size());
+  if (!key.starts_with(roots::kServices)) return std::nullopt;
+  key.remove_prefix(roots::kServices.size());
   const std::size_t first = key.find('/');
   if (first == 0 || first == std::string_view::npos) return std::nullopt;
   const std::size_t second = key.find('/', first + 1);

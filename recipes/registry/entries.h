@@ -27,8 +27,6 @@ namespace conclave::registry {
 //
 // In a service's name and in an id the characters / + % stand as %2f %2b %25.
 
-inline constexpr std::string_view kAllServices = roots::kServices;
-
 std::string registry_prefix();
 std::string service_prefix(std::string_view service);
 // Both keys of an instance begin with it.

@@ -66,7 +66,7 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted
 // override. For a user who may not read the elections, this function does nothing and succeeds.
 Result<void> undrain_candidates(Store& store, const std::string& host,
                                 std::vector<InstanceName>& names) {
-  const std::string prefix = roots::kElections;
+  const std::string prefix = std::string(roots::kElections);
   constexpr std::string_view kDrainFolder = "/s/drain/";
   for (std::string from = prefix;;) {
     const Result<GetResult> page =

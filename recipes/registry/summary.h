@@ -77,7 +77,7 @@ inline constexpr summary::Gauge kServiceGauges[] = {
 
 inline constexpr summary::Recipe kServiceRecipe{
     .plural = "services",
-    .root = registry::kAllServices,
+    .root = roots::kServices,
     .prefixes_of =
         [](std::string_view name) { return std::vector{registry::service_prefix(name)}; },
     .gauges = kServiceGauges};

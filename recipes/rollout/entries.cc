@@ -63,7 +63,7 @@ Fields of_round(std::int64_t round) {
 }  // namespace
 
 Keys::Keys(std::string_view rollout)
-    : name(rollout), root(std::string(kAllRollouts) + session::encode_part(rollout) + "/") {}
+    : name(rollout), root(std::string(roots::kRollouts) + session::encode_part(rollout) + "/") {}
 
 std::string Keys::of(const std::string& prefix, std::string_view id) {
   return prefix + session::encode_part(id);

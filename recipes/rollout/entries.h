@@ -19,8 +19,6 @@
 
 namespace conclave::rollout {
 
-inline constexpr std::string_view kAllRollouts = roots::kRollouts;
-
 // The keys of a rollout, below "+rollout/<name>/". KEYS.md describes their values. Only operators
 // write `plan`, `holds`, `list` and `deleted`. A new key that hosts write must be in host_ranges().
 //

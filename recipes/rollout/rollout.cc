@@ -414,10 +414,11 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   Result<void> done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/false);
   if (done && order.kind == RolloutOrder::Kind::retire) {
     done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
-    if (done) done = end_drains(*store_, roots::kElections, name_, order.host);
+    if (done) done = end_drains(*store_, std::string(roots::kElections), name_, order.host);
     if (done) return done;
     return Error{done.error().code, order.host + " is retired, but drains may be left in '" +
-                                        roots::kServices + "' or '" + roots::kElections +
+                                        std::string(roots::kServices) + "' or '" +
+                                        std::string(roots::kElections) +
                                         "': " + done.error().message};
   }
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
@@ -499,7 +500,7 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
 }
 
 Result<std::vector<std::string>> Rollout::names(Store& store) {
-  const std::string all(rollout::kAllRollouts);
+  const std::string all(roots::kRollouts);
   std::vector<std::string> names;
   for (std::string from = all;;) {
     const Result<GetResult> read = session::read(

@@ -347,7 +347,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
                     ? "keep-up does not cover it, because no instance has an address at " + machine
                     : "keep-up does not cover it; whether another service has an instance at " +
                           machine + " is unknown, because this user may not read all of '" +
-                          roots::kServices + "'";
+                          std::string(roots::kServices) + "'";
   }
 }
 

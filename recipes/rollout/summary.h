@@ -41,7 +41,7 @@ inline constexpr summary::Gauge kRolloutGauges[] = {
 
 inline constexpr summary::Recipe kRolloutRecipe{
     .plural = "rollouts",
-    .root = rollout::kAllRollouts,
+    .root = roots::kRollouts,
     .prefixes_of = [](std::string_view name) { return std::vector{rollout::Keys(name).root}; },
     .gauges = kRolloutGauges,
     .read = read_rollout_summary,

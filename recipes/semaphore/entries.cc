@@ -23,7 +23,7 @@ std::optional<Share> share_of(const Fields& fields, std::string_view name) {
 }  // namespace
 
 Keys::Keys(std::string_view name)
-    : root(std::string(kAllSemaphores) + encode_part(name) + "/"),
+    : root(std::string(roots::kSemaphores) + encode_part(name) + "/"),
       limit(root + "limit"),
       gate(root + "g/"),
       holders(root + "h/"),

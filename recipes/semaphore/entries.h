@@ -20,7 +20,6 @@ namespace conclave::semaphore {
 //
 // Without a zone, the holder's <zone> is empty. Without an id, a run's <id> is "+<nonce>". Nothing
 // lies below "<name>/", since a lock of that name would wait for it.
-inline constexpr std::string_view kAllSemaphores = roots::kSemaphores;
 
 using session::check_part;
 using session::decode_part;

@@ -117,7 +117,7 @@ std::int64_t SemaphoreState::used() const {
 }
 
 Result<std::vector<std::string>> Semaphore::names(Store& store) {
-  const std::string all(semaphore::kAllSemaphores);
+  const std::string all(roots::kSemaphores);
   std::vector<std::string> names;
   for (std::string next = all;;) {
     // Read only one key per semaphore, since each may have many keys with large values.

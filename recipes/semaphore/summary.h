@@ -58,7 +58,7 @@ inline constexpr summary::Gauge kSemaphoreGauges[] = {
 
 inline constexpr summary::Recipe kSemaphoreRecipe{
     .plural = "semaphores",
-    .root = semaphore::kAllSemaphores,
+    .root = roots::kSemaphores,
     .prefixes_of = [](std::string_view name) { return std::vector{semaphore::Keys(name).root}; },
     .gauges = kSemaphoreGauges,
     .read = read_semaphore_summary,

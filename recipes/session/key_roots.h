@@ -6,14 +6,14 @@
 // with "+", by which they differ from the names of users' locks. No other file spells a root.
 namespace conclave::roots {
 
-inline constexpr char kElections[] = "+elect/";
-inline constexpr char kJobs[] = "+once/";
-inline constexpr char kMirrors[] = "+mirror/";
-inline constexpr char kMissing[] = "+missing/";
-inline constexpr char kRollouts[] = "+rollout/";
-inline constexpr char kSemaphores[] = "+sem/";
-inline constexpr char kServices[] = "+svc/";
-inline constexpr char kShards[] = "+shards/";
+inline constexpr std::string_view kElections = "+elect/";
+inline constexpr std::string_view kJobs = "+once/";
+inline constexpr std::string_view kMirrors = "+mirror/";
+inline constexpr std::string_view kMissing = "+missing/";
+inline constexpr std::string_view kRollouts = "+rollout/";
+inline constexpr std::string_view kSemaphores = "+sem/";
+inline constexpr std::string_view kServices = "+svc/";
+inline constexpr std::string_view kShards = "+shards/";
 
 struct Root {
   std::string_view prefix;

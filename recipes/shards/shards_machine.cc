@@ -24,7 +24,7 @@ constexpr Duration kPatience = std::chrono::milliseconds(500);
 constexpr int kAbsenceInJoinDelays = 3;
 
 std::string prefix_of_group(const std::string& group) {
-  return roots::kShards + session::encode_part(group) + "/";
+  return std::string(roots::kShards) + session::encode_part(group) + "/";
 }
 
 machine::FollowOptions whole(const std::string& prefix) {

@@ -207,7 +207,7 @@ Result<ElectionRead> read_election(Store& store, const std::string& name, bool m
 }
 
 std::optional<std::string> election_of_lasting_record(const KeyValue& kv) {
-  const std::size_t end = kv.key.find('/', election::kElectionsRoot.size());
+  const std::size_t end = kv.key.find('/', roots::kElections.size());
   if (kv.lease != 0 || end == std::string::npos || kv.key.compare(end, 3, "/m/") != 0) return {};
   return election::election_of(kv.key.substr(0, end) + "/s/memory");
 }
@@ -362,7 +362,7 @@ Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
   auto names = elections_among(store, {.key = zero, .range_end = zero});
   const bool is_limited = !names && names.error().code == Errc::permission_denied;
   if (is_limited) {
-    const std::string root(election::kElectionsRoot);
+    const std::string root(roots::kElections);
     names = elections_among(store, {.key = root, .range_end = prefix_end(root)});
   }
   if (!names) return names.error();
@@ -370,7 +370,7 @@ Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
 }
 
 Result<std::vector<ElectionStatus>> Election::list_finished(Store& store) {
-  const std::string root(election::kElectionsRoot);
+  const std::string root(roots::kElections);
   const auto names =
       elections_among(store, {.key = root, .range_end = prefix_end(root)}, /*only_lasting=*/true);
   if (!names) return names.error();

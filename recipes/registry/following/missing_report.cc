@@ -83,7 +83,7 @@ Result<void> MissingKey::write(const MissingByService& missing, const std::stop_
   // Without "bridge-", the key would end in a bare lease id and be mistaken for a lock's waiter.
   const LeaseId lease = session_->lease();
   const std::string key =
-      std::string(kMissingRoot) + "bridge-" + hex(static_cast<std::uint64_t>(lease));
+      std::string(roots::kMissing) + "bridge-" + hex(static_cast<std::uint64_t>(lease));
   const Result<TxnResult> done =
       session::commit(store_, {.success = {Put{key, value, lease}}}, kMissingRequestTimeout);
   if (!done) return done.error();
@@ -92,7 +92,7 @@ Result<void> MissingKey::write(const MissingByService& missing, const std::stop_
 }
 
 MissingByService read_missing(Store& store) {
-  const std::string root(kMissingRoot);
+  const std::string root(roots::kMissing);
   const Result<GetResult> keys = session::read(
       store, {.key = root, .range_end = prefix_end(root), .limit = kMissingKeysReadMax},
       kMissingRequestTimeout);

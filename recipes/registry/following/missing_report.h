@@ -25,8 +25,6 @@
 // `status` read. The key has a lease, and disappears with the bridge.
 namespace conclave::registry {
 
-inline constexpr std::string_view kMissingRoot = roots::kMissing;
-
 // Maps the id of each missing instance to its address.
 using MissingAddresses = std::map<std::string, std::string>;
 using MissingByService = std::map<std::string, MissingAddresses>;

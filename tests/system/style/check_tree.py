@@ -146,7 +146,10 @@ def check_key_roots(findings: list[str], files: list[pathlib.Path]) -> None:
     """A root that the table lacks is unknown to the mirror and the console."""
     table = (ROOT / ROOTS_TABLE).read_text()
     manual = (ROOT / "docs/keys.md").read_text()
-    for constant, root in re.findall(rf'(\w+)\[\] = "({KEY_ROOT})"', table):
+    roots = re.findall(rf'(\w+) = "({KEY_ROOT})"', table)
+    if not roots:
+        findings.append(f"{ROOTS_TABLE}: no root is written in the form that this check knows")
+    for constant, root in roots:
         if not re.search(rf"\.prefix = {constant}\b", table):
             findings.append(f"{ROOTS_TABLE}: kAll lacks {constant}")
         if not re.search(rf"^\|.*`{re.escape(root)}", manual, re.M):

@@ -332,7 +332,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   for (bool answered = true; started && !stop.stop_requested();
        sleep_for(std::chrono::seconds(2), stop)) {
     const auto read =
-        session::read(store, {.key = std::string(rollout::kAllRollouts)}, std::chrono::seconds(3));
+        session::read(store, {.key = std::string(roots::kRollouts)}, std::chrono::seconds(3));
     // A user who may use only some rollouts is refused this key, by a store that answers.
     const bool answers = read || read.error().reason == ErrorReason::missing_right;
     const std::string reason = answers ? "" : read.error().message;

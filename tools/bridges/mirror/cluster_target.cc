@@ -280,7 +280,7 @@ class ClusterTarget final : public MirrorTarget {
     Result<GetResult> got = GetResult();
     const std::string prefix = state_.origin.prefix.value_or("");
     if (may_read_states_) {
-      got = source_.get({.key = roots::kMirrors, .range_end = foreign_lists_prefix()});
+      got = source_.get({.key = std::string(roots::kMirrors), .range_end = foreign_lists_prefix()});
       may_read_states_ = got || got.error().reason != ErrorReason::missing_right;
     }
     if (!may_read_states_) {
@@ -293,7 +293,7 @@ class ClusterTarget final : public MirrorTarget {
     if (!got) return got.error();
     std::vector<MirrorState> states;
     for (const KeyValue& kv : got->kvs) {
-      const std::string fed = session::decode_part(kv.key.substr(sizeof(roots::kMirrors) - 1));
+      const std::string fed = session::decode_part(kv.key.substr(roots::kMirrors.size()));
       if (overlap(fed, prefix)) states.push_back(MirrorState::decode(kv.value));
     }
     return states;
@@ -306,7 +306,7 @@ class ClusterTarget final : public MirrorTarget {
       Get range = range_of(prefix);
       range.count_only = true;
       counts.success.emplace_back(std::move(range));
-      if (!std::string_view(roots::kMirrors).starts_with(options_.dest_prefix)) break;
+      if (!roots::kMirrors.starts_with(options_.dest_prefix)) break;
     }
     const Result<TxnResult> got = target_.txn(counts, Cluster::Size::large);
     if (!got) return got.error();
@@ -464,7 +464,8 @@ class ClusterTarget final : public MirrorTarget {
   Cluster& source_;
   const Options options_;
   const std::uint64_t nonce_;
-  const std::string state_key_ = roots::kMirrors + session::encode_part(options_.dest_prefix);
+  const std::string state_key_ =
+      std::string(roots::kMirrors) + session::encode_part(options_.dest_prefix);
   // The key of MirrorState::foreign_list.
   const std::string list_key_ = foreign_lists_prefix() + session::encode_part(options_.dest_prefix);
   std::shared_ptr<const std::set<Digest>> offered_{};  // to the target, which may have refused it

@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::mirror {
 namespace {
@@ -87,8 +88,7 @@ void Snapshot::drop_values() {
 }
 
 bool is_always_leased(std::string_view key) {
-  const std::string_view last = key.substr(key.rfind('/') + 1);
-  return last.find("+lock-") != last.npos || last.find("+elect-") != last.npos ||
+  return session::kind_of_key(key.substr(0, key.rfind('/') + 1), key) ||
          std::ranges::any_of(roots::kAll, [key](const roots::Root& root) {
            return root.is_always_leased && key.starts_with(root.prefix);
          });

@@ -80,7 +80,7 @@ class GroupSurveyor {
   }
 
   Result<void> read_other_permits() {
-    const auto names = granted_names(std::string(rollout::kAllRollouts));
+    const auto names = granted_names(std::string(roots::kRollouts));
     if (!names) return names.error();
     for (const std::string& name : *names) {
       if (name == host_.rollout) continue;
@@ -156,7 +156,7 @@ class GroupSurveyor {
   }
 
   Result<void> read_elections() {
-    const std::string root(election::kElectionsRoot);
+    const std::string root(roots::kElections);
     Result<void> all = read_elections_below(root);
     if (all || all.error().code != Errc::permission_denied) return all;
     const auto names = granted_names(root);
@@ -171,7 +171,7 @@ class GroupSurveyor {
   Result<void> read_elections_below(const std::string& prefix) {
     const auto read = session::read(client_, {prefix, prefix_end(prefix)});
     if (!read) return read.error();
-    const std::string root(election::kElectionsRoot);
+    const std::string root(roots::kElections);
     std::map<std::string, std::vector<KeyValue>> elections;
     for (const KeyValue& kv : read->kvs) {
       elections[rollout::Keys::id_in(root, kv.key.substr(0, kv.key.find('/', root.size())))]

@@ -111,13 +111,13 @@ void needs_of_override(Needs& needs) {
 
 void needs_of_bridge(Needs& needs) {
   needs.read(registry::registry_prefix());
-  needs.prefix(roots::kMissing, false, true);
+  needs.prefix(std::string(roots::kMissing), false, true);
   if (needs.has(kRenderPrefixFlag)) needs.read(needs.command.get(kRenderPrefixFlag));
 }
 
 void needs_of_mirror(Needs& needs) {
   needs.read(needs.name());
-  needs.read(roots::kMirrors);
+  needs.read(std::string(roots::kMirrors));
 }
 
 void needs_of_range(Needs& needs) {

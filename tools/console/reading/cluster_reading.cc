@@ -175,7 +175,8 @@ void measure_history(Client& client, const CallOptions& options, ClusterState& c
   constexpr std::int64_t kLongHistoryRevisions = 200'000;
   if (cluster.revision < kYoungRevisions || !cluster.has_leader) return;
   const auto has = [&](std::int64_t revision) {
-    const Get probe{.key = roots::kElections, .revision = revision, .count_only = true};
+    const Get probe{
+        .key = std::string(roots::kElections), .revision = revision, .count_only = true};
     return client.get(probe, options).has_value();
   };
   cluster.has_long_history =

@@ -90,8 +90,7 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
 void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
                            std::vector<Finding>& found) {
   for (auto each = keys.values.lower_bound(registry::registry_prefix());
-       !rollouts.empty() && each != keys.values.end() &&
-       each->first.starts_with(registry::kAllServices);
+       !rollouts.empty() && each != keys.values.end() && each->first.starts_with(roots::kServices);
        ++each) {
     if (!each->first.ends_with("/override")) continue;
     const auto name = registry::parse_key(each->first);

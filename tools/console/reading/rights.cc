@@ -68,7 +68,8 @@ KeyRanges Scope::ranges() const {
     all.push_back(KeyRange::of_prefix(prefix));
     if (prefix.starts_with('+')) continue;
     // "db/" covers the election "db", and all elections whose names begin with "db/".
-    all.push_back(KeyRange::of_prefix(roots::kElections + session::encode_part(prefix)));
+    all.push_back(
+        KeyRange::of_prefix(std::string(roots::kElections) + session::encode_part(prefix)));
     if (prefix.ends_with('/')) {
       all.push_back(KeyRange::of_prefix(election::Keys(prefix.substr(0, prefix.size() - 1)).root));
     }

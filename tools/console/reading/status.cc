@@ -50,7 +50,7 @@ void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items&
 std::vector<Op> reads_of_history(const Model& model) {
   const StoreState& now = model.cache.state();
   std::vector<KeyRange> gaps;
-  add_gaps(gaps, std::string(election::kElectionsRoot), now[Section::elections], model.rights);
+  add_gaps(gaps, std::string(roots::kElections), now[Section::elections], model.rights);
   add_gaps(gaps, registry::registry_prefix(), now[Section::services], model.rights);
   const std::int64_t revision = model.cache.keys().revision;
   std::vector<Op> reads;

@@ -70,7 +70,7 @@ DrainMachine::DrainMachine(Config config)
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
       survey_(drain_, config_.host_name, wanted_for(config_.goal), config_.holder.drain_aliases),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
-               {std::string(election::kElectionsRoot), std::string(election::kElectionsRoot)}} {}
+               {std::string(roots::kElections), std::string(roots::kElections)}} {}
 
 DrainMachine DrainMachine::keeper() const {
   DrainMachine next = *this;
@@ -249,7 +249,7 @@ void DrainMachine::drop_source() {
   // The ids of the watches are the indices of their sources.
   for (Source& source : sources_) source.is_watched = false;
   std::vector<std::string> names = rollout::elections_in(config_.holder.groups);
-  if (prefix == election::kElectionsRoot) {
+  if (prefix == roots::kElections) {
     names.insert(names.end(), survey_.elected_services().begin(), survey_.elected_services().end());
     for (const std::string& name : std::set(names.begin(), names.end())) {
       const std::string root = election::Keys(name).root;

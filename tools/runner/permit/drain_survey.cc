@@ -42,7 +42,7 @@ bool DrainSurvey::is_own_leader(const registry::EntryName& name, const KeyValue&
 }
 
 void DrainSurvey::take(const KeyValue& kv) {
-  if (kv.key.starts_with(election::kElectionsRoot)) return take_of_election(kv);
+  if (kv.key.starts_with(roots::kElections)) return take_of_election(kv);
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   if (!name) return;
   if (is_own_leader(*name, kv)) elected_services_.insert(name->service);
@@ -82,7 +82,7 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
 
 // A candidate's record counts too, because its process may start at any time of the upgrade.
 void DrainSurvey::take_of_election(const KeyValue& kv) {
-  const std::string_view rest = std::string_view(kv.key).substr(election::kElectionsRoot.size());
+  const std::string_view rest = std::string_view(kv.key).substr(roots::kElections.size());
   const std::string name = session::decode_part(rest.substr(0, rest.find('/')));
   const election::Keys keys(name);
   if (kv.key.starts_with(keys.drains)) return take_drains({.key = kv.key, .election = name}, kv);

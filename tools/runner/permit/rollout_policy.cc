@@ -110,7 +110,7 @@ class RolloutPolicy {
       reporter_.report_postponed(machine_.declined());
     }
     if (machine_.run().phase == RolloutRun::Phase::rebooting) {
-      report("rebooting", "it waits for a reboot");
+      report(rollout::kRebootingActivity, "it waits for a reboot");
     }
     return machine_.outcome();
   }
@@ -234,7 +234,7 @@ class RolloutPolicy {
   Step reboot() {
     using Reboot = RolloutHostMachine::Reboot;
     if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
-    report("rebooting", "it waits for a reboot");
+    report(rollout::kRebootingActivity, "it waits for a reboot");
     const HeldTurn turn = keep();
     const std::jthread drain_keeper = keep_drain();
     int status = -1;
@@ -242,7 +242,7 @@ class RolloutPolicy {
       while (!stop.stop_requested()) {
         status = status_of_line(lines_.reboot, {}, stop);
         if (status != kNotNowStatus) break;
-        report("rebooting",
+        report(rollout::kRebootingActivity,
                "its reboot waits for an update or for a program that blocks shutdowns");
         sleep_for(std::chrono::seconds(2), stop);
       }

@@ -70,7 +70,7 @@ auto find_entry(SomeSnapshot& snapshot, Wanted is_wanted) -> decltype(snapshot.i
 
 Keys::Keys(std::string_view name)
     : queue(session::queue_prefix(name)),
-      root(std::string(kElectionsRoot) + session::encode_part(name) + "/"),
+      root(std::string(roots::kElections) + session::encode_part(name) + "/"),
       entries(root + "c/"),
       signals(root + "s/"),
       ready(signals + "ready"),
@@ -100,8 +100,8 @@ std::string Keys::entry_of(std::string_view queue_key) const {
 std::optional<std::string> election_of(std::string_view key) {
   const std::size_t last = key.rfind('/');
   if (last == std::string_view::npos || last == 0) return std::nullopt;
-  if (key.starts_with(kElectionsRoot)) {
-    const std::string_view rest = key.substr(kElectionsRoot.size());
+  if (key.starts_with(roots::kElections)) {
+    const std::string_view rest = key.substr(roots::kElections.size());
     const std::size_t end = rest.find('/');
     if (end == 0 || end == std::string_view::npos) return std::nullopt;
     if (!rest.substr(end).starts_with("/c/") && rest.substr(end) != "/s/memory")

@@ -40,7 +40,6 @@ namespace conclave::election {
 //
 // A *foreign* candidate, such as etcdctl, has a key in the queue but no entry. It does not support
 // priorities and hand-overs, so it is never displaced.
-inline constexpr std::string_view kElectionsRoot = roots::kElections;
 
 struct Entry;
 
