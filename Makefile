@@ -70,7 +70,8 @@ test:
 
 test-all test-rest:
 	@scripts/setup.sh test
-	@mkdir -p $(BUILD) && cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
+	@mkdir -p $(BUILD) && { test -e $(BUILD)/peers || ln -s $(CURDIR)/build/peers $(BUILD)/peers; }
+	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS)
 	@scripts/run_tests.py $(BUILD) -LE '$(if $(filter test-rest,$@),long|quick,long)'
 
@@ -105,6 +106,7 @@ asan tsan:
 check-long: $(BUILD)/build.ninja
 	@scripts/setup.sh test
 	@scripts/setup.sh long
+	@test -e $(BUILD)/peers || ln -s $(CURDIR)/build/peers $(BUILD)/peers
 	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS)
 	@scripts/check_long.sh $(BUILD) $(PART)

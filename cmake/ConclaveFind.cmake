@@ -47,6 +47,13 @@ function(conclave_find_re2)
   endif()
   add_library(re2::re2 INTERFACE IMPORTED ${scope})
   set_target_properties(re2::re2 PROPERTIES INTERFACE_INCLUDE_DIRECTORIES "${headers}" INTERFACE_LINK_LIBRARIES "${libraries}")
+  # gRPC's own search sets these too, and a project may use them.
+  foreach(name IN ITEMS re2_FOUND RE2_FOUND)
+    set(${name} TRUE PARENT_SCOPE)
+  endforeach()
+  set(RE2_INCLUDE_DIRS ${headers} PARENT_SCOPE)
+  set(RE2_LIBRARIES ${libraries} PARENT_SCOPE)
+  set(RE2_LDFLAGS ${libraries} PARENT_SCOPE)
 endfunction()
 
 # conclave_find_c_library(NAME module header library): defines the target PkgConfig::NAME, also if the library has no

@@ -20,7 +20,7 @@ provide() {
     rm -rf "${folder:?}/$1" && mv "$1" "$folder"
   else
     tail -n 5 log
-    echo "setup: $1 was not built (above): the test of Consul's clients will be skipped"
+    echo "setup: $1 was not built (above): the test of Consul's clients will fail"
   fi
 }
 

@@ -9,7 +9,7 @@ mkdir -p "$1"
 program=$(cd "$1" && pwd)/xds-go
 if [ "$program" -nt "$source" ]; then exit 0; fi
 if ! command -v go >/dev/null; then
-  echo "setup: there is no Go to build grpc-go with: its tests of xDS will be skipped"
+  echo "setup: there is no Go to build grpc-go with: its tests of xDS will fail"
   exit 0
 fi
 echo "setup: building $program (two minutes on two cores)"
@@ -22,5 +22,5 @@ if ! (
     CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$program" .
 ) > "$module/log" 2>&1; then
   tail -n 5 "$module/log"
-  echo "setup: this Go did not build grpc-go (above): its tests of xDS will be skipped"
+  echo "setup: this Go did not build grpc-go (above): its tests of xDS will fail"
 fi

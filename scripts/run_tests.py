@@ -25,8 +25,10 @@ from xml.etree import ElementTree
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 SKIPPED_CASES = [
     re.compile(r": Skipped\n(?P<message>.*)\n(?:(?!\[ RUN ).*\n)*?\[  SKIPPED \] (?P<case>[^\s,]+)"),  # GoogleTest
-    re.compile(r"^ *(?P<case>\w+) \(.*(?:\n(?!\w+ \().*)?? \.\.\. skipped .(?P<message>.*).$", re.M),  # unittest
+    re.compile(r"^ *(?P<case>\w+) \(.*(?:\n(?!\w+ \().*)*?(?: \.\.\. |\n)skipped ['\"](?P<message>.*).$", re.M),  # unittest
 ]
+# What the two frameworks have counted themselves.
+SKIP_COUNTS = re.compile(r"^(?:\[  SKIPPED \] (?=\d+ tests?, listed)|(?:OK|FAILED) \(.*skipped=)(\d+)", re.M)
 NO_CASES = re.compile(r"^(\[=+\] Running 0 tests|Ran 0 tests) ", re.M)
 PR_SET_CHILD_SUBREAPER = 36
 # A guardian may still be terminating its command when its test has ended.
@@ -58,12 +60,14 @@ def read_allowed_skips(path: pathlib.Path) -> list[AllowedSkip]:
 
 def platforms_of_this_run() -> set[str]:
     """tests/allowed_skips.txt explains the names."""
-    system = platform.freedesktop_os_release()
+    system: dict[str, str] = {}
+    with contextlib.suppress(OSError):
+        system = platform.freedesktop_os_release()
     named = os.environ.get("TEST_PLATFORM", "").split()
     facts = {"any": True,
-             f"{system['ID']}-{system.get('VERSION_ID')}": True,
+             f"{system.get('ID')}-{system.get('VERSION_ID')}": True,
              "not-root": os.geteuid() != 0,
-             "no-shared": not (ROOT.parent / "shared").is_dir(),
+             "no-shared": not (ROOT.parent / "shared/raft-scenarios").is_dir(),
              "by-hand": not named and not os.environ.get("CI")}
     return {name for name, holds in facts.items() if holds} | set(named)
 
@@ -71,6 +75,8 @@ def platforms_of_this_run() -> set[str]:
 def skips_in(test: str, output: str, is_skipped: bool) -> list[Skip]:
     """A script without cases gives its reason in its last line."""
     skips = [Skip(test, found["case"], found["message"]) for pattern in SKIPPED_CASES for found in pattern.finditer(output)]
+    if sum(map(int, SKIP_COUNTS.findall(output))) > len(skips):
+        skips.append(Skip(test, "", "the test has skipped more cases than its output names"))
     if NO_CASES.search(output):
         skips.append(Skip(test, "", "the test has no case to run"))
     if is_skipped and not skips:

@@ -48,4 +48,6 @@ jobs:
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
+      # The runner's kernel would refuse an ordinary user the namespaces that tests make.
+      - run: echo 0 > /proc/sys/kernel/apparmor_restrict_unprivileged_userns || true
       - run: make check-platforms PRESET=ci PART=${{ matrix.part }}

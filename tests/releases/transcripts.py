@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Command lines, templates and JSON bodies, with what a release answered to them. See README.md.
 
-    tests/releases/transcripts.py PROGRAMS FILE...      records the answers of the programs in PROGRAMS
+    PYTHONPATH=tests/support tests/releases/transcripts.py PROGRAMS FILE...      records the answers of the programs in PROGRAMS
 
 In a transcript, a line that begins with "$ " is run by bash, and is continued by a backslash. The lines up to the next
 one are its standard output, followed by "[exit N]" unless the status is 0. A line that begins with "# " is a comment.
@@ -18,6 +18,8 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+
+from processes import kill_all_working_in
 
 # `await COMMAND` repeats a command until it succeeds. `post PATH BODY` prints the answer and its HTTP status.
 FUNCTIONS = """
@@ -78,6 +80,7 @@ def replay(programs: pathlib.Path, file: pathlib.Path) -> Iterator[tuple[Step, l
     """Yields each step with its present output and its standard error."""
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        stack.callback(kill_all_working_in, folder)
         (folder / "templates").symlink_to(file.resolve().parent / "templates")
         addresses = []
         for _ in range(2):

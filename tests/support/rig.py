@@ -9,6 +9,8 @@ import time
 import unittest
 from collections.abc import Callable
 
+from processes import kill_all_working_in
+
 BIN = pathlib.Path(os.environ["CONCLAVE_BIN"])
 PEERS = pathlib.Path(os.environ["CONCLAVE_PEERS"])
 Process = subprocess.Popen[bytes]
@@ -30,6 +32,7 @@ def get(port: int, path: str, method: str = "GET") -> tuple[int, str, str]:
 class Rig(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(kill_all_working_in, self.folder)
         self.log = self.enterContext(open(self.folder / "log", "ab"))
 
     def port(self) -> int:

@@ -102,7 +102,7 @@ TEST_F(ProcessTest, AWatchTakesItsHandlerAlong) {
 
 TEST_F(ProcessTest, AHandlerFindsItsEventAndMayLeaveProcessesBehind) {
   const std::string script =
-      "sleep 1000 >&- 2>&- & echo $! > " + file("pid") + "; echo $PPID > " + file("guardian") +
+      "sleep 1000 >&- 2>&- & echo $! >> " + file("pids") + "; echo $PPID > " + file("guardian") +
       "; echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE >> " + file("events");
   ASSERT_EQ(run({"put", name_, "1"}).status, 0);
   const std::string json = run({"put", name_, "2", "-w", "json"}).output;
@@ -116,8 +116,13 @@ TEST_F(ProcessTest, AHandlerFindsItsEventAndMayLeaveProcessesBehind) {
   EXPECT_TRUE(wait_until([&] { return !runs(pid_in("guardian")); }));
   watch.kill(SIGTERM);
   EXPECT_EQ(status_of(watch), 128 + SIGTERM);
-  EXPECT_TRUE(runs(pid_in("pid")));
-  ::kill(static_cast<pid_t>(std::stol(pid_in("pid"))), SIGKILL);
+  std::ifstream pids(file("pids"));
+  int left = 0;
+  for (pid_t pid = 0; pids >> pid; ++left) {
+    EXPECT_TRUE(runs(std::to_string(pid)));
+    ::kill(pid, SIGKILL);
+  }
+  EXPECT_EQ(left, 2);
 }
 
 // As with sudo: the user may not end the process that the command has started.

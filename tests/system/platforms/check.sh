@@ -32,10 +32,14 @@ make_system() {
 
 # follow_readme CODENAME USER
 follow_readme() {
+  scripts/setup.sh peers
+  if [ ! -x build/peers/usr/bin/etcd-3.7 ] || [[ $(build/peers/usr/bin/etcd --version) != *' 3.4.'* ]]; then
+    echo "$part needs etcd 3.4 and 3.7, so run it on Debian 12 with a current Go" >&2
+    exit 1
+  fi
   make_system "$1"
   inside "$2" 'time make test && time make demo'
   # The new system has no Go to build etcd 3.7 with, and Debian 13 has no etcd 3.4. So it gets this machine's.
-  scripts/setup.sh peers
   as_root install -D -t "$work/$part/conclave/build/peers/usr/bin" build/peers/usr/bin/etcd*-[0-9]*
   as_root install build/peers/usr/bin/etcd "$work/$part/conclave/build/peers/usr/bin/etcd-3.4"
   inside "$2" "time TEST_PLATFORM=$part make test-rest && make package"

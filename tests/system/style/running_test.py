@@ -72,6 +72,12 @@ class Running(Rig):
             with self.subTest(row=row, variables=variables):
                 self.assertEqual(self.run_tests(PASSES + SKIPS, others + row, **variables).returncode, status)
 
+    def test_a_skip_is_not_overlooked_beside_an_allowed_one(self) -> None:
+        noisy = PASSES + r"""add_test(noisy printf "a (A.a) ... skipped 'allowed'\\nb (A.b) ... noise\\n%s\\nOK (skipped=2)\\n" "{}")"""
+        for line, status in ("skipped 'allowed'", 0), ("skipped 'no nginx'", 1), ("garbled", 1):
+            with self.subTest(line):
+                self.assertEqual(self.run_tests(noisy.format(line), "noisy | any | allowed").returncode, status)
+
     def test_a_run_fails_if_nothing_has_passed_or_a_program_is_missing(self) -> None:
         self.assertEqual(self.run_tests(SCRIPT_SKIPS, "* | any | *").returncode, 1)
         self.assertIn("Tests: 1 passed, 1 failed", self.run_tests(PASSES + "add_test(unbuilt ./absent)", "* | any | *").stdout)

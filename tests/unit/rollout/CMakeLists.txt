@@ -1,4 +1,5 @@
 conclave_test(rollout_test
   SOURCES rollout_test.cc
   LINKS conclave_rollout conclave_client conclave_test_model
-  LABELS quick)
+  LABELS quick
+  APART RolloutTest.ASoakThatAnOlderRelease*)

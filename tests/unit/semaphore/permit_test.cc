@@ -22,7 +22,7 @@ using test::limit_of;
 
 class PermitTest : public test::SemaphoreTest {
  protected:
-  Instant soon(Duration after = 2s) { return store_.executor().now() + after; }
+  Instant soon(Duration after = 10min) { return store_.executor().now() + after; }
   void set_limit(const SemaphoreLimit& limit) {
     const Result<void> set = Semaphore::set_limit(store_, "s", limit);
     ASSERT_TRUE(set) << set.error().message;

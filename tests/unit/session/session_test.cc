@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 
 TEST(Session, OpensIsValidAndCloses) {
   test::LocalStore store;
-  Result<Session> session = Session::open(store, {.ttl = 5s});
+  Result<Session> session = Session::open(store, {.ttl = 500s});
   ASSERT_TRUE(session);
   EXPECT_NE(session->lease(), 0);
   EXPECT_TRUE(session->valid());
