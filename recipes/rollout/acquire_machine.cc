@@ -97,7 +97,7 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
-  // A host without a lease may have sent no request during an outage, and so seen no error.
+  // Treat a restore as an outage. A host without a lease may have been idle and seen no error.
   if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
@@ -172,8 +172,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     report_waiting(clocks, reading);
     return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
   }
-  // A host that is held, or whose window is closed, leaves the queue. Otherwise it would block the
-  // hosts behind it, for example if its clock or its time zone differs from theirs.
+  // Leave the queue if an operator has put the host on hold or its maintenance window is closed.
+  // Otherwise it would block the hosts behind it, whose clocks or time zones may differ.
   if ((reading.find(RolloutReason::window_closed) != nullptr &&
        !CONCLAVE_PLANTED(closed_window_blocks)) ||
       (snapshot.hold && !CONCLAVE_PLANTED(held_host_blocks))) {
@@ -183,7 +183,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   queue_up(clocks, reading);
 }
 
-// Ends with the refusal, unless the host is done and still has to await or report its recheck.
+// Returns the refusal to the caller. The exception is an upgraded host whose second health check is
+// pending: that host waits until the check is due, or records the check's result.
 void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
@@ -206,8 +207,8 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
-// Derives the host's zone and rank in the queue from the plan. Returns false if the caller has to
-// read again, because the latest read used another zone or rank, or lacked the plan's services.
+// Derives the host's zone and queue priority from the plan. Returns false if the caller has to read
+// again, because the latest read used another zone or priority, or lacked the keep_up services.
 bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
@@ -227,8 +228,9 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   return false;
 }
 
-// A host that waits for a window, or a listed host that has asked, may be in no queue. Writes a key
-// below Keys::notes so that the status shows it. Returns false if there is nothing to write.
+// Writes a key below Keys::notes, so that Rollout::status() can show this host even if it is in no
+// queue. This is needed while the host waits for a maintenance window, and on the first request of
+// a host in the plan's host list. Returns false if there is nothing to write.
 bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
@@ -262,8 +264,8 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  // No upgrade is running whose end could free capacity. Move to the back of the queue, because
-  // keep_up may be able to spare a host that is behind this one.
+  // Move to the back of the queue if keep_up refuses this host and no host is upgrading. No running
+  // upgrade will bring instances back, and keep_up may admit a host that is behind this one.
   if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
       std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
@@ -294,14 +296,14 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
   if (done_refusal_)
     refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
-  // A new version deletes the hosts' reports, so the same refusal has to be reported again.
+  // Report an unchanged refusal again for a new version, because `start` deletes each HostReport.
   const std::int64_t round = reading.snapshot.round();
   if (std::exchange(refused_round_, round) == round && refusal_ == refusal) return;
   refusal_ = refusal;
   actions_.emplace_back(Fact(std::move(refusal)));
 }
 
-// `is_first` says that no host is ahead, so this host must notice when soaks and deadlines end.
+// `is_first` says that no host is ahead, so this host must wake up when the rollout's timers end.
 void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::string& watched,
                           bool is_first) {
   end_outage();
@@ -405,7 +407,7 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
   const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
   if (!refusal) {
-    // The maintenance window may have closed while the survey was running.
+    // The maintenance window may have closed while the caller was reading the groups' state.
     const bool is_late =
         reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
     if (has_left_queue || is_late || had_outage_) return read(clocks);
@@ -449,7 +451,7 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   if (answer || !current) return;
   had_outage_ = true;
   if (answer.error().code == Errc::not_found) drop_lease(clocks);
-  // Read again, because a failed read is what reports an outage to the caller.
+  // Read again, because outages are reported to the caller only when a transaction fails.
   is_read_stale_ = true;
   if (pending_ == Request::none) read(clocks);
 }
@@ -506,7 +508,8 @@ void AcquireMachine::on_timer(Clocks clocks) {
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
-  // Use a finished survey now. A dead member can make every survey outlast a short deadline.
+  // Evaluate a GroupSurvey that has already arrived before giving up. A dead member can make every
+  // survey take longer than a short deadline, and the host would then never be admitted.
   if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) apply_survey(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
@@ -529,7 +532,8 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
   return Error{Errc::unavailable, "no answer from the cluster in time"};
 }
 
-// Without a new permit, the host waits for its lease to be revoked, to leave no key in a queue.
+// Unless a new permit was granted, reports the result only after the lease is revoked, so that the
+// host leaves no key behind in a queue.
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   phase_ = Phase::ended;
   if (answer) answer->done_as_other_machine = done_as_other_machine_;

@@ -20,25 +20,25 @@
 
 namespace conclave::rollout {
 
-// Asks for a rollout's permit until the host is admitted or refused. See machine/operation.h.
+// Requests a rollout's permit until the host is admitted or refused. See machine/operation.h.
 //
-// The machine reads the rollout, takes one step, and reads again. A watch event only causes a read.
-// As in a semaphore, the first host in each zone's queue joins the main queue (the gate), whose
-// first host is admitted. Every host watches the plan. What else it watches depends on its state:
+// This state machine reads the rollout, takes one step, and reads again. A watch event only causes
+// a read. The first host in each zone's queue joins the main queue (Keys::gate), whose first host
+// is admitted. Every host watches the plan. What else it watches depends on its state:
 //
-//   behind another host               that host's key
-//   first in a zone that is full      the permits of the zone
-//   first in the main queue           all keys that an admission depends on
-//   held, or the window is closed     nothing; the host is in no queue and has no lease
-//   a group cannot spare the host     nothing; the host polls its groups (groups.h)
-//   done, with a pending recheck      the soak's timer; the host is in no queue
+//   behind another host                     that host's key
+//   first in a zone that is full            the permits of the zone
+//   first in the main queue                 all keys that an admission depends on
+//   on hold, or maintenance window closed   nothing; the host is in no queue and has no lease
+//   needed by the cluster or an election    nothing; the host polls their state (groups.h)
+//   awaiting its second health check        Keys::soak_timer; the host is in no queue
 //
 // The queues only order the hosts and reduce contention. The compares of the admitting transaction
-// enforce the limits, so the machine need not know whether its lease is still valid.
+// enforce the limits, so correctness does not depend on the host's lease being valid.
 class AcquireMachine {
  public:
   using Value = RolloutAdmission;
-  // Asks the caller to read the state of the host's groups, and to pass it to on_survey().
+  // Tells the caller to read a GroupSurvey (groups.h), and to pass it to on_survey().
   struct SurveyWanted {};
   // A RolloutRefusal says why the host is waiting, and is reported whenever the reason changes.
   using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
@@ -46,7 +46,8 @@ class AcquireMachine {
   using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
                               machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
 
-  // `seed` must be unique to this request. If `waits` is false, any obstacle ends the request.
+  // `seed` must be unique to this request. If `waits` is false, a host that cannot be admitted at
+  // once is refused instead of queued.
   AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
                  bool surveys = false);
 
@@ -59,7 +60,7 @@ class AcquireMachine {
   void on_revoke(machine::Clocks clocks, const Result<void>& answer);
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
-  // Only stores the survey. The machine evaluates it when its timer next fires.
+  // Only stores `survey`. on_timer() evaluates it later.
   void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
@@ -68,10 +69,12 @@ class AcquireMachine {
  private:
   // The phase only advances in this order, and never goes back.
   enum class Phase : std::uint8_t {
-    direct,    // The host may skip the queue if no host is waiting and no rule forbids it.
-    queued,    // The host has lost a race for a permit, so it always queues.
-    yielding,  // keep_up refused the host while no host was upgrading, so it queues at the back.
-    ended,     // The result is known. At most the revocation of the lease is outstanding.
+    direct,  // The host may skip the queue if no host is waiting and no rule forbids it.
+    queued,  // The host has lost a race for a permit, so it always queues.
+    // RolloutPlan::keep_up refused the host while no host was upgrading. The host moves to the back
+    // of the queue, so that it does not block hosts that keep_up would admit.
+    yielding,
+    ended,  // The result is known, but a request to revoke the lease may still be in flight.
   };
   enum class Request : std::uint8_t {
     none,
@@ -83,13 +86,14 @@ class AcquireMachine {
     survey,
     admission
   };
-  // The latest transaction that this machine has sent to admit the host.
+  // The latest transaction that was sent to admit the host.
   struct Attempt {
     SavedPermit permit{};
-    std::int64_t tally_revision = 0;  // The admission succeeds only at this revision of the tally.
-    bool is_in_doubt = false;         // No reply came, so the transaction may have succeeded.
+    // The mod_revision of Keys::tally that the transaction requires.
+    std::int64_t tally_revision = 0;
+    bool is_in_doubt = false;  // No reply came, so the transaction may have succeeded.
   };
-  // The caller has given up, but the outcome of an admission has to be found out first.
+  // The caller has given up, but we wait until `by` to learn whether an admission has succeeded.
   struct GivingUp {
     Instant by;
     bool is_cancelled = false;
@@ -101,8 +105,9 @@ class AcquireMachine {
     QueueTicket::Place zone{};
     std::vector<RolloutRefusal> obstacles{};
     std::optional<Capacity> capacity{};  // Set if the read included the services of keep_up.
-    std::int64_t window_changes_ms = 0;  // When the window next opens or closes, or 0 if not soon.
-    bool follows_note = false;           // The previous request tried to write a note.
+    // When the maintenance window next opens or closes, or 0 if not soon. See Windows::Span.
+    std::int64_t window_changes_ms = 0;
+    bool follows_note = false;  // True if this read directly follows write_note().
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -136,7 +141,8 @@ class AcquireMachine {
   const bool surveys_;
   Random random_;
   std::string token_;
-  std::string own_zone_;  // The caller's zone. The plan's list may override `request_.zone`.
+  // The zone that the caller passed. The plan's host list may replace `request_.zone`.
+  std::string own_zone_;
   std::int64_t since_ms_ = 0;
 
   Phase phase_ = Phase::direct;
@@ -147,7 +153,7 @@ class AcquireMachine {
   bool done_as_other_machine_ = false;
   std::optional<RolloutRefusal> refusal_{};
   std::int64_t refused_round_ = 0;
-  // The refusal to return if the caller gives up while the host is waiting for its recheck.
+  // The refusal to return if the caller gives up while waiting for the second health check.
   std::optional<RolloutRefusal> done_refusal_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
@@ -158,7 +164,7 @@ class AcquireMachine {
   // lost permits back.
   Instant grace_until_ = Instant::min();
 
-  std::optional<Reading> surveyed_{};  // The reading that the pending survey belongs to.
+  std::optional<Reading> surveyed_{};  // The reading to continue with once on_survey() is called.
   std::optional<Result<GroupSurvey>> survey_{};
   bool is_needed_by_group_ = false;
 
@@ -179,12 +185,13 @@ class AcquireMachine {
   Instant renew_at_ = Instant::max();
   WallClockAlarm alarm_{};
   std::optional<GivingUp> giving_up_{};
-  std::optional<machine::Ended<Value>> deferred_end_{};  // Reported once the lease is revoked.
+  // The result, held back until the lease is revoked.
+  std::optional<machine::Ended<Value>> deferred_end_{};
   std::vector<Action> actions_{};
 };
 
 // Implements Rollout::acquire(), or try_acquire() if `waits` is false. If `survey` is given, it is
-// called on this thread before each admission to read the host's groups, and may block.
+// called on this thread before each admission to read the cluster and the elections. It may block.
 Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
                                         const RolloutRequest& request, bool waits, RolloutWait wait,
                                         const std::function<Result<GroupSurvey>()>& survey = {});

@@ -57,7 +57,7 @@ Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
   }
 }
 
-// The keys are sorted, so an instance's override comes directly after the instance.
+// The keys are sorted, so an instance's override key comes directly after the instance's own key.
 void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
   for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
@@ -144,8 +144,8 @@ std::string Capacity::instance_on(const std::string& drain_host) const {
   return "";
 }
 
-// One compare of the whole service would miss an instance that was deleted. It would also fail
-// whenever any instance changes, which happens all the time in a large fleet.
+// Compares each instance separately. One range compare over the service would miss a deleted
+// instance. It would also fail whenever any instance changes, which is constant in a large fleet.
 void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
   if (CONCLAVE_PLANTED(instances_not_compared)) return;
   const std::string own = machine_named(drain_host);

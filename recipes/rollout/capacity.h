@@ -24,8 +24,8 @@ class Aliases {
   std::map<std::string, std::string> machines_;
 };
 
-// Evaluates RolloutPlan::keep_up for the instances that one read has returned. Pure. An instance is
-// up if its status is `up` and its weight is above 0, after any override is applied.
+// Evaluates RolloutPlan::keep_up for the instances that one read has returned. Does no I/O. An
+// instance is up if its status is `up` and its weight is above 0, after any InstanceOverride.
 class Capacity {
  public:
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
@@ -36,11 +36,11 @@ class Capacity {
 
   // Counts the instances of each service that are up, including those on machines with a permit.
   std::vector<std::int64_t> instances_up() const;
-  // Returns the refusal if too few instances would stay up without this machine.
+  // Returns a refusal if too few instances would stay up without the machine `drain_host`.
   std::optional<RolloutRefusal> obstacle(const std::string& drain_host) const;
-  // Returns a refusal if some service can spare none of the machines on which it is up.
+  // Returns a refusal if some service would have too few instances whichever of its machines left.
   std::optional<RolloutRefusal> obstacle_for_all() const;
-  // Whether this machine has an instance of the services, in any status, or a drain for one.
+  // Whether one of the services has an instance (in any status) or a drain on this machine.
   bool knows(const std::string& drain_host) const;
   // Returns the key prefix of one instance that is up on this machine. Returns "" if there is none,
   // in which case the machine is exempt from keep_up.
@@ -73,23 +73,25 @@ class Capacity {
 
   std::vector<Service> services_;
   std::set<std::string> known_machines_;
-  std::string unknown_holder_;  // A host with a permit but no drain_host. It could be any machine.
+  // The id of a host that holds a permit but gave no drain_host, so its machine is unknown.
+  std::string unknown_holder_;
 };
 
-// Decides when a waiting host reads the services. Only the next host in line reads them each time.
-// Other hosts read once and then watch one of their own instances, to learn if they become exempt.
+// Decides when a waiting host reads the services of RolloutPlan::keep_up. The first host in the
+// queue reads them every time. Other hosts read them once and then watch one of their own
+// instances, because keep_up stops applying to a host that has no instance up.
 class CapacityReader {
  public:
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
   // Returns nullopt if `answer` does not contain the services that the snapshot's plan names.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
                                const RolloutRequest& request);
-  // Whether the host needs the plan's `services` to decide. If so, the next request reads them.
-  // `is_stale` says that a watch has fired since the last request.
+  // Whether the host must read `services` before it can decide. If so, the next request() reads
+  // them. `is_stale` says that a watch has fired since the last request.
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
   void on_instance_changed() { wanted_ = known_; }
 
-  // The result of Capacity::instance_on() at the last read of the services, and that revision.
+  // The result of Capacity::instance_on() at the last read of the services, made at revision().
   const std::string& own_instance() const { return own_instance_; }
   std::int64_t revision() const { return revision_; }
 

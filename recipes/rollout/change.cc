@@ -24,7 +24,7 @@ std::vector<const Holder*> uncounted_late(const Snapshot& snapshot, std::int64_t
     if (holder.is_late(now_ms) && !holder.is_counted()) late.push_back(&holder);
   }
   if (!are_rechecks_late(snapshot, now_ms)) return late;
-  // Count only the first few late rechecks, because a snapshot for a change contains no others.
+  // Count only the first few late health checks, because Snapshot::request() reads no more.
   std::int64_t read = 0;
   for (const Holder& owed : snapshot.owed_rechecks) {
     if (read++ <= kRechecksNamed && !owed.overdue) late.push_back(&owed);
@@ -66,7 +66,7 @@ void Change::write(const Holder& holder) {
 
 void Change::write(const std::string& id, const Record& record) {
   put(Keys::of(keys_.records, id), record.encode(round_));
-  // If a skipped canary is to run after all, the other hosts have to wait for it again.
+  // If a canary has to run again, for example after a skip, the other hosts wait for it again.
   if (record.state < HostState::skipped) std::erase(tally_.canaries_passed, id);
   if (id == snapshot_.id && snapshot_.rechecks.contains(id)) owes_recheck_ = false;
 }
@@ -89,7 +89,7 @@ void Change::start_soak(const RolloutPlan& plan) {
   session::Fields ended;
   ended.set("ended_ms", now_ms_);
   if (const std::chrono::milliseconds length = soak_of(plan); length.count() != 0) {
-    // A delayed transaction must not replace the timer of a host that has finished in the meantime.
+    // Compare Keys::ended, so that a delayed transaction cannot overwrite a newer timer.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     ended.set("timer", keys_.soak_timer);
     ended.set("timer_ms", length.count());
@@ -112,7 +112,7 @@ void Change::pass_canary(const std::string& id) {
   }
 }
 
-// Every new permit rewrites the tally, so a compare of the tally detects concurrent admissions.
+// Every new permit rewrites Keys::tally, so a compare of that key detects concurrent admissions.
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
   if (holder.serial > snapshot_.latest_serial) {
@@ -128,7 +128,7 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                      std::vector<std::string> groups) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
-  // A re-imaged machine takes its predecessor's place in the wave, so it opens no new wave.
+  // If the host is already done, it was re-imaged. It reuses its old slot, and starts no new wave.
   if (snapshot_.record.state == HostState::done) {
     Record record = snapshot_.record;
     std::vector<std::string>& former = record.former_machines;
@@ -188,7 +188,7 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
 
 void Change::record(const Holder& holder, HostState state, const std::string& reason) {
   if (state == HostState::done || state == HostState::skipped) pass_canary(holder.id);
-  // A standing plan stores no success. Deleting instead of writing also works in a full store.
+  // A plan without a version records no success. Deleting the key works even in a full store.
   if (holder.version.empty() && (state == HostState::done || state == HostState::due)) {
     return erase(Keys::of(keys_.records, holder.id));
   }
@@ -208,12 +208,13 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
                                                             : std::vector<std::string>()});
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
-    // Restart the time for rechecks, because none could be done while this host held its permit.
+    // Restart the deadline for the second health checks, as this host's permit has blocked them.
     start_recheck_deadline(plan);
     return;
   }
   start_soak(plan);
-  // A host that names no machine asks through a bridge, and a bridge cannot run a health check.
+  // Require no second health check from a host without a `machine`. Such a host gets its permit
+  // through a proxy such as `conclave fleetlock`, which cannot run the check.
   if (state == HostState::done && !holder.machine.empty() && wave_needs_rechecks(plan, tally_)) {
     owes_recheck_ = true;
   }
@@ -304,10 +305,11 @@ void Change::end_recheck(const std::string& failure) {
   CONCLAVE_CHECK(owed != snapshot_.owed_rechecks.end(), snapshot_.id);
   txn_.compares.push_back(modified_at(Keys::of(keys_.rechecks, snapshot_.id), owed->mod_revision));
   if (failure.empty()) {
-    // If another host has finished meanwhile, the soak has restarted and this check came too early.
+    // Fail if another host has finished meanwhile. That restarts RolloutPlan::soak, so this health
+    // check would have come too early.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     owes_recheck_ = false;
-    // The status already shows a late recheck as a failure, so count it although the check passed.
+    // Count a late check as a failure even if it passed, because status() already shows it as one.
     if (!owed->overdue && are_rechecks_late(snapshot_, now_ms_)) {
       return count_recheck_failure(snapshot_.id, kLateRecheckReason);
     }
@@ -323,7 +325,7 @@ void Change::end_recheck(const std::string& failure) {
 
 void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
   const std::string reason = "the store had lost what " + permit.holder.id + " was admitted for";
-  // Pause in the plan itself if possible, because hosts of release 0.2.0 ignore Keys::restored.
+  // If allowed, store the pause in the plan, because hosts of release 0.2.0 ignore Keys::restored.
   if (may_write_plan && (!snapshot_.plan || round_ < permit.holder.round)) {
     StoredPlan plan = snapshot_.plan.value_or(permit.plan);
     round_ = plan.round;
@@ -344,8 +346,8 @@ void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
 void Change::record_late(const Holder& holder, const RolloutResult& result) {
   txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
   const bool good = result.kind == ResultKind::success;
-  // A pinned permit that was revoked leaves its receipt, or its attempt in the host's record. If
-  // the store has neither, it was restored from a backup.
+  // Pause if the store has no trace of this permit, because that means a restore from a backup. A
+  // revoked permit would have left its key below Keys::receipts, or raised Record::attempts.
   if (!holder.machine.empty() && !snapshot_.receipt && snapshot_.record.attempts < holder.attempt) {
     pause_after_restore(std::max(holder.round, holder.approval),
                         "the store had lost the result of " + holder.id);

@@ -11,9 +11,9 @@
 
 namespace conclave::rollout {
 
-// Builds one transaction that changes a rollout. The transaction compares the keys that it was
-// derived from, so a delayed one changes nothing. Pure. The keys and the snapshot must outlive this
-// object. The snapshot must have a plan, except for reinstate().
+// Builds one transaction that changes a rollout, without doing any I/O. The transaction compares
+// the keys that it was derived from, so it fails if they have changed. `keys` and `snapshot` must
+// outlive this object. The snapshot must have a plan, except for reinstate().
 class Change {
  public:
   Change(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
@@ -21,32 +21,33 @@ class Change {
   // Grants a permit and returns it. The caller must have checked that no rule forbids this.
   Holder admit(const RolloutRequest& request, const std::string& token,
                std::vector<std::string> groups = {});
-  // Makes every admission fail that was built from this snapshot and is still in flight.
+  // Rewrites Keys::tally, so that any admission that is still in flight fails its compare.
   void cancel_admissions() { rewrites_tally_ = true; }
   void finish(const Holder& holder, const RolloutResult& result);
   // Counts an overdue host as a failure, and frees its permit if the plan has release_overdue. A
-  // host whose recheck is late also counts as a failure, but may still report the recheck.
+  // host that is late with its second health check also counts as a failure, but may still report.
   void settle_overdue(const Holder& holder);
-  // Deletes the permit but not its receipt, from which the host learns that the permit was revoked.
+  // Deletes the permit, but keeps its key below Keys::receipts. From that leftover key, the host
+  // learns that the permit was revoked and not lost.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
   // Rewrites a permit that the store has lost, and pauses the rollout. This may exceed the limits,
   // because the host is already upgrading. With `may_write_plan`, a lost plan is rewritten too.
   void reinstate(const SavedPermit& permit, bool may_write_plan = true);
   // Records a host's result although its permit is missing from the store.
   void record_late(const Holder& holder, const RolloutResult& result);
-  // Pauses the rollout until `resume`, without needing the right to write the plan. Does nothing if
-  // an operator has started or resumed the plan since StoredPlan::approval() was `known_approval`.
+  // Pauses the rollout until `resume`, without needing write permission for the plan. Does nothing
+  // if StoredPlan::approval() exceeds `known_approval`: an operator has started or resumed since.
   void pause_after_restore(std::int64_t known_approval, const std::string& reason);
-  // Records the result of the pending recheck of the snapshot's host. An empty `failure` is a pass.
+  // Records the second health check of the snapshot's host. An empty `failure` means it passed.
   void end_recheck(const std::string& failure);
   void waive_recheck() { owes_recheck_ = false; }
-  // Replaces the result of the snapshot's host, which was done, so that it counts as unfinished.
+  // Marks the snapshot's host as unfinished again, replacing its `done` result with `record`.
   void reopen(const Record& record);
   // Starts the permit's deadline, or removes it if `length` is 0. The caller must write `holder`.
   void start_deadline(Holder& holder, std::chrono::milliseconds length);
-  // Records that a host has finished now, and starts the timer for the soak of `plan`.
+  // Records that a host has finished now, and restarts the wait between waves (RolloutPlan::soak).
   void start_soak(const RolloutPlan& plan);
-  // Starts the timer within which the wave's hosts must report their rechecks. Returns false if the
+  // Starts the timer within which hosts must report their second health check. Returns false if the
   // plan needs no such timer. start_soak() already calls this function.
   bool start_recheck_deadline(const RolloutPlan& plan);
 
@@ -78,7 +79,8 @@ class Change {
   Failures failures_;
   bool rewrites_tally_ = false;
   bool admits_ = false;
-  std::optional<bool> owes_recheck_{};  // The new state of the host's recheck, if it changes.
+  // If set, txn() puts (true) or deletes (false) the host's key below Keys::rechecks.
+  std::optional<bool> owes_recheck_{};
   std::optional<RolloutEvent> event_{};
   Txn txn_{};
 };

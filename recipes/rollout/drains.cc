@@ -53,7 +53,7 @@ std::vector<Drain> drains_in(const KeyValue& override_kv) {
 std::string with_drain(const KeyValue& override_kv, const Drain& drain) {
   InstanceOverride drained{.status = InstanceStatus::draining,
                            .reason = "rollout " + drain.rollout};
-  // An override's reason has a limited length, which the rollout's name may exceed.
+  // InstanceOverride::reason has a maximum length, so omit the rollout's name if it is too long.
   if (!drained.check()) drained.reason = "rollout";
   return registry::with_host_decision(override_kv, drain.host, drained, owner_of(drain)) +
          (drain.is_late ? "late=1\n" : "");

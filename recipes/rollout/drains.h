@@ -6,33 +6,35 @@
 
 #include "conclave/store/types.h"
 
-// Reads and writes the marks which show that a rollout has drained a machine. Pure.
+// Encodes and decodes the marks which show that a rollout has drained a machine. Does no I/O.
 //
-// A drain is a layer on top of the override of each instance on the machine (registry/entries.h).
-// The layer saves the override below it, so an operator's own override comes back unchanged, even
-// after a reboot or a failure. An election's candidate is drained by the same kind of layer, in the
-// key election::Keys::drain().
+// A drain is stored in each instance's override key, which replaces the status that the instance
+// reports (registry/entries.h). The new value embeds the old one, like a stack, so an operator's
+// own setting comes back unchanged, even after a reboot or a failure. An election's candidate is
+// drained in the same way, in the key election::Keys::drain().
 namespace conclave::rollout {
 
 struct Drain {
   std::string host{};  // The drained machine, as registry::canonical_host() spells it.
   std::string rollout{};
   std::string id{};  // The host id under which the machine held its permit.
-  // True if the instance may disappear for good during the upgrade. Either it appeared after the
-  // drain began, or it was not up then while another instance of its service on the machine was.
+  // True if the instance need not return after the upgrade. This applies if it registered after the
+  // drain began. It also applies if, when the drain began, the instance was not up but another
+  // instance of its service on the machine was.
   bool is_late = false;
 
   std::string permit_key() const;
-  // Whether the upgrade that made this drain is still running. `permit` is the key permit_key(),
-  // with an empty value if that key is absent.
+  // Whether the upgrade that made this drain is still running. `permit` is the result of reading
+  // permit_key(), and has an empty value if that key is absent.
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
 };
 
-// Returns the drains among the layers of an override, starting with the top layer.
+// Returns the drains that are stored in an instance's override key, newest first.
 std::vector<Drain> drains_in(const KeyValue& override_kv);
-// Return the override's value with the drain added on top, or removed. "" means no override.
+// Returns the new value for the key `override_kv`, with `drain` added.
 std::string with_drain(const KeyValue& override_kv, const Drain& drain);
+// Returns the new value with `drain` removed. "" means that the key should be deleted.
 std::string without_drain(const KeyValue& override_kv, const Drain& drain);
 
 }  // namespace conclave::rollout

@@ -25,7 +25,7 @@ namespace {
 // whose readers enforce all its rules. Format 2 adds keep_up, recheck and the list of hosts.
 constexpr std::int64_t kFirstPlanFormat = 1;
 constexpr std::int64_t kPlanFormat = 2;
-// All parts are written in one transaction, in which etcd allows 128 operations by default.
+// The host list is written in one transaction, in which etcd allows 128 operations by default.
 constexpr std::uint32_t kListParts = 64;
 
 // Whether this is the checksum of an /etc/machine-id that is absent, empty or not yet filled in.
@@ -47,7 +47,7 @@ std::string_view installation_of(std::string_view machine) {
   const std::string_view identity = machine.substr(before);
   const bool is_hexadecimal =
       identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
-  // Never shorten a UUID, because two UUIDs from one computer may differ only at the beginning.
+  // Use a UUID whole, because two UUIDs generated on one computer may differ only at the beginning.
   const bool is_uuid = last - before == 5 && machine.size() - last == 13;
   if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
   const std::string_view checksum = machine.substr(before + 1, last - before - 1);
@@ -85,7 +85,7 @@ std::vector<std::pair<std::string, std::string>> Keys::host_ranges() const {
   return {{root + "e", shared + "p"}, {shared + "q", root + "x"}, {zones, prefix_end(zones)}};
 }
 
-// The members that are missing here need a conversion, which encode() and decode() do.
+// Lists the fields that are stored unchanged. encode() and decode() convert the other fields.
 void StoredPlan::describe(FieldCodec& codec) {
   codec.always("round", round);
   codec.always("version", terms.version);

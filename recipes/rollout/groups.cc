@@ -17,8 +17,8 @@ bool is_permit_of(const Holder& permit, const Group& group, const Group::Member&
   return std::ranges::count(permit.groups, group.line_of(member)) > 0;
 }
 
-// An election may forget a candidate while it reboots. Then only the candidate's permit shows that
-// its machine belongs to the group.
+// Whether `permit` belongs to another machine of the group. A rebooting candidate may be missing
+// from `group.members`, so the elections that the permit itself lists are checked too.
 bool is_permit_of_other_member(const Holder& permit, const Group& group) {
   const auto is_its = [&](const Group::Member& one) { return is_permit_of(permit, group, one); };
   const auto member = std::ranges::find_if(group.members, is_its);
@@ -63,8 +63,9 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
-// A script that postpones on every run would cause a hand-over each time. So its host waits an hour
-// if it leads, unless a start, a resume or another host's result suggests that things have changed.
+// Refuses an election's leader for an hour after its script has postponed the upgrade. Otherwise a
+// script that always postpones would cause a failover on every run. The wait ends early after a
+// `start`, a `resume` or another host's result, because the script may then decide differently.
 std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& snapshot,
                                               const GroupSurvey& survey, std::int64_t now_ms) {
   const std::int64_t since_ms = survey.not_now_ms;

@@ -7,25 +7,26 @@
 
 #include "conclave/rollout/entries.h"
 
-// Decides whether the cluster and the elections can spare a host for an upgrade. Pure.
+// Decides whether the cluster and the elections stay available if a host upgrades. Does no I/O.
 namespace conclave::rollout {
 
 // The voting members of the cluster, or the candidates of one election.
 struct Group {
   struct Member {
     std::string name{};
-    // The names and addresses of the member's machine, to match permits that list no groups.
+    // The names and addresses of the member's machine. Used for permits with empty Holder::groups.
     std::vector<std::string> hosts{};
-    bool is_own = false;   // The member runs on the host that asks for a permit.
+    bool is_own = false;   // The member runs on the host that is requesting a permit.
     bool is_down = false;  // The member is down already, so a reboot costs the group nothing.
     bool is_healthy = false;
     bool may_lead = true;
     bool leads = false;
-    bool is_drained = false;  // A failed upgrade left it drained, so no leader hands over to it.
+    bool is_drained = false;  // A failed upgrade left the member drained, so it cannot take over.
   };
   std::string election{};  // The election's name, or empty if the group is the cluster.
   std::vector<Member> members{};
-  std::int64_t needed = 1;  // How many healthy members must remain. One must be able to lead.
+  // How many healthy members must remain. At least one of them must be eligible as leader.
+  std::int64_t needed = 1;
   bool has_positions = false;
   bool is_paused = false;
 
@@ -36,14 +37,15 @@ struct Group {
   bool cannot_spare_host() const;
 };
 
-// The state of a host's groups. The host must read the rollout's snapshot first, then the permits
-// of other rollouts, and the members' health last. Otherwise a machine that has failed and lost its
-// permit in between would count as healthy.
+// The state of the groups that a host belongs to. Read the rollout's snapshot first, then the
+// permits of other rollouts, and the members' health last. In another order, a machine that fails
+// and loses its permit between two reads would count as healthy.
 struct GroupSurvey {
   std::vector<Group> groups{};
   std::vector<Holder> other_permits{};  // The permits of other rollouts.
   std::vector<Compare> guards{};        // These compares fail once another rollout admits a host.
-  std::int64_t not_now_ms = 0;          // When the host's script last postponed after a drain.
+  // When the host's upgrade script last postponed the upgrade after the host had been drained.
+  std::int64_t not_now_ms = 0;
 
   // Returns the host's own memberships, in the form of Holder::groups.
   std::vector<std::string> lines() const;

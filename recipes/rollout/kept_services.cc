@@ -74,7 +74,7 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
   return std::optional(std::move(machines));
 }
 
-// The keys are sorted, so an instance's override comes directly after the instance.
+// The keys are sorted, so an instance's override key comes directly after the instance's own key.
 RolloutShortage shortage_of(const KeptServices::Service& service) {
   RolloutShortage shortage{.service = service.term.service,
                            .unregistered = service.term.instances + 1};
@@ -94,7 +94,8 @@ RolloutShortage shortage_of(const KeptServices::Service& service) {
     shortage.causes.push_back(name->service + "/" + name->id + " " +
                               why_no_requests(*instance, decided));
   }
-  // A machine may run several instances, so even one instance above the minimum may be too few.
+  // If every instance is up, report at least one as missing. A machine may run several instances,
+  // so even one instance above the minimum may be too few.
   shortage.unregistered =
       std::max<std::int64_t>(shortage.unregistered, shortage.causes.empty() ? 1 : 0);
   return shortage;
@@ -109,7 +110,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
   Get keys = all_keys_below(registry::service_prefix(service));
   const Result<GetResult> now = session::read(store, keys);
   if (!now) return lost;
-  std::map<std::string, std::string> known = machines_by_id(*now);  // Also gets the lost ids.
+  std::map<std::string, std::string> known = machines_by_id(*now);
   std::int64_t count = now->count;
   for (std::int64_t back = 1;
        back < std::min(now->revision, kHistoryRevisionsMax) && std::ssize(lost) < wanted;
@@ -123,7 +124,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
     const Result<GetResult> then = session::read(store, keys);
     if (!then) break;
     const std::map<std::string, std::string> earlier = machines_by_id(*then);
-    // For each machine: its earlier instances, minus those that are present or known to be lost.
+    // For each machine, count the instances that it had then, minus those already in `known`.
     std::map<std::string, std::int64_t> surplus;
     for (const auto& [id, machine] : earlier) ++surplus[machine];
     for (const auto& [id, machine] : known) --surplus[machine];

@@ -25,13 +25,13 @@ struct KeptServices {
   std::optional<std::set<std::string>> machines{std::in_place};
 };
 
-// These two functions block, and return the errors of a read. A missing right is not an error: they
-// leave out what the user may not read.
+// Both functions block, and return any read error except permission_denied. Services that the user
+// has no permission to read are left out; read_machines() then returns nullopt.
 Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms);
 Result<std::optional<std::set<std::string>>> read_machines(Store& store);
 
-// Describes the service's shortage, naming the registered instances that get no requests. Pure.
+// Explains why the service has too few instances, naming those that receive no traffic.
 RolloutShortage shortage_of(const KeptServices::Service& service);
 
 // Searches the store's history for the ids of instances that the service has lost most recently.
@@ -39,9 +39,9 @@ RolloutShortage shortage_of(const KeptServices::Service& service);
 // a compaction, or at an error.
 std::vector<std::string> find_lost_instances(Store& store, const std::string& service,
                                              std::int64_t wanted);
-// Adds the lost instances `ids` to the causes in `state.shortage` and to the obstacle's text.
+// Adds the vanished instances `ids` to `state.shortage` and to the message of the keep_up refusal.
 void add_lost_instances(RolloutState& state, const std::vector<std::string>& ids);
-// Returns the suffix for the obstacle's text, such as "; web/b is down, web/c is gone".
+// Returns the suffix for the keep_up refusal's message, such as "; web/b is down, web/c is gone".
 std::string causes_text(const RolloutShortage& shortage);
 
 }  // namespace conclave::rollout

@@ -20,7 +20,7 @@ RolloutRefusal failed_host(const std::string& id, const std::string& why) {
 
 bool is_wave_full(const std::vector<std::int64_t>& sizes, const Tally& tally) {
   if (sizes.empty()) return false;
-  // In the first wave, a host that fails frees its place for another host.
+  // In the first wave, a host that fails frees its slot for another host.
   return tally.past_first ? tally.begun >= sizes[present_wave(sizes, tally)]
                           : tally.first >= sizes[0];
 }
@@ -35,8 +35,8 @@ bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t 
   if (snapshot.soak_timer_ms == soak_ms && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
     return snapshot.soak_timer_running;
   }
-  // No timer matches the plan's soak, so fall back to the wall clock. Release 0.2.0 starts no
-  // timer, and does not restart a running timer when it changes the soak.
+  // No timer matches RolloutPlan::soak, so fall back to the wall clock. This happens with release
+  // 0.2.0, which starts no timer, and does not restart a running timer when `soak` is changed.
   const bool was_lengthened = snapshot.soak_timer_ms != 0 && snapshot.soak_timer_ms < soak_ms;
   if (was_lengthened && snapshot.soak_timer_running) return true;
   return now_ms < snapshot.ended_ms + plan.soak.count();
@@ -62,7 +62,7 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
                                             const Windows& windows, std::int64_t now_ms) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   const Tally& tally = snapshot.tally;
-  // A host that runs again still has its place in a wave, unless it freed that in the first wave.
+  // A host that runs again keeps its slot in the wave. In the first wave, only a success keeps it.
   const bool has_place =
       tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
   if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;
@@ -77,7 +77,7 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
   }
   if (is_soaking(snapshot, plan, now_ms)) {
     const std::int64_t soaked_ms = snapshot.ended_ms + plan.soak.count();
-    // `soaked_ms` comes from another machine's clock, so it is only a hint and may have passed.
+    // `soaked_ms` is based on another machine's clock, so it may have passed while the timer runs.
     if (soaked_ms <= now_ms) return RolloutRefusal{Reason::soaking, name + " still soaks"};
     return RolloutRefusal{Reason::soaking, name + " soaks until " + windows.text(soaked_ms),
                           soaked_ms};

@@ -11,39 +11,41 @@
 
 namespace conclave::rollout {
 
-// The rules that decide whether a host is admitted. "The host" is Snapshot::id. Pure.
+// The rules that decide whether a host is admitted. "The host" is Snapshot::id. They do no I/O.
 
 // Returns the refusal if the host will never be admitted, however long it waits. Returns nullopt if
 // waiting may help, or if the host already holds a permit that it may use.
 std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& snapshot,
                                             const RolloutRequest& request);
 
-// Returns a refusal for each of these that applies: a stop after failures, a pause, and a hold on
-// the host. The snapshot must have a plan.
+// Returns one refusal for each of these conditions that is true: failures have stopped the rollout,
+// the rollout is paused, `hold` excludes the host. The snapshot must have a plan.
 std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 // Returns all temporary reasons why the host is not admitted now, in the order of RolloutReason.
-// The rule keep_up is left to capacity.h. The snapshot must have a plan.
+// RolloutPlan::keep_up is checked separately, in capacity.h. The snapshot must have a plan.
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms);
 
-// Returns the duration of the soak's timer. Hosts wait for that timer before their recheck, so a
-// plan with rechecks has a soak of at least one second.
+// Returns the wait between waves. It is at least one second if RolloutPlan::recheck is set, because
+// the end of this timer is what triggers the hosts' second health check.
 std::chrono::milliseconds soak_of(const RolloutPlan& plan);
-// Whether a host that succeeds now has to pass a recheck before the next wave opens.
+// Whether hosts of the current wave must pass a second health check (RolloutPlan::recheck) before
+// the next wave can start. The wave that covers the whole fleet needs no such check.
 bool wave_needs_rechecks(const RolloutPlan& plan, const Tally& tally);
-// Whether the host is done, and the next wave is waiting for the host's recheck.
+// Whether the host has upgraded, and the next wave is waiting for its second health check.
 bool owes_recheck(const Snapshot& snapshot);
-// Whether the current wave is full and finished, and its soak is over. The snapshot needs a plan.
+// Whether it is time for the second health checks: the current wave is full, its hosts have
+// finished, and RolloutPlan::soak has passed. The snapshot must have a plan.
 bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms);
-// Whether the rechecks are due, and the store's timer for their deadline has run out.
+// Whether are_rechecks_due() is true and the deadline for reporting those checks has passed.
 bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms);
 
 // Returns the canaries that have neither succeeded nor been skipped.
 std::vector<std::string> canaries_due(const Snapshot& snapshot);
 // Returns the index, from 0, of the wave in which the latest host has started.
 std::size_t present_wave(const std::vector<std::int64_t>& sizes, const Tally& tally);
-// Returns an overdue permit or recheck that still has to be counted as a failure or released.
-// Returns null if there is none.
+// Returns an overdue host whose failure is not yet counted, or whose permit still has to be freed.
+// This includes hosts that are late with their second health check. Returns null if there is none.
 const Holder* unsettled_holder(const Snapshot& snapshot, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

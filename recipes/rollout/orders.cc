@@ -15,7 +15,7 @@ namespace {
 
 using OrderKind = RolloutOrder::Kind;
 
-// The name of each order's event, indexed by RolloutOrder::Kind.
+// The RolloutEvent::kind of each command, indexed by RolloutOrder::Kind.
 constexpr std::array<const char*, 13> kOrderEvents{"plan",  "set",    "pause", "resume", "forgive",
                                                    "hold",  "unhold", "skip",  "retry",  "release",
                                                    "abort", "delete", "retire"};
@@ -42,8 +42,9 @@ RolloutPlan in_stored_form(RolloutPlan terms) {
   return terms;
 }
 
-// A host that rewrites the plan into a wiped store cannot restore the list of hosts. A new plan
-// that is derived from that plan has no list either, but must not therefore admit every host.
+// Whether the store has lost the host list, and the new plan must still require one. A host that
+// writes a lost plan back cannot restore the list. Without this check, the next `set` would look
+// like a plan without a list, and would admit every host.
 bool awaits_lost_list(const Snapshot& snapshot, const RolloutOrder& order) {
   const bool builds_on_plan = order.kind == OrderKind::set || order.inherited;
   return builds_on_plan && !order.force && snapshot.plan && snapshot.plan->has_list &&
@@ -147,7 +148,7 @@ Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   return {};
 }
 
-// Converts the pause after a restore into a pause in the plan, which hosts of every release obey.
+// Replaces Keys::restored with a pause in the plan itself, which hosts of every release obey.
 void adopt_restore(const Keys& keys, const Snapshot& snapshot, StoredPlan& plan, Change& change) {
   if (snapshot.restored_revision != 0) change.erase(keys.restored);
   if (!snapshot.restored.empty() && !std::exchange(plan.paused, true)) {
@@ -211,8 +212,8 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
 
 }  // namespace
 
-// The receipts are kept. They tell a host that its permit was revoked, even if a full store has
-// refused to write Keys::deleted.
+// Keeps the keys below Keys::receipts. From them a host learns that its permit was revoked, even if
+// the store was out of space and refused to write Keys::deleted.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   Txn txn;
   txn.success = {Delete{.key = keys.root, .range_end = keys.deleted},
@@ -257,7 +258,8 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
       terms_of(snapshot) == in_stored_form(order.plan)) {
     return Txn{};
   }
-  // If an operator forgot --version, every host would upgrade again on each run, without waves.
+  // Refuse what is probably a forgotten --version. Under a plan without a version, every host would
+  // upgrade again on each run, and there would be no waves.
   if (starts && order.plan.is_standing() && !plan.terms.is_standing() && !plan.aborted) {
     return refused_order(
         keys.name + " has the version " + plan.terms.version +
@@ -278,15 +280,16 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();
   }
-  // Always rewrite the plan: that fails admissions in flight, and wakes the waiting hosts.
+  // Always rewrite the plan. That makes admissions in flight fail, and wakes the waiting hosts.
   change.write(plan);
   change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
                    plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
-  // If a newer plan was created and deleted meanwhile, hosts would treat this plan as deleted too.
+  // Fail if another plan was created and deleted since the read. Its id in Keys::deleted could
+  // exceed this plan's id, and hosts would then treat this plan as deleted too.
   if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
-  // A new failure budget was checked against the snapshot's failures, so those must not change.
+  // Fail if the failure count has changed, since `if_revision` and the new budget depend on it.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }

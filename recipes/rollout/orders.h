@@ -6,7 +6,7 @@
 
 namespace conclave::rollout {
 
-// Turns an operator's command (RolloutOrder) into a transaction. Pure.
+// Turns an operator's command (RolloutOrder) into a transaction. Does no I/O.
 
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
 
@@ -15,13 +15,13 @@ Txn order_request(const Keys& keys, const RolloutOrder& order);
 // Returns the plan with its list of hosts. The snapshot must have the plan and the whole list.
 RolloutPlan terms_of(const Snapshot& snapshot);
 
-// Returns the order's transaction, which is empty if there is nothing to do. The caller must have
-// counted all overdue hosts first; see unsettled_holder(). Errors: not_found, refused.
+// Returns the command's transaction, which is empty if there is nothing to do. The caller must
+// first record all overdue hosts as failed; see unsettled_holder(). Errors: not_found, refused.
 Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                       std::int64_t now_ms);
 
 // Deletes the rollout unconditionally, even if its plan is unreadable. The last operation is the
-// only put, and records that all rounds up to `round` were deleted.
+// only put. It records that all plans with an id (StoredPlan::round) up to `round` were deleted.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round);
 
 }  // namespace conclave::rollout

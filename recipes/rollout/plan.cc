@@ -10,11 +10,11 @@
 namespace conclave {
 namespace {
 
-// The lists in a plan are limited, because every host reads the plan and evaluates its windows.
+// Limits each list in a plan, because every host reads and evaluates the whole plan.
 constexpr std::size_t kLongestPlanList = 100;
-// The services are limited, because the host at the head of the queue watches each of them.
+// Limits RolloutPlan::keep_up, because the host at the head of the queue watches each service.
 constexpr std::size_t kMostKeptServices = 10;
-// The list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
+// The host list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
 constexpr std::size_t kLargestHostListBytes = 1'400'000;
 constexpr std::int64_t kLargestWave = 1'000'000'000;
 constexpr std::chrono::hours kLongestPlanTime(100 * 8760);

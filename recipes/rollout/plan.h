@@ -14,9 +14,9 @@ namespace conclave {
 
 // The settings of a rollout. They are kept in the store, so hosts need only the rollout's name.
 //
-// Caveats: each host judges windows by its own wall clock and tzdata. The store measures soaks and
-// deadlines, so they can end a few seconds late, but never early. Hosts of release 0.2.0 refuse a
-// plan with `keep_up`, `recheck` or `hosts`.
+// Caveats: each host checks maintenance windows against its own clock and tzdata. The store
+// measures `soak` and `deadline`, so they can end a few seconds late, but never early. Hosts of
+// release 0.2.0 refuse a plan with `keep_up`, `recheck` or `hosts`.
 //
 //   RolloutPlan plan{.version = "2026-12", .fleet = 40, .limit = {10, true},
 //                    .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),
@@ -37,47 +37,49 @@ struct RolloutPlan {
     friend bool operator==(const Host&, const Host&) = default;
   };
 
-  // The version that each host has to install once. Empty makes a standing plan, which admits a
-  // host each time that the host asks, and has no waves, soak or canaries.
+  // The version that each host has to install once. A plan without a version is a *standing* plan:
+  // it admits the same host again on every request, and has no `waves`, `soak` or `canaries`.
   std::string version{};
   std::int64_t fleet = 0;  // The number of hosts. Percentages and completion depend on it.
   Share limit{1};          // How many hosts may upgrade at once.
   std::optional<Share> zone_limit{};  // How many hosts of one zone may upgrade at once.
-  // The sizes of the waves, as running totals. A wave opens when the earlier hosts have finished
-  // and `soak` has passed. The second wave also needs as many successes as the first has places. A
-  // wave that covers the whole fleet admits every host, even if there are more than `fleet`.
+  // The cumulative sizes of the waves. A wave starts when the earlier hosts have finished and
+  // `soak` has passed. The first wave must also have reached its size in successful hosts. A wave
+  // that covers the whole fleet admits every host, even if there are more than `fleet`.
   std::vector<Share> waves{};
   // No other host starts until these hosts have succeeded or were skipped. Without `waves`, the
   // canaries are the first wave and all other hosts are the second.
   std::vector<std::string> canaries{};
+  // How long to wait between the end of one wave and the start of the next.
   std::chrono::milliseconds soak{0};
   // The rollout stops at this many failures; 0 counts as 1. A failure of a canary or in the first
   // wave always stops the rollout.
   std::int64_t failure_budget = 1;
-  // A host that holds its permit for longer is overdue and counts as a failure. 0 means no limit.
+  // A host that holds its permit longer than this is overdue, and counts as a failure. A value of 0
+  // means no limit.
   std::chrono::milliseconds deadline{0};
   bool release_overdue = false;  // If true, an overdue host loses its permit.
-  // When hosts may start, as "[DAYS] HH:MM-HH:MM [ZONE]". Empty means always. DAYS are the days on
-  // which the window opens: "Mon-Thu", "Sat,Sun", "second Tue", "last Fri" or "daily". ZONE is a
-  // name such as "Europe/Berlin", or "local"; the default is UTC. A window is open whenever the
-  // clocks of its zone show a time in its range.
+  // The maintenance windows in which hosts may start, as "[DAYS] HH:MM-HH:MM [ZONE]". Empty means
+  // always. DAYS are the days on which the window opens: "Mon-Thu", "Sat,Sun", "second Tue", "last
+  // Fri" or "daily". ZONE is a name such as "Europe/Berlin", or "local"; the default is UTC. A
+  // window is open whenever the clocks of its zone show a time in its range.
   std::vector<std::string> windows{};
-  // Days on which no window is open, as "2026-12-24[..2027-01-02] [ZONE]". Without a ZONE, each
-  // window reads the dates in its own time zone.
+  // Days on which no host may start, as "2026-12-24[..2027-01-02] [ZONE]". Without a ZONE, the
+  // dates are interpreted in the time zone of each maintenance window.
   std::vector<std::string> blackouts{};
   // A host is admitted only if this many instances of each service are up on machines other than
   // its own and those that hold a permit. A host with no instance of a service up is exempt from
   // that service's rule, so that it can be repaired. Every request needs a `drain_host`. Permits of
   // other rollouts do not count, so two rollouts that run at once can leave fewer instances.
   std::vector<KeepUp> keep_up{};
-  // If true, the next wave opens only after each host of the previous wave has passed a health
-  // check after the soak. A failed check is a failure of that wave. See RolloutRequest::rechecks.
+  // If true, each host of a wave must pass a second health check, once `soak` has passed, before
+  // the next wave starts. A failed check is a failure of that wave. See RolloutRequest::rechecks.
   bool recheck = false;
   // If not empty, only these hosts are admitted, and their number replaces `fleet`. The ids and
   // zones may total 1.4 MB. The store returns the hosts sorted by id.
   std::vector<Host> hosts{};
-  // By default, `conclave rollout run` waits until the cluster and the host's elections can spare
-  // the host. This setting turns that wait off. Rollout::acquire() never waits for those groups.
+  // By default, `conclave rollout run` waits until the cluster and the host's elections can stay
+  // available without the host. True turns that wait off. Rollout::acquire() never does this wait.
   bool ignore_groups = false;
 
   // Returns invalid_argument with a message that names the faulty setting. The Unix time `now_ms`

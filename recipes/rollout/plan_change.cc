@@ -9,18 +9,18 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
   return plan;
 }
 
-// Starting a new version clears the stop. So a repeated command line goes by the stored flag
-// `inherited`, or it would produce a different plan than the first time.
+// A new version inherits if failures stopped the previous one. Starting it clears `stopped`, so a
+// repeat of the same command uses the stored flag `inherited` to produce the same plan again.
 bool PlanChange::inherits_from(const RolloutTerms& stored) const {
   const std::string version = named().version;
   if (resets_ || version.empty() || stored.plan.is_standing()) return false;
   return version == stored.plan.version ? stored.inherited : stored.stopped;
 }
 
-// A `set` changes only the named settings. A `start` resets all others, except the windows and
-// blackouts: those apply to every version, and omitting them must not let hosts upgrade at noon.
-// After failures have stopped a version, a `start` also keeps safeguards such as canaries and
-// waves, because the hosts that those kept out are still waiting.
+// `set` changes only the given settings. `start` resets all others, except the maintenance windows
+// and blackouts, so that omitting those flags does not let hosts upgrade at any hour. If failures
+// stopped the previous version, `start` also keeps safety settings such as canaries and waves.
+// Otherwise the hosts that are still waiting would get the new version without that protection.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                                            const RolloutTerms& stored) const {
   const bool starts = kind == RolloutOrder::Kind::start;
@@ -44,7 +44,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                      std::to_string(plan.fleet) +
                      " hosts: leave --fleet out, or change the list with --hosts"};
   }
-  // A standing plan is left to RolloutPlan::check(), which has a better message for that case.
+  // RolloutPlan::check() rejects --soak in a plan without a version, with a better message.
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }

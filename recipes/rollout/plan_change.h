@@ -10,7 +10,7 @@
 
 namespace conclave::rollout {
 
-// The settings that an operator has named in `rollout start` or `rollout set`.
+// The settings that an operator has given on the command line of `rollout start` or `rollout set`.
 class PlanChange {
  public:
   template <class T>
@@ -24,11 +24,11 @@ class PlanChange {
   // Keeps `start` from inheriting the settings of a version that failures have stopped.
   void reset() { resets_ = true; }
 
-  // Whether a `start` inherits from `stored` the safeguards that the operator has not named.
+  // Whether `start` copies safety settings, such as canaries and waves, from the plan `stored`.
   bool inherits_from(const RolloutTerms& stored) const;
   // Returns the plan that results from a `start` or `set`. Errors: invalid_argument.
   Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutTerms& stored) const;
-  // Returns a plan with the named settings, and with the defaults for all others.
+  // Returns a plan with the settings passed to set(), and with the defaults for all others.
   RolloutPlan named() const { return applied_to({}); }
 
   struct Committed {
@@ -45,10 +45,10 @@ class PlanChange {
 
   std::vector<std::function<void(RolloutPlan&)>> edits_;
   bool resets_ = false;
-  bool names_hosts_ = false;  // The operator has named a list of hosts, even an empty one.
+  bool names_hosts_ = false;  // The operator has given a host list, even an empty one.
 };
 
-// Returns the flags of the safeguards that `before` has and `after` lacks, such as "--soak".
+// Returns the command-line flags, such as "--soak", of the safety settings that `after` has lost.
 std::vector<std::string> lost_safeguards(const RolloutPlan& before, const RolloutPlan& after);
 
 }  // namespace conclave::rollout

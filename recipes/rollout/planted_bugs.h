@@ -14,34 +14,36 @@ struct PlantedBugs {
   bool zone_ignored = false;              // The limit for each zone is not enforced.
   bool old_permits_ignored = false;       // Permits of earlier versions do not count.
   bool wave_opens_early = false;          // A wave opens while earlier hosts are still upgrading.
-  bool soak_skipped = false;              // A wave opens before the soak has passed.
+  bool soak_skipped = false;              // A wave starts before RolloutPlan::soak has passed.
   bool canaries_ignored = false;          // Other hosts may start before the canaries.
   bool first_wave_bears_failure = false;  // A failure in the first wave does not force a stop.
   bool resume_forgives = false;           // `resume` also clears a stop after failures.
-  bool window_ignored = false;            // Hosts are admitted while the window is closed.
-  bool night_goes_by_next_day = false;    // After midnight, a window checks the wrong weekday.
+  bool window_ignored = false;            // Hosts are admitted outside maintenance windows.
+  bool night_goes_by_next_day = false;    // An overnight maintenance window uses the wrong day.
   bool old_result_counts = false;         // Success with the old version counts for the new one.
   bool forgotten_success = false;         // A host does not write a lost success back to the store.
   bool forgotten_permit = false;          // A host does not write a lost permit back to the store.
-  bool waiter_goes_first = false;         // Waiting hosts leave no time to write lost permits back.
-  bool any_machine_resumes = false;       // A second machine with the same id gets the permit.
-  bool held_host_blocks = false;          // A held host keeps its place in the queue.
-  bool deadline_by_wall_clock = false;    // A host with a fast clock counts others as overdue.
-  bool soak_by_wall_clock = false;        // A host with a slow clock shortens the soak.
-  bool closed_window_blocks = false;      // A host outside its window stays in the queue.
-  bool other_cluster_ignored = false;     // A restore into another cluster causes no pause.
-  bool going_back_ignored = false;        // A waiter that notices a restore does not pause.
-  bool holders_count_as_up = false;       // Instances on upgrading hosts count towards keep_up.
-  bool instances_not_compared = false;    // An admission in flight misses an instance's death.
-  bool recheck_ignored = false;           // A wave opens before the rechecks have passed.
-  bool recheck_comes_early = false;       // A host does its recheck before the soak has passed.
-  bool list_ignored = false;              // A host that is not in the list is admitted.
-  bool old_file_admits = false;           // A host's stale state file revives a finished permit.
-  bool new_machine_stays_done = false;    // A re-imaged host counts as done.
-  bool due_host_ignored = false;          // A rollout succeeds while a known host has yet to run.
-  bool canary_queues_last = false;        // A canary queues behind the hosts that wait for it.
-  bool group_ignores_permits = false;     // A group counts on a member whose host has a permit.
-  bool dead_member_counts = false;        // A group counts on a member that is down.
+  // After an outage, waiting hosts take permits before upgrading hosts can restore theirs.
+  bool waiter_goes_first = false;
+  bool any_machine_resumes = false;     // A second machine with the same id gets the permit.
+  bool held_host_blocks = false;        // A host that an operator put on hold stays in the queue.
+  bool deadline_by_wall_clock = false;  // A host with a fast clock counts others as overdue.
+  bool soak_by_wall_clock = false;      // A host with a slow clock shortens RolloutPlan::soak.
+  bool closed_window_blocks = false;    // A host queues although its maintenance window is shut.
+  bool other_cluster_ignored = false;   // A restore into another cluster causes no pause.
+  bool going_back_ignored = false;      // A waiting host ignores a restore that it has detected.
+  bool holders_count_as_up = false;     // Instances on upgrading hosts count towards keep_up.
+  bool instances_not_compared = false;  // An admission in flight misses an instance's death.
+  bool recheck_ignored = false;         // A wave starts without the second health checks.
+  bool recheck_comes_early = false;     // A host runs its second health check too early.
+  bool list_ignored = false;            // A host outside the plan's host list is admitted.
+  bool old_file_admits = false;         // A host's stale state file revives a finished permit.
+  bool new_machine_stays_done = false;  // A re-imaged host counts as done.
+  // The rollout reports success although a host has not upgraded yet.
+  bool due_host_ignored = false;
+  bool canary_queues_last = false;     // A canary queues behind hosts that are waiting for it.
+  bool group_ignores_permits = false;  // An upgrading cluster member counts as available.
+  bool dead_member_counts = false;     // A cluster member that is down counts as available.
 };
 
 inline thread_local PlantedBugs planted_bugs;

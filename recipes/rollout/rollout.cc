@@ -85,7 +85,7 @@ Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timer
 }
 
 // Reads a snapshot and commits the transaction that `make` builds from it, retrying on conflicts.
-// `counted` receives the revision of each committed step except the last.
+// `counted` receives the revision of the latest transaction that had Edit::is_last set to false.
 Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
@@ -114,8 +114,9 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   return order;
 }
 
-// Counts overdue hosts as failed first, so that the order applies to the state that the status has
-// shown. If the store is full, a deletion omits its only put, which the store would refuse.
+// Executes an operator's command. Overdue hosts are recorded as failed first, so that the command
+// applies to the state that status() has shown. `is_store_full` is only for `erase`: it drops the
+// transaction's only put, which a store that is out of space would refuse.
 Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
                        const RolloutOrder& order, bool is_store_full) {
   std::int64_t counted = 0;
@@ -167,7 +168,7 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
   }
 }
 
-// Turns the changes of the keys below Keys::shared into the events of Rollout::watch(). Pure.
+// Turns the changes of the keys below Keys::shared into the events of Rollout::watch().
 class EventReader {
  public:
   explicit EventReader(const Keys& keys) : keys_(keys) {}
@@ -184,8 +185,8 @@ class EventReader {
              loaded.revision}};
   }
 
-  // Every result but a success writes an event to Keys::news, so a permit that is deleted without
-  // one has succeeded. A success avoids that write, because a full store would refuse it.
+  // Returns the events of one revision. A permit that is deleted without a write to Keys::news
+  // means a success. A plain success omits that write, so that it works even in a full store.
   std::vector<RolloutEvent> take(const machine::Advanced& advanced) {
     const std::string stop_before = stop();
     may_have_late_recheck_ = true;
@@ -218,8 +219,8 @@ class EventReader {
     return events;
   }
 
-  // Returns the events that counting overdue hosts would cause, for a user who may not count them.
-  // Each event is returned once, and take() omits it when another process does count the host.
+  // Returns the events that count_overdue() would cause, for a user without write permission. Each
+  // event is returned once, and take() omits it when another process later records the failure.
   std::vector<RolloutEvent> predict_overdue(const Snapshot& snapshot, std::int64_t now_ms) {
     std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
     std::erase_if(events, [this](const RolloutEvent& event) {
@@ -228,7 +229,8 @@ class EventReader {
     return events;
   }
 
-  // The keys of rechecks are not watched, so each change needs one read to look for late rechecks.
+  // Call this after a read that looked for late health checks. Keys::rechecks is not watched, so
+  // each change of the rollout needs one such read.
   void on_counted() { may_have_late_recheck_ = false; }
 
   bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
@@ -380,7 +382,8 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
                              *services, store.executor().wall_clock_ms());
   };
   RolloutState state = evaluate();
-  // A host without an instance of the keep_up services may run another service, which is no fault.
+  // Before flagging a host as `uncovered`, read all services. A host that runs only services
+  // outside keep_up is not misconfigured.
   if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {
     auto machines = rollout::read_machines(store);
     if (!machines) return machines.error();

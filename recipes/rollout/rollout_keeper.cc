@@ -43,8 +43,9 @@ bool RolloutKeeper::is_held_elsewhere() const {
   return other != nullptr && (other->machine != permit_.holder.machine || !snapshot_.plan);
 }
 
-// A permit of release 0.2.0 has no serial, so its time of admission is compared instead. That works
-// because a serial is never below its own time of admission, by the same host's clock.
+// Whether the host was admitted again after this permit. Permits of release 0.2.0 have no `serial`,
+// so `since_ms` is compared instead. That works because a serial is never below the time of its
+// admission, and both come from the same host's clock.
 bool RolloutKeeper::has_later_admission() const {
   const Holder& holder = permit_.holder;
   if (holder.serial != 0) return snapshot_.latest_serial > holder.serial;
@@ -53,7 +54,7 @@ bool RolloutKeeper::has_later_admission() const {
          (other != nullptr && other->since_ms > holder.since_ms);
 }
 
-// Whether a pinned permit is missing because it has ended, and not because a restore has lost it.
+// Whether the permit is missing because it has ended, and not because a restore has lost it.
 bool RolloutKeeper::is_outdated() const {
   if (CONCLAVE_PLANTED(old_file_admits)) return false;
   const Holder& holder = permit_.holder;
@@ -62,8 +63,10 @@ bool RolloutKeeper::is_outdated() const {
   return snapshot_.round() == holder.round && snapshot_.record.attempts >= holder.attempt;
 }
 
-// A failing health check may only be slow, and the permit keeps other hosts from going down too. So
-// the host keeps it until the deadline, unless the new version waits for this canary alone.
+// Whether to give up the permit for a newer version. A failed host does so at once. A host whose
+// health check is failing may only be slow, and its permit keeps other hosts from going down too.
+// So that host waits for its deadline (an hour if it has none), unless it is the last canary that
+// the new version is waiting for.
 bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
   constexpr std::int64_t kTimeWithoutDeadlineMs = 3'600'000;
   const Holder& own = *snapshot_.own();
@@ -85,7 +88,7 @@ void RolloutKeeper::on_held(machine::Clocks clocks) {
   }
   permit_.holder = own;
   if (snapshot_.round() == own.round) permit_.plan = snapshot_.plan.value();
-  // Count the missed deadline before any result, because the status may already show the stop.
+  // Count a missed deadline before recording any result, since status() may already show it.
   if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
     change.settle_overdue(own);
     return send(clocks.now, Request::update, change.txn());
@@ -114,7 +117,7 @@ bool RolloutKeeper::lacks_result() const {
   const Holder& holder = permit_.holder;
   if (holder.version.empty() || snapshot_.round() != holder.round) return false;
   if (snapshot_.record.state == RolloutHost::State::done || is_held_elsewhere()) return false;
-  // If the receipt is still there, the permit was revoked before the store got the result.
+  // If the key below Keys::receipts remains, the permit was revoked before the result was stored.
   const bool is_pinned = !holder.machine.empty();
   if (is_pinned && (snapshot_.receipt ? has_later_admission() : is_outdated())) return false;
   if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
@@ -122,7 +125,7 @@ bool RolloutKeeper::lacks_result() const {
 }
 
 bool RolloutKeeper::conclude(machine::Clocks clocks) {
-  // A host that has failed midway keeps its permit, so its run is not over.
+  // A host that has failed midway must keep its permit, so the keeper cannot end here.
   if (goal() != Goal::record || result_.kind == RolloutResult::Kind::broken) return false;
   const Holder& holder = permit_.holder;
   const bool lacks = lacks_result();
@@ -145,7 +148,8 @@ bool RolloutKeeper::conclude(machine::Clocks clocks) {
 
 void RolloutKeeper::reinstate(machine::Clocks clocks) {
   if (free_earlier_permit(clocks)) return;
-  // This host may not write the lost plan, and a permit is useless without a plan. Wait for one.
+  // The store has lost the plan, and this host lacks permission to write it back. A permit is
+  // useless without a plan, so wait until the plan exists again.
   if (was_denied() && !snapshot_.plan) return wait(clocks.now, keys_.plan, snapshot_.revision);
   Change change(keys_, snapshot_, clocks.wall_ms);
   change.reinstate(permit_, /*may_write_plan=*/!was_denied());

@@ -18,7 +18,8 @@ namespace conclave::rollout {
 // records its result. The errors are those of Rollout::confirm(), keep() and finish().
 class RolloutKeeper final : public semaphore::PermitKeeper {
  public:
-  // `result` is for Goal::record. `was_recorded` says that the store has acknowledged it before.
+  // `result` is used only with Goal::record. `was_recorded` says that the store has already
+  // acknowledged this result once.
   RolloutKeeper(const std::string& rollout, SavedPermit permit, Goal goal,
                 const RolloutResult& result = {}, bool was_recorded = false)
       : PermitKeeper(goal),
@@ -30,14 +31,14 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
 
   // These three accessors reflect the latest read. Call them only after the keeper has ended.
   const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
-  // For Goal::confirm, describes the stop, pause or hold that would keep the host from being
-  // admitted now. Returns "" if there is none.
+  // Returns why the host would not be admitted now (a stop after failures, a pause or a `hold`), or
+  // "" if none of these applies. Use it only with Goal::confirm.
   std::string stop() const;
   // Whether the keeper has given up the permit because a later version has started.
   bool has_yielded() const { return has_yielded_; }
 
   // Makes the keeper free the permit if a later version has started and the host has failed. Call
-  // it before start(). `is_checking` says that the script has ended and the health check remains.
+  // it before start(). Set `is_checking` if only the health check after the upgrade is left.
   void yield_to_later_version(bool is_checking) {
     yields_ = true;
     is_checking_ = is_checking;
@@ -64,7 +65,8 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   Keys keys_;
   SavedPermit permit_;
   RolloutResult result_;
-  bool has_gone_back_;  // If the store still shows the permit, it was restored from a backup.
+  // True if the store was restored from a backup, provided that it still contains the permit.
+  bool has_gone_back_;
   bool yields_ = false;
   bool is_checking_ = false;
   bool has_yielded_ = false;
@@ -72,7 +74,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   machine::TimerWatch timers_{};
 };
 
-// Returns the message to display for a fact of RolloutKeeper or AcquireMachine, or "" for none.
+// Returns the status message for a notification from RolloutKeeper or AcquireMachine, or "".
 template <class Fact>
 std::string note_of(const Fact& fact) {
   return std::visit(

@@ -25,9 +25,10 @@ namespace {
 
 using ShownState = RolloutHost::State;
 
-// The end of a rollout is not estimated if it lies more than this many windows ahead.
+// The end of a rollout is not estimated if it lies more than this many maintenance windows ahead.
 constexpr int kMostWindowsAhead = 2000;
-// The time allowed for a recheck if the plan has no deadline. Our systemd timer fires every 10 min.
+// The time allowed for the second health check if the plan has no deadline. It exceeds the 10
+// minutes between two runs of the systemd timer that Conclave ships.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
@@ -35,11 +36,11 @@ struct HostTable {
   std::map<std::string, RolloutHost> hosts;
   std::int64_t took_ms = 0;                        // The total time that the finished hosts took.
   std::map<std::string, std::string> drain_hosts;  // The drain_host of each queued or running host.
-  std::set<std::string> begun;                     // Hosts that retry, and have a place in a wave.
-  std::set<std::string> spared;                    // Queued hosts that keep_up would admit.
-  Aliases aliases;                                 // The aliases of queued and running hosts.
+  std::set<std::string> begun;   // Retrying hosts that already have a slot in a wave.
+  std::set<std::string> spared;  // Queued hosts that keep_up would admit.
+  Aliases aliases;               // The aliases of queued and running hosts.
 
-  // Returns the host's entry, and marks the host as having asked for a permit.
+  // Returns the host's entry, creating it if needed, and clears its `never_asked` flag.
   RolloutHost& of(const std::string& id) {
     RolloutHost& host = hosts[id];
     host.id = id;
@@ -77,8 +78,8 @@ void add_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
   }
 }
 
-// If the store has no timer for the rechecks, the wall clock decides whether they are late. That
-// verdict is only displayed, and does not count as a failure.
+// Marks the hosts whose second health check is pending. If the store has no timer for the checks,
+// the wall clock decides whether they are late. That is only displayed, and counts as no failure.
 void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   const bool has_deadline = plan.deadline.count() != 0;
@@ -97,9 +98,9 @@ void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
   }
 }
 
-// A key below Keys::notes has no lease, so its host may be dead. The host counts as waiting only
-// until its window opens, and as due afterwards. If the windows use local time, or a zone that this
-// computer lacks, the opening time that the host wrote is trusted.
+// Adds the waiting hosts and those on hold. A key below Keys::notes has no lease, so its host may
+// be dead. That host is therefore shown as waiting only until its maintenance window opens. If this
+// process cannot compute that time (the zone is "local" or unknown), it trusts Waiter::until_ms.
 void add_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
                  const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
@@ -155,7 +156,7 @@ void add_report(RolloutHost& host, const HostReport& report, bool is_postponemen
   if (is_postponement) host.postponed_since_ms = report.since_ms;
   const bool is_idle = host.state == ShownState::due;
   if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
-  // Ignore a stale report: the host learns only at its next run that its hold has ended.
+  // Ignore a stale "held" report. After `unhold`, the host updates its report only at its next run.
   if (report.kind == name_of(RolloutReason::held) && !host.held) return;
   host.activity = report.kind;
   host.activity_since_ms = report.since_ms;
@@ -163,7 +164,7 @@ void add_report(RolloutHost& host, const HostReport& report, bool is_postponemen
   if (is_idle ? !host.held : host.note.empty()) host.note = report.text;
 }
 
-// The hosts' reports are added last, so that they affect neither the counts nor the outcome.
+// Adds each HostReport. Call this last, so that reports affect neither the counts nor the outcome.
 void add_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
                  const std::vector<KeyValue>& kvs) {
   std::map<std::string, std::size_t> places;
@@ -212,7 +213,7 @@ std::set<std::string> full_zones_of(const RolloutPlan& plan, const Snapshot& sna
   return full;
 }
 
-// Full zones count as an obstacle of the whole rollout only if they keep out every waiting host.
+// Marks the hosts that wait for a full zone. Adds an obstacle only if all waiting hosts do so.
 void explain_full_zones(RolloutState& state, const std::set<std::string>& full_zones) {
   std::int64_t kept_out = 0;
   for (RolloutHost& host : state.hosts) {
@@ -225,7 +226,8 @@ void explain_full_zones(RolloutState& state, const std::set<std::string>& full_z
   }
 }
 
-// Returns when `rounds` successive runs of `took_ms` end if each starts in a window. 0 if unknown.
+// Returns when `rounds` consecutive upgrades of `took_ms` each will end, if each has to start
+// within a maintenance window. Returns 0 if that is unknown.
 std::int64_t after_runs(const Windows& windows, std::int64_t time_ms, std::int64_t rounds,
                         std::int64_t took_ms) {
   constexpr std::int64_t kCenturyMs = 100LL * 365 * 86'400'000;
@@ -278,7 +280,7 @@ std::int64_t estimate_end(const RolloutState& state, const Snapshot& snapshot,
 
 RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snapshot) {
   using Outcome = RolloutState::Outcome;
-  // A host that is not in the plan's list will never run, so the outcome must not wait for it.
+  // A host outside the plan's host list will never run, so the outcome must not wait for it.
   const auto is_due = [&state](const RolloutHost& host) {
     return host.state == ShownState::due && !CONCLAVE_PLANTED(due_host_ignored) &&
            is_in_plan(state.plan, host.id);
@@ -292,8 +294,8 @@ RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snap
   return all_ended ? Outcome::some_failed : Outcome::under_way;
 }
 
-// The windows may be unreadable here, because tzdata is missing or has dropped a zone's name. The
-// status must work all the same, so that the operator can see the hosts and set other windows.
+// Returns the obstacles even if the maintenance windows cannot be parsed, as happens when tzdata
+// lacks their zone. The operator still needs the status, to see the hosts and correct the plan.
 std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
                                             const Result<Windows>& windows, std::int64_t now_ms) {
   if (windows) return obstacles(snapshot, *windows, "", now_ms);
@@ -304,7 +306,7 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
   return found;
 }
 
-// Adds the state of keep_up. `services` may be incomplete, if the user may not read them all.
+// Adds the state of keep_up. `services` omits those that the user has no permission to read.
 void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
                       const KeptServices& services) {
   const bool sees_all = services.readable.size() == state.plan.keep_up.size();
@@ -340,7 +342,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
     if (!host.uncovered) continue;
-    // If the user may not read all services, one of those may run on the machine, so do not warn.
+    // Do not warn if the user cannot read all services, since one of them may run on this machine.
     host.uncovered = services.machines.has_value();
     if (!host.note.empty()) continue;
     host.note = host.uncovered
@@ -351,7 +353,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   }
 }
 
-// The store keeps the results of hosts that were removed from the list, but they are not counted.
+// Fills in `state.hosts` and the counts. Hosts removed from the plan's host list are not counted.
 void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table) {
   state.hosts.reserve(table.hosts.size());
   for (auto& [id, host] : table.hosts) {
@@ -372,8 +374,8 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
   });
 }
 
-// Finds the hosts that may start despite the obstacles. A host reveals its machine, zone and local
-// time only when it asks, so for other hosts the answer may be uncertain (`also_admissible`).
+// Finds the hosts that may start despite the obstacles. A host's machine, zone and local time are
+// known only once it requests a permit, so `also_admissible` describes the uncertain cases.
 class AdmissibleHostFinder {
  public:
   AdmissibleHostFinder(const Snapshot& snapshot, const HostTable& table,
@@ -392,7 +394,8 @@ class AdmissibleHostFinder {
     for (const std::string& canary : canaries_) {
       if (!table_.hosts.contains(canary)) consider(state, {.id = canary});
     }
-    // There may be unknown hosts: a standing plan remembers none, and one without a list only some.
+    // Also consider hosts that the store does not know. A plan without a version remembers no
+    // hosts, and a plan without a host list knows only those that have requested a permit.
     const RolloutPlan& plan = state.plan;
     if (plan.is_standing() || plan.fleet == 0 || std::ssize(state.hosts) < plan.fleet) {
       consider(state, {});
@@ -454,7 +457,8 @@ class AdmissibleHostFinder {
   const std::vector<std::string> canaries_ = canaries_due(snapshot_);
 };
 
-// Waiting for canaries counts as part of the shortage, since they cannot succeed while it lasts.
+// Whether only a lack of instances blocks the rollout. Waiting for canaries does not count as a
+// second cause, because they cannot succeed while instances are lacking.
 bool is_blocked_by_shortage(const RolloutState& state) {
   const auto is_part_of_it = [](const RolloutRefusal& one) {
     return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
@@ -485,7 +489,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   }
   state.warnings = warnings_in(keys, kvs, plan.round);
   HostTable table;
-  // A standing plan does not record which hosts have asked, so it cannot show `never_asked`.
+  // Skip `never_asked` if the plan has no version, because such a plan records no past requests.
   if (!plan.terms.is_standing()) {
     for (const auto& [id, zone] : state.plan.hosts)
       table.hosts[id] = {.id = id, .zone = zone, .never_asked = true};

@@ -12,7 +12,7 @@ namespace {
 
 using session::Fields;
 
-// `snapshot.plan` must be set first, because values are decoded for the plan's round.
+// `snapshot.plan` must be set first, because values that belong to another plan are ignored.
 void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   if (kv.key.starts_with(keys.holders)) {
     snapshot.holders.push_back(
@@ -65,7 +65,8 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
 std::string why_restored(const Snapshot& snapshot) {
   if (!snapshot.plan) return "";
   const std::optional<std::uint64_t>& recorded = snapshot.plan->cluster;
-  // A `resume` by release 0.2.0 keeps the key s/restored, but rewrites the plan without a cluster.
+  // Ignore Keys::restored if release 0.2.0 has rewritten the plan since. That release drops the
+  // plan's cluster id, and its `resume` does not delete Keys::restored.
   if (!recorded)
     return snapshot.restored_revision >= snapshot.plan_revision ? snapshot.restored : "";
   if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster ||
@@ -150,7 +151,7 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
   return snapshot;
 }
 
-// A restore may raise the store's revision, so the revisions of the keys are compared too.
+// A restore may raise the store's revision, so also check whether the keys' mod_revisions fell.
 bool RestoreDetector::has_gone_back(const Snapshot& snapshot) const {
   return snapshot.plan &&
          (snapshot.revision < revision_ ||

@@ -10,8 +10,8 @@
 
 namespace conclave::rollout {
 
-// The timers that a reader has seen in its earlier reads. etcd restarts all timers when its Raft
-// leader changes, so only a reader that remembers them can be sure to see them end.
+// Remembers the timers seen in earlier reads. etcd restarts all lease TTLs when its Raft leader
+// changes, so a reader also measures each timer itself, to be sure that the timer ends.
 struct SeenTimers {
   std::mutex mutex;
   machine::TimerWatch watch;
@@ -19,8 +19,8 @@ struct SeenTimers {
 
 Result<RolloutState> read_state(Store& store, const std::string& name, SeenTimers& timers);
 
-// Computes the result of Rollout::status(). Pure. `kvs` holds all keys of the rollout. `snapshot`
-// must have been built from those keys, and must have a plan.
+// Computes the result of Rollout::status() without I/O. `kvs` holds all keys of the rollout.
+// `snapshot` must have been built from those keys, and must have a plan.
 RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<KeyValue>& kvs,
                       const KeptServices& services, std::int64_t now_ms);
 

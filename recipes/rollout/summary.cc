@@ -25,7 +25,7 @@ void if_any_host(const RolloutState& state, const auto& matches, const auto& rep
   if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, matches));
 }
 
-// Adds findings from the hosts' own reports, and for long-held permits that have no deadline.
+// Adds the findings that come from each HostReport, and flags old permits that have no deadline.
 void add_host_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
   const auto holds_long = [now_ms](const RolloutHost& host) {
     return host.state == RolloutHost::State::running && host.deadline_ms == 0 &&
@@ -44,8 +44,8 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
             host.activity == name_of(RolloutReason::no_drain_host));
   };
   if_any_host(state, is_blocked, [&](const RolloutHost& host, std::int64_t count) {
-    // This is only a notice during the first minute, because a machine that has just been upgraded
-    // may need time to catch up.
+    // Report a notice instead of a problem during the first minute, because a machine that has just
+    // been upgraded may need time to catch up.
     out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
                             summary::first_and_more(host.id, count, "is", "are") + " " + host.note,
                             host.activity_since_ms});
@@ -81,8 +81,8 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
       out.problem("waves_over",
                   obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
     }
-    // If no host is waiting and no instance is at fault, the shortage is only a notice, because the
-    // remaining hosts may all be exempt from keep_up.
+    // Report a notice instead of a problem if no host is waiting and no instance is unhealthy,
+    // because keep_up may not apply to any of the remaining hosts.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
@@ -104,7 +104,8 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
             remedy("if it is gone for good", "retire", state, late->id),
         late->deadline_ms);
   }
-  // etcd restarts timers when its Raft leader changes. One read cannot see that, so use the clock.
+  // Also check deadlines against the wall clock. etcd restarts lease TTLs when its Raft leader
+  // changes, which extends the store's timers, and a single read cannot detect that.
   const auto slow = std::ranges::find_if(state.hosts, [now_ms](const RolloutHost& host) {
     return host.state == State::running && host.deadline_ms != 0 &&
            now_ms >= host.deadline_ms + kClockToleranceMs;

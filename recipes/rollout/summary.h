@@ -14,8 +14,8 @@ namespace conclave {
 
 struct RolloutRecord {
   RolloutState state{};
-  // These times are formatted in the windows' time zone. They are empty if no such time is known.
-  std::string window_closes{};  // Set only while a window is open.
+  // These times are formatted in the maintenance windows' time zone. They are empty if unknown.
+  std::string window_closes{};  // Set only while a maintenance window is open.
   std::string next_window{};
   std::int64_t next_window_ms = 0;
   std::shared_ptr<rollout::SeenTimers> timers{};  // Passed on to the next read. See status.h.
@@ -24,7 +24,8 @@ struct RolloutRecord {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);
   }
 
-  // Sets the fields about windows. Returns when a window next opens or closes, or 0 if not soon.
+  // Sets `window_closes`, `next_window` and `next_window_ms`. Returns when a maintenance window
+  // next opens or closes, or 0 if not soon.
   std::int64_t find_windows(std::int64_t now_ms);
 };
 

@@ -14,7 +14,8 @@
 namespace conclave::rollout {
 namespace {
 
-// Abseil silently uses UTC if TZ names no file, as in "CET-1CEST,M3.5.0,M10.5.0/3". Refuse that.
+// Returns this machine's time zone. Fails if TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3"
+// instead of a zone's name, because Abseil would silently use UTC.
 Result<absl::TimeZone, std::string> zone_of_machine() {
   const absl::TimeZone zone = absl::LocalTimeZone();
   if (zone != absl::UTCTimeZone()) return zone;
@@ -30,7 +31,7 @@ Result<absl::TimeZone, std::string> zone_of_machine() {
 
 }  // namespace
 
-// The name comes from the store and Abseil would open any path, so only plain names are loaded.
+// Rejects names that could escape tzdata: `name` comes from the store, and Abseil opens any path.
 Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone) {
   const std::string lower = lower_cased(name);
   if (lower == "local" || lower == "localtime") {

@@ -9,7 +9,7 @@
 
 namespace conclave::rollout {
 
-// Looks up the time zones that windows and blackouts name. These functions read the tzdata files.
+// Looks up the time zones of maintenance windows and blackouts. These functions read tzdata files.
 
 // The name "local" means the zone `local_zone`, or this machine's zone if `local_zone` is empty.
 Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone);

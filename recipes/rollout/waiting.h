@@ -6,11 +6,12 @@
 #include "conclave/machine/operation.h"
 #include "conclave/rollout/entries.h"
 
-// Helpers for a waiting host: its place in a queue, and an alarm for a time of day. Pure.
+// Helpers for a waiting host: its place in a queue, and an alarm for a time of day. They do no I/O.
 namespace conclave::rollout {
 
-// Returns the prefix of the host's keys in the queues; higher ranks go first. `is_exempt` says that
-// keep_up does not apply, and `yields` that keep_up refused the host while no host was upgrading.
+// Returns the host's priority as a prefix for its queue keys; higher prefixes go first. `is_exempt`
+// says that RolloutPlan::keep_up does not apply to the host. `yields` says that keep_up refused the
+// host while no host was upgrading, which sends the host to the back of the queue.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields);
 
 // A host's key in one queue, which is either its zone's queue or the main queue (Keys::gate).
@@ -20,8 +21,9 @@ struct QueueTicket {
     std::string ahead{};  // The key just ahead of ours, or ahead of where we would join.
   };
 
-  std::string queue{};  // The queue's prefix. Empty for the zone's queue of a host without a zone.
-  std::string key{};    // Empty until the host joins the queue.
+  // The queue's key prefix, or "" if this is a zone queue and the host has no zone.
+  std::string queue{};
+  std::string key{};  // Empty until the host joins the queue.
 
   Get request(const std::string& rank) const;
   Place place_in(const OpResult& answer) const;
@@ -33,7 +35,8 @@ class WallClockAlarm {
   // A `time_ms` of 0 turns the alarm off.
   void set(machine::Clocks clocks, std::int64_t time_ms);
   void cancel() { check_at_ = Instant::max(); }
-  // Call this at timer(). The alarm also rings if the clock was set back, as a window may be open.
+  // Returns true once the set time is reached; call it at timer(). It also returns true if the
+  // clock was set back, because that may have moved the clock into a maintenance window.
   bool rings(machine::Clocks clocks);
   Instant timer() const { return check_at_; }
 

@@ -38,7 +38,7 @@ struct Window {
   int to_minute = kMinutesOfDay;  // A value above kMinutesOfDay is on the next day.
   absl::TimeZone zone = absl::UTCTimeZone();
   std::string zone_name;  // The zone as the operator wrote it, or empty.
-  std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // Each excludes its end.
+  std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // Half-open intervals: [begin, end).
 
   bool opens_on(absl::CivilDay day) const {
     if (!weekdays[static_cast<std::size_t>(absl::GetWeekday(day))]) return false;
@@ -235,7 +235,7 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
   return {};
 }
 
-// Returns a warning for each ambiguity in the window's days and hours, saying how it is read.
+// Returns a warning for each ambiguous part of a maintenance window, saying how it is interpreted.
 std::vector<std::string> readings_of_window(const std::string& given, const Window& window) {
   constexpr int kNoon = kMinutesOfDay / 2;
   std::vector<std::string> readings;
@@ -284,7 +284,7 @@ struct Windows::Calendar {
     return found == windows.end() ? nullptr : &*found;
   }
 
-  // These two return the next closing or opening time, or at least `limit` if none comes earlier.
+  // Returns when the maintenance windows next close, or at least `limit` if they stay open so long.
   absl::Time closing(absl::Time time, absl::Time limit) const {
     while (time < limit) {
       const Window* window = open_at(time);
@@ -293,6 +293,7 @@ struct Windows::Calendar {
     }
     return time;
   }
+  // Returns when a maintenance window next opens, or `limit` if none opens earlier.
   absl::Time opening(absl::Time from, absl::Time limit) const {
     for (const Window& window : windows) {
       absl::Time time = from;
@@ -335,7 +336,7 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
       !read_calendar_list("blackout", blackouts, blackout_of, {}, closed)) {
     return {};
   }
-  // Warn of the default, UTC, only if this machine or another window or blackout uses another zone.
+  // Warn that the zone defaults to UTC only if this machine or another entry uses a different zone.
   const auto is_not_utc = [](const absl::TimeZone& zone) {
     return !has_same_clocks(zone, absl::UTCTimeZone());
   };

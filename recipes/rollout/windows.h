@@ -12,7 +12,7 @@
 namespace conclave::rollout {
 
 // A plan's maintenance windows and blackouts; plan.h has the syntax. Times are milliseconds since
-// 1970. Parsing reads the tzdata files, while the methods of a parsed object are pure.
+// 1970. Parsing reads the tzdata files, while the methods of a parsed object do no I/O.
 class Windows {
  public:
   // `local_zone` is the time zone that "local" means. If it is empty, this machine's zone is used.
@@ -32,13 +32,14 @@ class Windows {
 
   struct Span {
     bool open = true;
-    // When `open` changes. 0 if it stays open for over a week, or closed for over two years.
+    // When `open` next changes, or 0 if that is far away: over a week if the maintenance window is
+    // open, and over two years if it is closed.
     std::int64_t until_ms = 0;
   };
   Span at(std::int64_t time_ms) const;
   // Whether a window or blackout uses the zone "local", so that at() may differ between hosts.
   bool is_local() const;
-  // Formats a time in the zone of the first window, as in "Tue 2026-12-29 02:00 CET".
+  // Formats a time in the first maintenance window's time zone, as in "Tue 2026-12-29 02:00 CET".
   std::string text(std::int64_t time_ms) const;
 
  private:
