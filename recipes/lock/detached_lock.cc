@@ -21,15 +21,15 @@ using locks::TokenRequest;
 constexpr Duration kDetachTimeout = std::chrono::seconds(10);
 constexpr std::chrono::hours kLongestDetachedTtl(8760);
 
-// The lease id is derived from the nonce, so a token can find its lease even if the key is deleted.
+// Derives the lease id from the nonce, so that a token can find its lease after its key is deleted.
 LeaseId detached_lease_of(const Guard& held) {
   const auto nonce =
       leading_integer<std::uint64_t>(held.key().substr(held.key().rfind('-') + 1), 16);
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
-// On success the claim is not released, since that would delete the keys. The session keeps the
-// claim while the keys exist, so that it can remove a key which a delayed request creates again.
+// Moves a held lock's keys to a lease of their own. On success `turn` is not released, which would
+// delete them. The session keeps it, so that it can remove a key that a delayed request recreates.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Guard held = turn->guard();
   const Result<Instant> valid_until = locks::token_call(turn->store(),
@@ -91,7 +91,7 @@ Result<std::string> surviving_name(Store& store, const std::string& name, const 
   if (read->kvs.empty() || read->kvs.front().create_revision != held.fence().revision) {
     return std::string();
   }
-  // If `name` is not among the token's locks, it is probably mistyped, so release nothing.
+  // Release nothing if `name` is not among the token's locks, because it is probably mistyped.
   const HolderInfo info = HolderInfo::decode(read->kvs.front().value).value_or(HolderInfo());
   if (std::ranges::find(info.names, name) == info.names.end()) return std::string();
   return key.substr(0, key.rfind('/'));
@@ -121,7 +121,8 @@ Result<void> DetachedLock::release(Store& store, const std::string& name, const 
   const auto done = call_with_token(store, TokenRequest::Verb::release, name, token, timeout);
   if (done) return {};
   if (done.error().code != Errc::not_held) return done.error();
-  // If only the lock `name` was broken, the token's other locks would stay for the whole TTL.
+  // `name` is not held, but the token's other locks may be. Release them, or they would block
+  // others until the TTL ends.
   const Result<std::string> other =
       surviving_name(store, name, locks::guard_of_token(name, token).value(), deadline);
   if (!other && machine::is_transient(other.error().code)) {

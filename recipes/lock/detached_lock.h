@@ -24,14 +24,14 @@ struct DetachOptions {
 // A lock that outlives the process which took it. It stays held until its TTL passes, or until
 // someone releases it with its token, such as a later step of a pipeline on another machine.
 //
-// Caveats. Nobody is notified when the lock expires or is broken, so call renew() before each step,
-// and protect writes with `guard` or its fence. The token is not a secret: anyone who can list the
-// lock can derive it. etcd restarts the TTL when its Raft leader changes.
+// Caveats. Nobody is notified when the lock expires or an operator removes it. So call renew()
+// before each step, and protect writes with `guard` or its fence. The token is not a secret: anyone
+// who can list the lock can derive it. etcd restarts the TTL when its Raft leader changes.
 //
 // The caller waits in the same queue as a Mutex (mutex.h), with a key on its session's lease. So a
 // waiter that crashes delays the others only for the session's TTL, not for the lock's.
 //
-// Threads: any. The struct is a plain value. `store` may be a Client.
+// The struct is a plain value, and any thread may call its functions. `store` may be a Client.
 //
 //   using namespace std::chrono_literals;
 //   Result<DetachedLock> lock = DetachedLock::acquire(session, "deploy", {.ttl = 30min});
@@ -40,9 +40,10 @@ struct DetachOptions {
 //   // Later, in any process:
 //   return DetachedLock::release(client, "deploy", load());
 struct [[nodiscard]] DetachedLock {
-  std::string token;    // identifies this acquisition; begins with the fence and a "-"
-  Guard guard;          // makes a transaction conditional on holding the lock `name`
-  Instant valid_until;  // by this host's clock, unless someone releases or breaks the lock
+  std::string token;  // identifies this acquisition; begins with the fence and a "-"
+  Guard guard;        // makes a transaction conditional on holding the lock `name`
+  // The lock is held until this time on this host's clock, unless someone releases or removes it.
+  Instant valid_until;
 
   // Blocks until the lock is held and detached. Errors: as for Mutex::acquire() and try_acquire().
   // invalid_argument: the TTL is out of range. unknown_outcome: the cluster stopped responding in
@@ -54,14 +55,15 @@ struct [[nodiscard]] DetachedLock {
                                           const DetachOptions& options);
 
   // The calls below act on all locks of the token, and `name` may be any of them. They retry until
-  // `timeout`. Errors: invalid_argument: the token is malformed. not_held: the token is stale, and
-  // nothing has changed. refused: the lock is not detached. unavailable, unknown_outcome: retry.
+  // `timeout`. They fail with invalid_argument if the token is malformed, with refused if the lock
+  // is not detached, and with not_held, changing nothing, if the token is stale. After unavailable
+  // or unknown_outcome, call them again.
 
   // Restarts the TTL, and returns the new `valid_until`. This works even if the store is full.
   static Result<Instant> renew(Store& store, const std::string& name, const std::string& token,
                                Timeout timeout = std::chrono::seconds(5));
   // Releases the locks, even if the store is full. If one of the token's locks has already been
-  // broken, the call releases the others and returns not_held.
+  // removed, the call releases the others and returns not_held.
   static Result<void> release(Store& store, const std::string& name, const std::string& token,
                               Timeout timeout = std::chrono::seconds(5));
   // Turns an exclusive lock into a shared lock, as ReadWriteLock::downgrade() does.

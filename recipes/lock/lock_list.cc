@@ -24,7 +24,7 @@ constexpr std::int64_t kListPageKeys = 10'000;
 constexpr int kListAttempts = 3;
 constexpr std::string_view kJobLockEnd = "/lock";
 
-// etcdctl and Go's client end their keys with the lease id in hex. Returns that id, or 0.
+// etcdctl and etcd's Go client end a lock key with its lease id in hex. Returns that id, or 0.
 LeaseId lease_named_by(std::string_view key) {
   const auto id = parse_integer<std::uint64_t>(key.substr(key.rfind('/') + 1), 16);
   return static_cast<LeaseId>(id.value_or(0));
@@ -54,7 +54,7 @@ class ContenderScan {
   std::map<std::string, GetResult>& queues() { return queues_; }
 
  private:
-  // Fetches the values of the keys that may be contenders, with one request for adjacent keys.
+  // Fetches the values of the keys that may belong to a lock. Adjacent keys share one request.
   Result<void> fetch_contenders(const std::vector<KeyValue>& keys) {
     const auto may_be = [this](const KeyValue& kv) { return may_be_contender(kv.key); };
     for (auto first = std::ranges::find_if(keys, may_be); first != keys.end();) {
@@ -98,7 +98,7 @@ class ContenderScan {
           {.deadline = deadline});
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
-    // If this user may not list leases, guess: lease ids that a server chooses have over 40 bits.
+    // If the leases could not be listed, guess by size: ids that a server chooses exceed 40 bits.
     return leases_ ? leases_->contains(id) : (static_cast<std::uint64_t>(id) >> 40) != 0;
   }
 

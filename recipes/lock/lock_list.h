@@ -10,18 +10,18 @@
 
 namespace conclave {
 
-// What a queue is used for. This library's keys state their use. A key from etcdctl or Go's
-// concurrency package counts as a lock's if its value is empty, and as an election's otherwise.
+// What a queue is used for. This library's keys have the use in their names. A key from etcdctl or
+// etcd's Go client counts as a lock key if its value is empty, and as an election key otherwise.
 enum class QueueKind : std::uint8_t {
   lock,      // at least one key in the queue belongs to a lock
   election,  // no key in the queue belongs to a lock
-  job,       // the lock that a job of once/once.h holds while it runs
+  job,       // the lock that is held while a `conclave once` job runs
 };
 
 struct ListedQueue {
   std::string name;
   QueueKind kind = QueueKind::lock;
-  QueueState queue;  // has at least one contender; `strays` is always empty
+  QueueState queue;  // has at least one holder or waiter, and omits all other keys
 };
 
 struct LockList {
@@ -35,7 +35,7 @@ struct LockList {
 // recognizes this library's keys, and keys that end in a lease id, as those of etcdctl and Go's
 // concurrency package do. Use Mutex::list() to see contenders with other kinds of keys.
 //
-// Blocks for at most 5 s per request. `store` may be a Client. Errors: as for any read.
+// Blocks for at most 5 s per request, and fails if a read fails. `store` may be a Client.
 Result<LockList> list_locks(Store& store, const std::string& prefix = {});
 
 }  // namespace conclave

@@ -31,15 +31,15 @@ Instant surely_alive_until(Instant sent_at, Duration ttl) {
 
 // The state machine of a TokenRequest (see machine/operation.h). It retries until the deadline.
 //
-// The machine first reads the lock's key, and the keys of any other locks that were taken with it.
-// It checks their fences, so a stale token cannot affect a later holder. Then:
+// It first reads the lock's key, and the keys of any other locks that were taken with that lock. It
+// checks their create revisions, so that a stale token cannot affect a later holder. Then:
 //
 // - detach grants a new lease and moves the keys to it. The keys keep their places in the queues.
 // - renew renews that lease, and release revokes it. Both work even if the store is full.
 // - downgrade writes "mode=shared" into the keys.
 //
 // Each write compares the mod revisions that were read, so a delayed write changes nothing. If the
-// compare fails, the machine reads again to see whether an earlier attempt has succeeded.
+// compare fails, the keys are read again to see whether an earlier attempt has succeeded.
 class TokenMachine {
  public:
   using Value = Instant;
@@ -52,7 +52,7 @@ class TokenMachine {
         name_(request_.held.key().substr(0, request_.held.key().rfind('/'))) {}
 
   void start(Clocks clocks) {
-    // If the grant is retried, any attempt may be the successful one. So count from the first.
+    // Count the TTL from now, because even a grant that seems to fail may have started the lease.
     valid_until_ = surely_alive_until(clocks.now, request_.ttl);
     read_keys(clocks.now);
   }
@@ -85,7 +85,7 @@ class TokenMachine {
   }
 
   void on_grant(Clocks clocks, const Result<Grant>& answer) {
-    // Nobody else uses this lease id. If it is taken, an earlier attempt of ours has succeeded.
+    // "Lease exists" means that an earlier attempt succeeded, since nobody else uses this lease id.
     if (!answer && !machine::is_lease_taken(answer.error())) {
       return on_error(clocks.now, answer.error());
     }
@@ -221,7 +221,7 @@ class TokenMachine {
   std::string missing_;  // one of the token's other locks that is no longer held
   Instant valid_until_{};
   bool granted_ = false;
-  bool uncertain_ = false;  // a write or a revocation got no response, so it may take effect
+  bool uncertain_ = false;  // a write or a revoke got no response, and might still take effect
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
   std::vector<Action> actions_;

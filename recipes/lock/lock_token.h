@@ -32,7 +32,7 @@ struct TokenRequest {
 // Carries out the request, and calls `done` once. After detach and renew, the result is the time
 // until which the lock is certainly held. Call this only on the executor's thread.
 void start_token_call(Store& store, TokenRequest request, Handler<Instant> done);
-// The blocking form, for other threads. `timeout` replaces the request's deadline.
+// Like start_token_call(), but blocks the calling thread. `timeout` replaces `request.deadline`.
 Result<Instant> token_call(Store& store, TokenRequest request, Timeout timeout);
 
 }  // namespace conclave::locks

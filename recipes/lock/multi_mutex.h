@@ -16,9 +16,9 @@
 
 namespace conclave {
 
-// Several locks that are held together and share a fence. session/holding.h documents the methods,
-// and key() returns the first lock's key. If any of the locks is lost, lost() fires and valid()
-// turns false. The other locks stay held until release, because the caller may still be using them.
+// Several locks that are held together and share a fencing token. session/holding.h documents the
+// methods. key() returns the first lock's key. If any lock is lost, lost() fires and valid() turns
+// false. The other locks stay held until release(), because the caller may still be using them.
 class [[nodiscard]] MultiLock : private Holding {
  public:
   using Holding::async_lost;
@@ -57,7 +57,7 @@ struct MultiMutexOptions {
 // contenders wait behind it. It can still deadlock with a process that holds one lock and then asks
 // for another. In all other respects it behaves like a Mutex (mutex.h), whose queues it shares.
 //
-// Threads: any. Lifetime: the Session should outlive the MultiMutex.
+// Any thread may call the methods. The Session should outlive the MultiMutex.
 //
 //   MultiMutex accounts(session, {"account-7", "account-12"});
 //   Result<MultiLock> lock = accounts.acquire(stop);

@@ -12,7 +12,7 @@ struct PlantedBugs {
   bool stale_token_takes_head = false;
   // A detached lock stays attached to the session's lease, so it ends with the session.
   bool detach_keeps_lease = false;
-  // A renewal succeeds although one of the token's other locks has been broken.
+  // A renewal succeeds although one of the token's other locks has been deleted.
   bool renew_ignores_missing = false;
   // Keys are rewritten without a compare, so a delayed request recreates a released lock.
   bool rewrite_unguarded = false;

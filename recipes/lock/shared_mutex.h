@@ -19,8 +19,8 @@
 namespace conclave {
 
 // A held SharedMutex, for a writer or a reader. session/holding.h documents the methods. Each
-// reader has its own fence, which is higher than the fences of all earlier writers and lower than
-// those of all later writers.
+// reader has its own fencing token, which is higher than those of all earlier writers and lower
+// than those of all later writers.
 class [[nodiscard]] ReadWriteLock : private Holding {
  public:
   using Holding::async_lost;
@@ -43,8 +43,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   // directly behind it get the lock too. There is no upgrade, since two upgrading readers would
   // deadlock. Blocks for at most `timeout`. No other thread may use the handle meanwhile.
   //
-  // The handle becomes a reader even if the call fails. Errors: not_held: the lock is lost.
-  // unavailable, unknown_outcome, resource_exhausted: other readers may still be waiting, so retry.
+  // The handle becomes a reader even if the call fails. not_held means that the lock is lost. Retry
+  // after unavailable, unknown_outcome or resource_exhausted, since readers may still be blocked.
   Result<void> downgrade(Timeout timeout = std::chrono::seconds(5));
 
   // Releases the lock. It blocks and fails as Lock::release() does.
@@ -69,7 +69,7 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 // between. A new reader reads the keys of all readers between it and the nearest writer, so
 // acquiring gets slower as their number grows.
 //
-// Threads: any. Lifetime: the Session should outlive the SharedMutex.
+// Any thread may call the methods. The Session should outlive the SharedMutex.
 //
 //   #include <shared_mutex>
 //
@@ -96,13 +96,14 @@ class SharedMutex {
   Result<ReadWriteLock> try_acquire();
   void async_acquire(AsyncOptions options, Handler<ReadWriteLock> done);
 
-  // These acquire the lock as a reader. A try returns would_block if a writer holds or is waiting.
+  // These acquire the lock as a reader. try_acquire_shared() returns would_block if a writer holds
+  // the lock or is waiting for it.
   Result<ReadWriteLock> acquire_shared(std::stop_token stop = {});
   Result<ReadWriteLock> acquire_shared(const AcquireOptions& options);
   Result<ReadWriteLock> try_acquire_shared();
   void async_acquire_shared(AsyncOptions options, Handler<ReadWriteLock> done);
 
-  // The methods that std::unique_lock and std::shared_lock call. They throw as those of Mutex do.
+  // The methods that std::unique_lock and std::shared_lock call. On an error they throw Failure.
   void lock();
   bool try_lock() { return lock_for(false, Duration(0)); }
   template <class Rep, class Period>

@@ -22,11 +22,11 @@ struct Reachability {
 };
 using FollowUpdate = std::variant<Loaded, Advanced, Reachability>;
 
-// Runs a PrefixFollower on the store's executor, and calls `on_update` there for each update. It
-// retries after every error. To stop on a permanent error, check the problem with is_transient().
+// Watches a range of keys with a PrefixFollower, and calls `on_update` on the executor's thread. It
+// retries after every error. To give up on permanent errors, test them with is_transient().
 //
-// Threads: any. `on_update` must not destroy the follower, and is not called once the destructor
-// has returned. Lifetime: the Store must outlive the follower.
+// Any thread may call the methods. `on_update` must not destroy this object, and is not called once
+// the destructor has returned. The Store must outlive this object.
 class AsyncFollower {
  public:
   AsyncFollower(Store& store, FollowOptions options, std::function<void(FollowUpdate)> on_update);
@@ -45,19 +45,20 @@ class AsyncFollower {
   std::shared_ptr<Host> host_;
 };
 
-// An AsyncFollower for a thread that blocks until the next update. It starts at once. If 10,000
-// updates are queued, it pauses its watch until the thread has taken them all.
+// Watches a range of keys, and queues the updates for a thread that calls next(). The constructor
+// starts the first read. If 10,000 updates pile up, the watch is paused until the queue is empty.
 //
 //   BlockingFollower follower(store, FollowOptions::of_prefix("config/"));
 //   while (const std::optional<FollowUpdate> update = follower.next(stop)) apply(*update);
 //
-// Threads: one at a time, but not the executor's. Lifetime: the Store must outlive the follower.
+// Use it from one thread at a time, and never from the executor's thread. The Store must outlive
+// this object.
 class BlockingFollower {
  public:
   BlockingFollower(Store& store, FollowOptions options);
 
-  // Returns the next update, even after the deadline if one is queued. Returns nullopt if none
-  // arrives by `deadline`, on the executor's clock, or if a stop is requested.
+  // Blocks until an update is queued, and returns it. Returns nullopt if the queue is still empty
+  // when a stop is requested or when the executor's clock reaches `deadline`.
   std::optional<FollowUpdate> next(const std::stop_token& stop,
                                    std::optional<Instant> deadline = std::nullopt);
   void reload() { follower_.reload(); }

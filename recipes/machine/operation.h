@@ -23,7 +23,7 @@ namespace conclave::machine {
 //   Value                         the type of its result
 //   Fact                          a variant of the events that it reports, which includes Ended
 //   start(clocks)
-//   give_up(clocks, cancelled)    asks it to end soon, after a stop request or at its deadline
+//   give_up(clocks, cancelled)    called after a stop request or at the deadline, to make it end
 
 struct Clocks {
   Instant now;
@@ -42,8 +42,8 @@ struct Ended {
   Result<Value> result;
 };
 
-// Use this error if the store refuses a retry after a write got no response. That write may still
-// take effect, but callers would take a plain refusal to mean that nothing has changed.
+// Returns the error for a retry that the store refused after an earlier write got no response. That
+// write might still take effect, so the error is unknown_outcome rather than a definite failure.
 inline Error refused_after_write(const Error& refusal) {
   return {Errc::unknown_outcome,
           "the request may take effect, although the store now refuses: " + refusal.message,
@@ -151,14 +151,14 @@ class OperationWait {
  private:
   Executor& executor_;
   std::shared_ptr<Inbox<Fact>> inbox_ = std::make_shared<Inbox<Fact>>();
-  // Decides the race between the task that starts the operation and a thread that gives up.
+  // Set by whichever comes first: the task that starts the operation, or a caller that gives up.
   std::shared_ptr<std::atomic_flag> is_start_decided_ = std::make_shared<std::atomic_flag>();
   std::shared_ptr<OperationDriver<Operation>> driver_;
 };
 
-// Blocks until the operation has ended. `on_fact` runs on the calling thread, so it may block
-// without delaying the client. If `on_fact` throws, the operation is cancelled first. Set
-// `keeps_deadline` if the operation knows the deadline and ends by itself.
+// Runs the operation and blocks until it ends. `on_fact` gets its events on the calling thread, and
+// may block. If `on_fact` throws, the operation is cancelled and the exception is rethrown. Set
+// `keeps_deadline` if the operation enforces the deadline itself.
 template <class Operation>
 Result<typename Operation::Value> run_operation(
     Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,

@@ -8,9 +8,9 @@
 
 namespace conclave::machine {
 
-// Users' completion handlers run on the executor's thread, where a blocking call would deadlock. So
-// each blocking call first checks is_own_thread(). A user's own Executor may not know its thread,
-// so code that accepts a handler also calls mark_own_thread() on the executor's thread.
+// Lets a blocking call detect that it runs on the executor's thread, where it would deadlock. That
+// happens if a completion handler makes the call. A custom Executor might not recognize its own
+// thread, so code that accepts a handler also calls mark_own_thread() on that thread.
 
 inline thread_local const Executor* executor_of_this_thread = nullptr;
 
@@ -22,12 +22,13 @@ inline bool is_own_thread(const Executor& executor) {
   return executor.runs_on_this_thread() || executor_of_this_thread == &executor;
 }
 
-// The error that a release or a close returns on the executor's thread, where it cannot wait.
+// The error that release() or close() returns on the executor's thread, where it must not block.
 inline Error background_error(const std::string& what) {
   return {Errc::unknown_outcome, what + " goes on in the background", ErrorReason::would_deadlock};
 }
 
-// On the executor's thread, a wait times out at once. This replaces that error with the real cause.
+// Replaces timed_out with a would_deadlock error if the wait ended early only because it ran on the
+// executor's thread, where it must not block.
 template <class T>
 Result<T> explain_early_timeout(const Executor& executor, std::optional<Instant> deadline,
                                 Result<T> result) {

@@ -9,8 +9,8 @@ namespace conclave::machine {
 namespace {
 
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
-// The store scans a range to count its keys. So a range with n times this many keys is counted only
-// in every n-th probe, or sooner after an error or a mismatch.
+// Counting keys makes the store scan the range. So a range of n * kKeysPerProbe keys is counted
+// only in every n-th periodic read (probe), or sooner after an error or a mismatch.
 constexpr std::int64_t kKeysPerProbe = 10'000;
 
 }  // namespace
@@ -23,7 +23,7 @@ PrefixFollower::PrefixFollower(FollowOptions options)
     : options_(std::move(options)),
       phase_(options_.after != 0 ? Phase::resuming : Phase::loading),
       revision_(options_.after),
-      // Only probes need the checksums, so without probes the digest just counts keys.
+      // Checksums are only needed to verify periodic reads. If those are off, only count the keys.
       digest_(options_.key, options_.range_end,
               options_.probe_interval > Duration(0) ? options_.detail : Detail::count) {}
 
@@ -120,8 +120,8 @@ void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
   if (notice.kind != WatchNotice::Kind::failed) note_answer(now);
   switch (notice.kind) {
     case WatchNotice::Kind::created:
-      // A new watch needs time to catch up, so forget earlier mismatches. Do not do so before the
-      // store accepts the watch, or a refused watch would leave the caller's copy stale for ever.
+      // Forget earlier mismatches, because a new watch needs time to catch up. Doing so before the
+      // store accepts the watch would let a refused watch keep the caller's cache stale for ever.
       mismatch_revision_ = 0;
       return;
     case WatchNotice::Kind::progress:
@@ -209,7 +209,8 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
     retry_at_ = Instant::max();
     start_watch();
   }
-  // The mismatch may be due to events in flight. Repeat the probe at our own revision to find out.
+  // Repeat the read at the last revision that the watch had delivered. If it matches there, the
+  // difference was only due to events that had not arrived yet.
   mismatch_revision_ = sent.revision;
   probes_until_count_ = 0;
   Probe of_past = sent.probe;
@@ -227,7 +228,7 @@ void PrefixFollower::on_timer(Instant now) {
     if (phase_ != Phase::watching) {
       read_page(now);
     } else if (problem_ && options_.probe_interval == Duration(0)) {
-      // The store has refused the watch and probes are off, so only a read can show new changes.
+      // Reload, because the store has refused the watch and no periodic read would show changes.
       reload(now);
     } else {
       start_watch();

@@ -19,29 +19,30 @@
 namespace conclave::machine {
 
 struct FollowOptions {
-  // Returns the options to follow all keys that begin with `prefix`, which may be empty.
+  // Returns the options to watch all keys that begin with `prefix`, which may be empty.
   static FollowOptions of_prefix(const std::string& prefix);
 
   std::string key{};
   std::string range_end{};
-  // The revision to resume from, if the caller already has it. 0 starts from the current state.
+  // Resume the watch after this revision, which the caller has seen. 0 reads the current state.
   std::int64_t after = 0;
   // The number of keys per read, or 0 for a single read. All pages are read at the same revision.
   std::int64_t page_size = 0;
   std::uint64_t cluster_id = 0;    // the cluster that `after` refers to, or 0 if unknown
-  Detail detail = Detail::values;  // what Loaded contains; events always include values
+  Detail detail = Detail::values;  // what to read initially; watch events always include values
   // If the store refuses a request, retry once a second instead of ending.
   bool retries_refusals = false;
-  // If probes find changes that the watch has not delivered, restart the watch instead of reading
-  // the range again. Set this if every single change matters more than having the latest state.
+  // If a periodic read finds changes that the watch has not delivered, restart the watch instead of
+  // reloading the range. Set this if seeing every change matters more than having the latest state.
   bool waits_for_watch = false;
-  // 0 turns probes off. That suits a caller who would notice a wiped store by losing a lease.
+  // How often a read (a probe) checks that the store is reachable and has not been wiped. 0 turns
+  // probes off, which suits a caller that would notice a wipe by losing its lease.
   Duration probe_interval = std::chrono::seconds(5);
-  // The average rate at which probes may read keys and values to compare them.
+  // Limits the average rate at which keys and values are reread to verify the caller's cache.
   std::int64_t sampled_bytes_per_s = 1000;
 };
 
-// The whole range at `revision`. It replaces the caller's copy.
+// A snapshot of the whole range at `revision`. It replaces whatever the caller has cached.
 struct Loaded {
   std::int64_t revision = 0;
   std::vector<KeyValue> kvs;  // sorted by key
@@ -53,12 +54,12 @@ struct Loaded {
   // True if a compaction caused the gap, and nothing suggests that the store was wiped or restored.
   bool is_only_compacted = false;
 };
-// The next revision in which the range has changed, with all its events.
+// The watch events of one revision.
 struct Advanced {
   std::int64_t revision = 0;
   std::vector<Event> events;
 };
-// The store has refused the read or the watch. The follower ends unless `retries_refusals` is set.
+// The store has refused the read or the watch. No updates follow unless `retries_refusals` is set.
 struct FollowFailed {
   Error error;
 };
@@ -67,9 +68,9 @@ using FollowAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanc
 // A state machine that keeps its caller up to date with a range of keys. It reads the range at one
 // revision, and watches it from the next revision on. The caller stores whatever it needs.
 //
-// A watch reports neither that the cluster is unreachable, nor that a wiped or restored store has
-// caught up with the watch's revision. So the follower also sends periodic reads, called probes. It
-// reads the range again, and sets `gap`, when
+// A watch does not report an unreachable cluster. It also misses a wipe or restore if the new store
+// has already reached the watch's revision. So this class also sends periodic reads, called probes.
+// It reloads the range, and sets Loaded::gap, when
 //
 // - the watch ends because the store no longer has the revisions that it needs,
 // - the cluster id changes, or the store's revision is below the follower's,
@@ -78,17 +79,17 @@ using FollowAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanc
 //   between them (unless `waits_for_watch` is set), or
 // - the watch does not deliver the caller's own write; see expect_write().
 //
-// Run a follower with driver.h or blocking_follower.h, or derive a machine from FollowingMachine.
+// Run it with driver.h or blocking_follower.h, or embed it by deriving from FollowingMachine.
 class PrefixFollower {
  public:
   explicit PrefixFollower(FollowOptions options);
 
-  // A caller that already has the keys of revision `after` passes them here, before start(). The
-  // follower then rereads them only if the store has a different number of keys at that revision.
+  // If the caller has cached the keys as of FollowOptions::after, it can pass them here before
+  // start(). They are then reread only if the store has a different key count at that revision.
   void assume(std::span<const KeyValue> kvs);
   void start(Instant now);
-  // Optional. Pass Store::cluster_id() before each response and notice, so that a new watch cannot
-  // wait for revisions of a cluster that has been replaced. Returns whether the id has changed.
+  // Reloads the range if the cluster id has changed, and returns true if so. Call it before each
+  // response and watch event, so that no watch waits for revisions of a replaced cluster. Optional.
   bool on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
@@ -97,7 +98,7 @@ class PrefixFollower {
   // the store has compacted meanwhile, the follower rereads the range and sets `gap`.
   void pause();
   void resume();
-  // Rereads the range and sets `gap`. Call this if the caller's copy seems to be wrong.
+  // Rereads the range and sets Loaded::gap. Call this if the caller's cache seems to be wrong.
   void reload(Instant now);
   // Call expect_write() after a successful write to the range, and confirm_write() when an update
   // shows that write. Without the confirmation, the follower reloads after 10 s. This detects a
@@ -109,7 +110,7 @@ class PrefixFollower {
   Instant timer() const;
   // When the store last responded, or Instant::min() if it never has.
   Instant answered_at() const { return answered_at_; }
-  // The latest error, until the store responds again. Meanwhile the caller's copy may be stale.
+  // The latest error, or nullopt once the store responds again. While set, the cache may be stale.
   const std::optional<Error>& problem() const { return problem_; }
 
  private:
@@ -142,8 +143,8 @@ class PrefixFollower {
   Phase phase_;
   bool paused_ = false;
   bool assumes_keys_ = false;  // assume() has filled digest_
-  // While watching, the revision up to which the caller and digest_ have every change. While
-  // reading, the revision at which all pages are read, or 0 until the first page has arrived.
+  // While watching, this is the last revision whose events have been delivered. While loading, it
+  // is the revision at which all pages are read, or 0 until the first page has arrived.
   std::int64_t revision_;
   RangeDigest digest_;
   Loaded next_;                // the next Loaded to report, with the pages read so far
@@ -162,8 +163,8 @@ class PrefixFollower {
   std::vector<FollowAction> actions_;
 };
 
-// The base class of a state machine that contains a follower. `Own` lists the subclass's own action
-// types. The subclass must not use SendGet or WatchId{}, because the follower uses them.
+// The base class of a state machine that embeds a PrefixFollower. `Own` lists the subclass's extra
+// action types. The subclass must not use SendGet or WatchId{}, which the PrefixFollower uses.
 template <class... Own>
 class FollowingMachine {
  public:
@@ -191,8 +192,8 @@ class FollowingMachine {
   explicit FollowingMachine(FollowOptions options) : follower_(std::move(options)) {}
   ~FollowingMachine() = default;
 
-  // Passes the follower's updates to take(), and its requests to the driver. A subclass can
-  // override this function to act after each input.
+  // Passes the PrefixFollower's updates to take(), and queues its requests for sending. A subclass
+  // can override this function to act after each response, watch event or timer.
   virtual void take_updates(Instant now) {
     for (FollowAction& action : follower_.take_actions()) {
       std::visit(

@@ -14,7 +14,7 @@ namespace conclave::machine {
 // How much of a range is read and compared.
 enum class Detail : std::uint8_t {
   values,
-  keys,   // no values, although etcd before 3.7 still loads them from its disk
+  keys,   // keys without values; etcd before 3.7 still loads the values from disk
   count,  // only the number of keys
 };
 
@@ -40,9 +40,9 @@ class RangeDigest {
   std::int64_t size() const { return size_; }
 
   Probe count() const;
-  // Returns a probe that only fetches the store's revision, which is cheap even for a large range.
+  // Returns a read that only fetches the store's revision, which is cheap even for a large range.
   Probe ping() const;
-  // Returns a probe that reads the next 4 kB or so of keys and values, cycling through the range.
+  // Returns a read of roughly the next 4 kB of keys and values. Calls cycle through the range.
   Probe next_sample();
 
  private:

@@ -18,7 +18,7 @@ constexpr std::string_view kOwnLeaseField = "own_lease=1\n";
 constexpr Duration kTimerRevokeTimeout = std::chrono::seconds(1);
 // The longest TTL that etcd grants.
 constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
-// A placeholder until the timer's lease is granted. No server or recipe chooses a negative id.
+// A placeholder until the timer's lease is granted. Neither servers nor we choose negative ids.
 constexpr LeaseId kLeaseNotGranted = std::numeric_limits<LeaseId>::min();
 
 std::chrono::milliseconds length_of_timer(std::string_view value) {
@@ -62,7 +62,8 @@ void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadli
        done](const Result<void>&) { revoke_and_answer(store, leases, deadline, answer, done); });
 }
 
-// Grants one missing lease per call, and then sends `txn`. `granted` lists the leases so far.
+// Grants the leases that the timers in `txn` need, one per recursive call, and then sends `txn`.
+// `granted` lists the leases granted so far.
 void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<LeaseId> granted,
                       Store::Done<TxnResult> done) {
   std::optional<std::chrono::seconds> ttl;
@@ -73,8 +74,8 @@ void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<Lease
     return store.txn(
         std::move(txn), deadline,
         [&store, granted = std::move(granted), done = std::move(done)](Result<TxnResult> answer) {
-          // A timer's short lease may expire before the transaction arrives. Callers would mistake
-          // not_found for the loss of their session's lease, although they only need to retry.
+          // Report a retryable error if a timer's short lease may have expired before the commit.
+          // Callers would take not_found to mean that their session's lease is lost.
           if (!answer && answer.error().code == Errc::not_found && !granted.empty()) {
             return done(Error{Errc::unavailable, "a timer ran out too soon"});
           }

@@ -39,7 +39,7 @@ class TimerWatch {
 
   // Whether the timer was running at the last observe(). A timer that was not read has expired.
   bool is_running(std::string_view key) const;
-  // Returns when the next timer expires even if its key remains, or Instant::max() if none runs.
+  // Returns when the next timer's full duration will have passed, or Instant::max() if none runs.
   Instant next_end() const;
 
  private:

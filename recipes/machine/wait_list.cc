@@ -43,7 +43,7 @@ void WaitList::wake() {
   }));
 }
 
-// A handler cannot invalidate the iterator, because every call that it can make only posts a task.
+// A handler cannot invalidate the iterator, because its calls to the library only post tasks.
 void WaitList::attempt_all() {
   woken_ = false;
   for (auto entry = entries_.begin(); entry != entries_.end();) {

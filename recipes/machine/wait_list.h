@@ -22,9 +22,10 @@ struct ChangeWait {
   std::function<void(Error)> fail{};  // called with cancelled or timed_out
 };
 
-// The pending waits for changes of one state machine. The machine's Driver owns the list.
+// The asynchronous calls that wait for one state machine to change. Its Driver owns the list.
 //
-// Threads: only the executor's. Lifetime: owned by a shared_ptr; call close() before dropping it.
+// Use it only on the executor's thread. Hold it in a shared_ptr, and call close() before dropping
+// it.
 class WaitList : public std::enable_shared_from_this<WaitList> {
  public:
   explicit WaitList(Executor& executor) : executor_(executor) {}

@@ -14,7 +14,7 @@ namespace conclave::once {
 
 // The keys of a job and their values. KEYS.md describes each key.
 //
-// Nothing lies below "<name>/", so a lock of that name has nothing to do with it.
+// No key begins with "NAME/", so a job does not interfere with a lock that has the same name.
 
 inline constexpr std::int64_t kKeptRuns = 20;
 

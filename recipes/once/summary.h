@@ -76,7 +76,8 @@ inline Result<summary::Summary> read_job_summary(Store& store, const std::string
                                                  std::int64_t now_ms) {
   Result<JobList> list = Once::list(store, name);
   if (!list || list->jobs.empty()) return Error{Errc::not_found, name + " has not run"};
-  // The store keeps only the newest runs. If all have failed, the last success must not be lost.
+  // Start from the last known success, because the store keeps only the newest runs of the job, and
+  // all of those may have failed.
   JobRecord job{std::move(list->jobs.front().runs),
                 earlier == nullptr ? 0 : earlier->as<JobRecord>().last_success_ms};
   const auto success = std::ranges::find(job.runs, JobRun::State::succeeded, &JobRun::state);

@@ -11,8 +11,8 @@ bool has_address_on(const EntryName& name, const KeyValue& kv, const std::string
   return instance && canonical_host(parse_host_port(instance->address).value().host) == host;
 }
 
-// Recognizes the entry of `elect --register`. Other entries with the id "leader" differ: that of
-// `register` names its process, and one written by hand has no lease.
+// Whether `conclave elect --register` wrote this key. Other keys can have the id "leader" too, but
+// `conclave register` records its process in the value, and a key written by hand has no lease.
 bool is_election_entry(const EntryName& name, const KeyValue& kv) {
   return name.id == "leader" && kv.lease != 0 && announcer_of(kv) == Announcer{};
 }

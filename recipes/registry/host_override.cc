@@ -35,7 +35,8 @@ Result<std::vector<InstanceName>> find_instances(Store& store, KeyTest is_wanted
   }
 }
 
-// Receives the override's key and returns its new value. An empty value means no override.
+// Computes the new value of a key that overrides an instance's status or weight. "" deletes the
+// key.
 using OverrideEdit = std::function<std::string(const KeyValue&)>;
 Result<void> edit_override(Store& store, const std::string& key, const OverrideEdit& edit) {
   for (;;) {
@@ -62,8 +63,8 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted
   return names;
 }
 
-// A rollout also drains the machine's candidates in elections, with keys in the format of an
-// override. For a user who may not read the elections, this function does nothing and succeeds.
+// Ends the drain that a rollout has put on this host's election candidates, and adds them to
+// `names`. If the user lacks permission to read the elections, it does nothing and succeeds.
 Result<void> undrain_candidates(Store& store, const std::string& host,
                                 std::vector<InstanceName>& names) {
   const std::string prefix = std::string(roots::kElections);

@@ -9,7 +9,7 @@
 
 namespace conclave {
 
-// Overrides the status or weight of all instances on one machine, for example to drain them.
+// Overrides the status or weight of all instances on one host, for example to drain them.
 //
 // Caveats: hosts are compared as text, ignoring only case and the spelling of IP addresses. No name
 // is resolved. Instances that first register later are not affected. The instances are changed one
@@ -36,14 +36,16 @@ std::string machine_of(const Instance& instance);
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
                                               const InstanceOverride& decided);
 // Undoes decide_host(), even for instances that are not registered now, and returns the instances.
-// Each gets its previous override back, if any, but a status set for it alone since then is kept.
-// The call also ends a rollout's drain of the machine's candidates in elections, and returns those
-// candidates with "+elect/NAME" as their service.
+// Each instance gets back the status and weight that an operator had set before, if any. A status
+// that was set for a single instance after decide_host() is kept.
+//
+// If a rollout has drained election candidates on this host, the call ends that drain too. It
+// returns those candidates with "+elect/NAME" as their service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 
-// Returns the entries of `conclave elect --register` whose current leader is on this machine.
-// decide_host() skips them: all candidates share one entry, so an override would also hide the next
-// leader, on another machine.
+// Returns the entries of `conclave elect --register` whose current leader is on this host.
+// decide_host() skips these entries. All candidates share one entry, so draining it would also hide
+// the next leader, which runs on another host.
 Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host);
 
 }  // namespace conclave

@@ -19,8 +19,8 @@ struct ServiceRecord {
   bool is_retired = false;  // The service's last instance was drained before it left.
 };
 
-// Consul's command sends the weight 1 by default, while our default is 100. Returns a warning, to
-// follow the service's name, if the service mixes both weights. Otherwise returns "".
+// Returns a warning if the service has instances with both Consul's default weight (1) and ours
+// (100), and "" otherwise. The caller prints the service's name before the warning.
 inline std::string mixed_weights_text(const ServiceView& service) {
   const auto available = service.available();
   const auto light = std::ranges::find_if(available, [](const InstancePointer& one) {

@@ -8,8 +8,8 @@
 
 namespace conclave::semaphore {
 
-// An operator may change the limit during the wait, which must not fail the waiter. So the user's
-// limit is compared with the stored limit only until the two have matched once.
+// The limit that the caller asked for is checked against the stored limit only until they have
+// matched once. So the wait does not fail if an operator changes the limit later.
 Result<StoredLimit> Admitter::limit_in_force(const Reading& seen) {
   if (limit_has_matched_ && seen.limit) config_.demand.limit = seen.limit->limit;
   Result<StoredLimit> limit = limit_for(config_.demand, seen.limit);
@@ -26,7 +26,7 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   terms.has_run = !config_.demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
   terms.taken_up = previous != nullptr;
-  terms.taken_over_from.reset();  // a takeover may have failed because that permit was released
+  terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left
   terms.own = new_holder(seen, now_ms, now_ms);
   const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
   if (carries_limit) terms.own.transient_limit = limit.encode();
@@ -62,12 +62,12 @@ Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64
   const bool may_count = seen.limit && seen.limit->limit.failure_budget > 0 && !run.counted;
   terms.uncounted = may_count && run.state == Run::State::failed;
   if (previous.is_overdue(now_ms)) {
-    // Keep the missed deadline, or a failure that status() has shown would never be counted.
+    // Keep the missed deadline, so that it is still counted against the failure budget.
     if (may_count) own.deadline_ms = previous.deadline_ms;
   } else if (run.counted) {
-    run = Run{.mod_revision = run.mod_revision};  // a failure of this new attempt counts again
+    run = Run{.mod_revision = run.mod_revision};  // so that a new failure is counted too
   }
-  // If the deadline is unchanged, keep the previous holder's timer, and add none if it had none.
+  // If the deadline is unchanged, reuse the previous holder's timer key, or its lack of one.
   if (own.deadline_ms == previous.deadline_ms) {
     own.timer = previous.timer.empty() ? "" : requests_.keys().timer(demand.id);
   }

@@ -6,17 +6,18 @@
 
 namespace conclave::semaphore {
 
-// Prepares the transaction that makes a contender a holder, and records the permit in PermitTerms.
-// The caller decides whether there is room. `now_ms` is the time by the wall clock.
+// Builds the transaction that gives a waiter its permit, and records the permit in PermitTerms. The
+// caller checks first that the limit allows it. `now_ms` is the wall-clock time.
 class Admitter {
  public:
   Admitter(PermitConfig& config, const PermitRequests& requests)
       : config_(config), requests_(requests) {}
 
-  // Returns the limit that applies to this contender. The errors are those of limit_for().
+  // Returns the limit that applies to this waiter, or the error from limit_for().
   Result<StoredLimit> limit_in_force(const Reading& seen);
   Request admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms);
-  // Takes over the durable permit of a previous process with the same id, or returns why it cannot.
+  // Takes over a durable permit (one without a lease) from an earlier process with the same id.
+  // Returns an error if the request does not match that permit.
   Step take_over(const Reading& seen, const Holder& previous, std::int64_t now_ms);
 
  private:

@@ -18,8 +18,8 @@ namespace conclave::semaphore {
 
 // The keys of a semaphore and their values. KEYS.md describes each key.
 //
-// Without a zone, the holder's <zone> is empty. Without an id, a run's <id> is "+<nonce>". Nothing
-// lies below "<name>/", since a lock of that name would wait for it.
+// In a key, a holder without a zone has an empty ZONE, and a run without an id has the ID "+NONCE".
+// No key begins with "NAME/", because a lock with the same name would wait for that key.
 
 using session::check_part;
 using session::decode_part;

@@ -11,8 +11,9 @@
 
 namespace conclave::semaphore {
 
-// If the semaphore has a failure budget, the first waiter counts the failed runs before it is
-// admitted. Otherwise it could replace a holder whose failure should have frozen the semaphore.
+// Counts holders that failed, died or missed their deadline against the semaphore's failure budget.
+// The first waiter does this before it takes a permit. Otherwise it could replace a holder whose
+// failure should have frozen the semaphore.
 class FailureCounter {
  public:
   explicit FailureCounter(PermitRequests& requests) : requests_(requests) {}
@@ -22,12 +23,13 @@ class FailureCounter {
     for (Holder& holder : seen.holders) holder.timer_running = timers_.is_running(holder.timer);
   }
 
-  // Returns the next request that counting needs, or nullopt if there is no failure to count.
+  // Returns the next request needed to record new failures, or nullopt if there are none.
   std::optional<Request> count(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms) {
     if (limit.limit.failure_budget == 0) return std::nullopt;
     Picture picture = seen;
     if (seen.level == Level::zone) {
-      // The shared queue may be empty, so a zone's first waiter counts that zone's overdue holders.
+      // A zone's first waiter counts the zone's overdue holders itself, because the queue that all
+      // zones share may have no waiter to do it.
       const auto overdue = [&](const Holder& holder) { return holder.is_overdue(now_ms); };
       if (std::ranges::any_of(seen.holders, overdue) && requests_.start_reading_runs_in_zone()) {
         return requests_.look(Level::zone);

@@ -9,7 +9,7 @@ namespace conclave::semaphore {
 
 void OwnKeys::note_admitted(std::int64_t create_revision) {
   holder_revision_ = create_revision;
-  queued_ = false;  // the admission has deleted the contender's keys in the queues
+  queued_ = false;  // the transaction that granted the permit also deleted our queue keys
 }
 
 void OwnKeys::note_error(Request::Kind request, const Error& error) {
@@ -28,7 +28,7 @@ void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& answ
 void OwnKeys::remove_all() {
   if (CONCLAVE_PLANTED(leave_keys)) return;
   const bool may_hold = holder_revision_ != 0 || unanswered_.contains(Request::Kind::admission);
-  // A durable permit that was taken over must stay, because the previous holder's work is not done.
+  // Keep a permit that was taken over from an earlier process, because its work is unfinished.
   if (may_hold && !config_.terms->taken_over_from) remove_holder(RunEnd::unused);
   remove_from_queues();
 }

@@ -5,7 +5,7 @@ namespace conclave::semaphore {
 void PermitKeeper::send(Instant now, Request request, Txn txn) {
   pending_ = request;
   read_at_ = Instant::max();
-  // Replace the watch: after a restore, the old watch may wait for a revision far in the future.
+  // Force a new watch, because after a restore the old one may wait for a far-off revision.
   if (request == Request::reinstatement) watched_.clear();
   has_reinstated_ = has_reinstated_ || request == Request::reinstatement;
   has_sent_result_ = has_sent_result_ || request == Request::result;
@@ -76,7 +76,7 @@ void PermitKeeper::on_timer(machine::Clocks clocks) {
   if (clocks.now >= read_at_) read(clocks.now);
 }
 
-// While the job runs, the keeper retries after any error, or it would miss a later revocation.
+// With Goal::keep, retry after every error. Giving up would hide a later revocation of the permit.
 void PermitKeeper::on_error(Instant now, const Error& error) {
   const bool may_pass = machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
   if (!may_pass && goal_ != Goal::keep) return end(error);

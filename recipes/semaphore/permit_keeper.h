@@ -14,28 +14,28 @@
 
 namespace conclave::semaphore {
 
-// After an outage, waiters pause this long, so that holders can restore permits that were lost.
+// After an outage, waiters pause this long, so that holders can write back permits the store lost.
 inline constexpr std::chrono::seconds kReinstatementGrace{5};
 
-// Keeps a permit that is pinned to a host in the store, through outages and without a lease.
-// Semaphores and rollouts use different keys, so each has a subclass that reads and writes them.
-// Run it with machine/operation.h. It fails with not_held if the permit was revoked, with cancelled
-// or unavailable after give_up(), and with the store's refusal unless the goal is `keep`.
+// Monitors a permit that belongs to one host and has no lease, and writes it back if the store
+// loses it. Semaphores and rollouts use different keys, so each has its own subclass. Run it with
+// machine/operation.h. It fails with not_held if the permit was revoked, and with cancelled or
+// unavailable after give_up(). Unless the goal is `keep`, it also fails on a permanent store error.
 //
-// The keeper polls every second, because a watch may stay silent when the store is wiped or
-// restored. The admission has written a second key, the receipt, which only the holder deletes. If
-// the permit is gone but its receipt exists, an operator, a deadline or another host revoked it.
+// It polls every second, because a watch may stay silent when the store is wiped or restored. Each
+// permit is created with a second key, the receipt, which only the holder deletes. If the permit is
+// gone but its receipt exists, then an operator, a deadline or another host has revoked the permit.
 //
-// If both keys are gone, either the holder has finished or the store has lost the permit. The
-// host's disk may be out of date, so the store decides: each admission stores a growing number for
-// its id, which is never deleted. If the stored number is missing or lower, data was lost.
-// The keeper then writes the permit back, even above the limit, because the host is still working.
+// If both keys are gone, either the holder has finished or the store has lost data. The host's disk
+// may be out of date, so a third key decides. It is never deleted, and holds a number that grows
+// with each permit for this id. If that number is missing or lower than ours, data was lost. The
+// permit is then written back, even above the limit, because the host is still working.
 class PermitKeeper {
  public:
   enum class Goal : std::uint8_t {
-    confirm,  // the keeper ends when the store shows the permit
-    keep,     // the keeper runs until an error occurs
-    record,   // the keeper ends when the store has the job's result
+    confirm,  // finish once a read shows that the permit is held
+    keep,     // keep monitoring until the permit is revoked or give_up() is called
+    record,   // finish once the job's result is stored
   };
 
   struct Reinstated {};  // the store had lost the permit, and the keeper has written it back
@@ -43,7 +43,7 @@ class PermitKeeper {
   // The permit has changed, and the host must save this new state to its disk.
   struct Save {
     std::string record;
-    std::int64_t create_revision = 0;  // when the permit's key was created; `record` omits this
+    std::int64_t create_revision = 0;  // the create revision of the permit's key; not in `record`
     std::optional<std::string> checkpoint{};
   };
   using Value = void;
@@ -63,10 +63,10 @@ class PermitKeeper {
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const { return read_at_; }
-  // Fires when the keeper finds the permit revoked. The token fires even while the thread that
-  // handles the keeper's reports is blocked on the disk.
+  // Returns a token that fires when the permit is found to be revoked. It fires even if the thread
+  // that handles this object's events is blocked on disk I/O.
   std::stop_token lost() const { return lost_.get_token(); }
-  // These say which requests were sent to the store. Call them only after the keeper has ended.
+  // Whether a write-back of the permit, or the job's result, was sent. Call them only after Ended.
   bool has_reinstated() const { return has_reinstated_; }
   bool has_sent_result() const { return has_sent_result_; }
 
@@ -76,8 +76,8 @@ class PermitKeeper {
   struct Evidence {
     bool held = false;
     bool receipt = false;
-    // The permit must not be written back, for example because the store already has the job's
-    // result, or a later admission with the same id.
+    // True if the permit must not be written back, for example because the store already has the
+    // job's result, or because a newer permit was granted for the same id.
     bool superseded = false;
   };
   enum class Request : std::uint8_t { none, read, update, reinstatement, result };
@@ -90,12 +90,13 @@ class PermitKeeper {
   // on_held() and reinstate() must call send(), wait() or end(), or the keeper would stall.
   virtual void on_held(machine::Clocks clocks) = 0;
   virtual void reinstate(machine::Clocks clocks) = 0;
-  // Called if the permit is gone. If the job is over, it calls send() or end() and returns true.
+  // Called when the permit is gone. If the job is over, it must call send() or end() and return
+  // true.
   virtual bool conclude(machine::Clocks clocks) = 0;
   virtual void on_updated(std::int64_t /*revision*/) {}
   virtual std::string why_revoked() const = 0;
 
-  // A request may arrive late or twice, so `txn` must compare the state that it is based on.
+  // Sends `txn`. It must have compares that make it harmless if it arrives late or twice.
   void send(Instant now, Request request, Txn txn);
   // Reads the store again after kPollInterval, or at once if `key` is deleted after `revision`.
   void wait(Instant now, const std::string& key, std::int64_t revision);
@@ -105,7 +106,7 @@ class PermitKeeper {
   Goal goal() const { return goal_; }
   // True if a write of the job's result has failed in a way that leaves its outcome unknown.
   bool is_result_in_doubt() const { return result_in_doubt_; }
-  // True if the user lacked the rights to write the permit back. The keeper then tries once more.
+  // True if writing the permit back failed with permission_denied. The write is retried once.
   bool was_denied() const { return was_denied_; }
 
  private:
@@ -116,7 +117,7 @@ class PermitKeeper {
 
   Goal goal_;
   Request pending_ = Request::none;
-  bool stale_ = false;  // the permit was deleted after the pending read was sent
+  bool stale_ = false;  // the watch reported a deletion after the pending read was sent
   bool revoked_ = false;
   bool result_in_doubt_ = false;
   bool has_reinstated_ = false;
@@ -125,7 +126,7 @@ class PermitKeeper {
   bool ended_ = false;
   std::string watched_{};
   std::optional<Error> outage_{};
-  // The pauses are short, so that a lost permit is restored before kReinstatementGrace ends.
+  // Retry quickly, so that a lost permit is written back before kReinstatementGrace ends.
   Backoff backoff_{kPollInterval / 10, kPollInterval / 2};
   Instant read_at_ = Instant::max();
   std::stop_source lost_{};

@@ -28,7 +28,7 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   Watch ahead{.key = obstacle.key, .no_put = true};
   if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
   const bool is_behind_own_session = seen.older_lease == config_.lease;
-  // In a long queue, the session's watch would deliver every release, most of them needlessly.
+  // In a long queue, use a separate watch. A shared one would deliver many irrelevant releases.
   const bool is_long_queue = seen.older_count > kShortQueueWaiters && !is_behind_own_session;
   if (mode_ == Mode::session_watch && is_long_queue) mode_ = Mode::one_own_watch;
   if (mode_ != Mode::session_watch) return watch(kAhead, std::move(ahead), seen.revision);
@@ -52,13 +52,14 @@ void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& 
   };
   const bool all = mode_ == Mode::all_own_watches;
   const bool needs_limit = obstacle.kind == Obstacle::Kind::limit;
-  // The fast path does not watch the limit, so end it early, or a raised limit would go unnoticed.
+  // Leave the fast path early: it does not watch the limit key, so it would miss a raised limit.
   if (needs_limit && !all) fast_path_end_ = std::min(fast_path_end_, now + kLongestUnwatchedLimit);
   watch_ahead(seen, obstacle);
   if (all && seen.level != Level::outside) {
     watch(kOwnKey, {.key = requests_.waiter_key(seen.level)}, seen.revision);
   }
-  // A delayed request may still put this waiter into the shared queue, where it would block others.
+  // Watch our key in the queue that all zones share. A delayed request might still create that key,
+  // and it would block other waiters.
   watch_if(may_be_at_gate && seen.level == Level::zone, kGateKey, {.key = requests_.gate_key()});
   const Keys& keys = requests_.keys();
   watch_if(all && needs_limit && !CONCLAVE_PLANTED(sleep_through_new_limit), kLimit,
@@ -76,7 +77,7 @@ bool PermitWatches::on_notice(WatchId id, const WatchNotice& notice, std::int64_
     return true;
   }
   if (notice.kind == Kind::progress || notice.revision <= read_revision) return false;
-  // If the session's watch was created after the read, it may have missed a release.
+  // Read again if the session's watch started after our read, because it may have missed a release.
   if (notice.kind == Kind::created) return id == session::kFollowed;
   event_revision_ = std::max(event_revision_, notice.revision);
   return true;

@@ -11,12 +11,12 @@
 
 namespace conclave::semaphore {
 
-// Opens and closes the watches of one contender. A new watch costs more than a short wait or hold.
-// So the contender begins on a fast path, on which it watches only the keys that it waits for, if
-// possible through a watch that its session keeps open (session/turn/kept_watches.h).
+// Opens and closes the watches of one waiter or holder. Creating watches is expensive compared with
+// a short wait. So at first (the fast path) it watches only the keys that it waits for, if possible
+// through a watch that its session keeps open (session/turn/kept_watches.h).
 class PermitWatches {
  public:
-  static constexpr session::WatchId kAhead{0};  // the next older waiter, or the holders
+  static constexpr session::WatchId kAhead{0};  // watches the waiter ahead of us, or the holders
   static constexpr session::WatchId kOwnKey{1};
   static constexpr Duration kLateWatchGrace = std::chrono::milliseconds(2);
 
@@ -37,9 +37,9 @@ class PermitWatches {
 
   // Returns true if the notice means that the state read at `read_revision` may be out of date.
   bool on_notice(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
-  // etcd delivers events up to 100 ms late to a watch that starts at a past revision. For such a
-  // watch, this switches to the session's watch and returns true. The caller should then read the
-  // store again, unless an event arrives within kLateWatchGrace.
+  // Switches to the session's watch, and returns true, if our own watch has started at a past
+  // revision. etcd delivers events to such a watch up to 100 ms late. The caller should then read
+  // the store again, unless an event arrives within kLateWatchGrace.
   bool give_up_if_late(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
   bool has_event_after(std::int64_t revision) const { return event_revision_ > revision; }
 

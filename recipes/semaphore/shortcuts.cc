@@ -17,23 +17,25 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
                                             std::int64_t now_ms) {
   const Demand& demand = config_.demand;
   const Holder* same_id = holder_of_id(seen.holders, demand.id);
-  // A durable permit has been granted already, so the current limit does not apply to it.
+  // Take over our id's durable permit without checking the limit, since it was granted earlier.
   if (same_id != nullptr && same_id->durable) return admitter_.take_over(seen, *same_id, now_ms);
   const Result<StoredLimit> limit = admitter_.limit_in_force(seen);
   if (!limit) return limit.error();
   if (same_id != nullptr) {
-    // The other holder may be a dead process of the same job, whose lease will soon expire.
+    // Wait for the holder with our id. It may be a crashed process whose lease will soon expire.
     return Obstacle{Obstacle::Kind::holder_of_same_id, "lets " + demand.id + " in already",
                     same_id->key};
   }
   requests_.draw_ticket(seen.revision);
-  // A count of failures and a new durable permit have no lease. Only a queued contender may write
-  // them, so that a delayed request cannot take effect after the contender has given up.
+  // Join the queue before recording failures or taking a durable permit. These writes have no
+  // lease, so they need a compare on our queue key to stop them from landing after we have given
+  // up.
   const bool counts = seen.first && limit->limit.failure_budget > 0;
   if (counts && !uncounted_failures(seen, now_ms).empty()) return std::nullopt;
   const bool room = has_room_after_waiters(seen, *limit);
   if (!room && config_.only_if_free) return no_room(*limit);
-  // If the losers of a race retried directly, every admission would cost each of them a request.
+  // After losing a race for a permit, join the queue. Otherwise all losers would race again for
+  // every permit, at the cost of one request each.
   const bool lost_race = last_request == Request::Kind::admission;
   if (!room || !seen.first || lost_race || demand.durable) return std::nullopt;
   return admitter_.admit(seen, *limit, now_ms);
@@ -45,7 +47,7 @@ std::optional<Step> QueueBypass::try_behind_waiters(Instant now, const Reading& 
   if (!has_room_after_waiters(seen, limit)) return no_room(limit);
   const std::string& oldest = seen.ahead.rbegin()->first;
   if (std::exchange(oldest_ticket_, oldest) != oldest) oldest_since_ = now;
-  // Contenders further back wait longer, so that they do not all compete for the same admission.
+  // Wait longer the further back we are, so that the waiters do not all skip the queue at once.
   const std::chrono::milliseconds patience(
       std::min<std::size_t>(500 + 50 * seen.ahead.size(), 2000));
   const Instant end = oldest_since_ + patience;
@@ -61,12 +63,12 @@ bool QueueBypass::has_room_after_waiters(const Reading& seen, const StoredLimit&
 }
 
 void ReleaseShortcut::arm(const Reading& seen, const StoredLimit& limit) {
-  // With a failure budget, the waiter must read whether the departed holder's run has failed.
+  // With a failure budget there is no shortcut: only a read shows whether the last holder failed.
   if (limit.limit.failure_budget == 0 || CONCLAVE_PLANTED(admit_before_counting)) seen_ = seen;
 }
 
 std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::int64_t now_ms) {
-  // Each released holder adds a compare, and etcd allows only 128 compares in a transaction.
+  // Limits the size of the transaction: each release adds a compare, and etcd allows only 128.
   constexpr std::size_t kMostReleases = 32;
   std::optional<Reading> seen = std::exchange(seen_, std::nullopt);
   if (!seen || !seen->limit || notice.events.size() > kMostReleases) return std::nullopt;
@@ -79,7 +81,8 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   }
   if (!has_room(*seen->limit, seen->holders, config_.demand)) return std::nullopt;
   Request request = admitter_.admit(*seen, *seen->limit, now_ms);
-  // An event may be stale, and a delayed request may have put an older waiter into the queue.
+  // Make the transaction check that the released keys are gone and that no waiter is ahead of us.
+  // The events may be stale, and a delayed request may have added an older waiter.
   for (const std::string& key : released) request.txn.compares.push_back(absent(key));
   request.txn.compares.push_back(requests_.no_older_waiter(Level::gate));
   return request;

@@ -10,12 +10,12 @@
 
 namespace conclave::semaphore {
 
-// The queue that a contender is in: none, its zone's, or the queue that all zones share (the gate).
+// Which queue a waiter is in: none (`outside`), its zone's queue, or the global queue (`gate`).
 enum class Level : std::uint8_t { outside, zone, gate };
 
 struct Request {
-  // `entry` joins the first queue, `gate` joins the shared queue from a zone's queue, and
-  // `admission` creates the holder's key.
+  // `entry` adds the waiter to its first queue, `gate` adds a zone's first waiter to the global
+  // queue, and `admission` takes the permit by creating the holder's key.
   enum class Kind : std::uint8_t { read, entry, gate, admission, other_write };
   Kind kind = Kind::read;
   Level level = Level::outside;  // the queue that the transaction reads
@@ -28,7 +28,9 @@ struct Obstacle {
   enum class Kind : std::uint8_t { older_waiter, holder_of_same_id, limit };
   Kind kind = Kind::limit;
   std::string why{};  // for the error message of try_acquire(), such as "is full"
-  std::string key{};  // for Kind::limit, the prefix of the holders' keys, or empty if frozen
+  // The key to watch. With Kind::limit it is the holders' prefix, or empty if the semaphore is
+  // frozen.
+  std::string key{};
   Instant recheck_at = Instant::max();  // when to read the store again even if no key has changed
 };
 

@@ -29,7 +29,7 @@
 #include "conclave/session/session.h"
 #include "conclave/store/types.h"
 
-// A #warning would stop correct programs that are built with -Werror.
+// This uses #pragma message, because #warning would break correct programs built with -Werror.
 #if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13 && !defined(CONCLAVE_NO_GCC12_WARNING)
 #pragma message(                                                                                  \
     "warning: GCC 12 corrupts the heap if a Put, a Get or options are written inside a co_await " \
@@ -129,7 +129,8 @@ class Operation final : public Abandonable {
   using AsioExecutor = boost::asio::associated_executor_t<AsioHandler>;
 
  public:
-  // Plain callbacks and futures have no io_context. Asking for one would start Asio's thread pool.
+  // False for plain callbacks and futures, which have no io_context. Asking them for one would
+  // start Asio's global thread pool.
   static constexpr bool kHasContext =
       !std::is_same_v<AsioExecutor, boost::asio::system_executor> && !requires {
     typename AsioHandler::future_type;
@@ -250,7 +251,7 @@ auto async_close(Session& session, Token&& token) {
       [&session](const auto&, auto done) { session.async_close(std::move(done)); });
 }
 
-// Waits until `held` is lost, and then succeeds. It may be a Session, lock, leadership or permit.
+// Completes with success when `held` is lost. `held` is a Session, lock, leadership or permit.
 template <class Held, class Token>
 auto async_lost(const Held& held, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<void>>(
@@ -276,7 +277,8 @@ auto async_next_state(const Session& session, SessionState seen, Token&& token) 
   return conclave::async_next_state(session, seen, {}, std::forward<Token>(token));
 }
 
-// Commits a transaction. `options` are AsyncOptions for a lock's txn(), CallOptions for a Client's.
+// Commits a transaction. `options` is an AsyncOptions if `txn` came from a lock's txn(), and a
+// CallOptions if it came from a Client.
 template <class Transaction, class Token>
 auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> options,
                   Token&& token) {

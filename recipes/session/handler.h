@@ -18,7 +18,7 @@ namespace conclave {
 // The library never blocks the loop thread. In a handler or a lost() callback:
 //
 //   async_ calls, and calls that never block   work as usual
-//   destructors, also the Client's             finish their work in the background
+//   destructors, including the Client's        finish their work in the background
 //   release, resign, withdraw, leave, close    finish in the background, and return unknown_outcome
 //   next() and wait()                          return a result that is ready, or else fail as below
 //   all other blocking calls                   fail with invalid_argument; lock() etc. throw
@@ -26,7 +26,7 @@ namespace conclave {
 // Both errors have the reason ErrorReason::would_deadlock.
 //
 // While a handler blocks, no session is renewed and no other handler runs. Blocking calls on other
-// threads still return at their timeout or stop, with the reason ErrorReason::loop_blocked.
+// threads still return when they time out or are stopped, with ErrorReason::loop_blocked.
 //
 // The handler is called exactly once, with the result that the blocking call would return. Closing
 // the Session or destroying the Client ends a wait with session_lost. Destroying an Observer or a
@@ -42,7 +42,8 @@ using Handler = std::function<void(Result<T>)>;
 
 struct AsyncOptions {
   std::stop_token stop{};  // a stop request ends the wait with cancelled
-  // When the wait ends with timed_out. If already past, a lock or an election is tried only once.
+  // The wait fails with timed_out at this time. If the time has already passed, a lock or an
+  // election is tried once, without waiting.
   std::optional<Instant> deadline{};
 };
 

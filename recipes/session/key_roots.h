@@ -2,8 +2,8 @@
 
 #include <string_view>
 
-// The prefixes below which Conclave keeps its own keys; docs/keys.md describes them. Each begins
-// with "+", by which they differ from the names of users' locks. No other file spells a root.
+// The key prefixes that Conclave reserves for itself; docs/keys.md describes them. The leading "+"
+// distinguishes them from users' lock names. Use these constants instead of repeating the strings.
 namespace conclave::roots {
 
 inline constexpr std::string_view kElections = "+elect/";
@@ -17,10 +17,11 @@ inline constexpr std::string_view kShards = "+shards/";
 
 struct Root {
   std::string_view prefix;
-  // A recipe's keys keep their leases in a mirror's copy, and the console shows them to visitors
-  // who have not logged in.
+  // If true, `conclave mirror --once` keeps the leases of these keys when it copies them, and the
+  // web console shows the keys to visitors who have not logged in.
   bool is_recipe = true;
-  // Every key has a lease, so a mirror needs no proof of a deletion to delete the key's copy.
+  // True if every key under the prefix has a lease. When such a key is absent from the source
+  // cluster, `conclave mirror` deletes its copy even without having seen the deletion.
   bool is_always_leased = false;
 };
 inline constexpr Root kAll[] = {

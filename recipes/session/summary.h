@@ -13,9 +13,9 @@
 #include "conclave/session/queue.h"
 #include "conclave/store/store.h"
 
-// The types with which a recipe describes its state, in the file summary.h of its own folder.
-// `conclave status`, the console's overview and metrics, shell completion and the hints about
-// missing permissions all learn about a recipe from that file alone.
+// The types with which a recipe (locks, semaphores and so on) describes its state. Each recipe does
+// so in its own summary.h. That file is all that `conclave status`, the web console's overview and
+// metrics, shell completion and the hints about missing permissions know about the recipe.
 //
 // Times are in milliseconds since 1970, and 0 means that the time is not set.
 namespace conclave::summary {
@@ -57,8 +57,9 @@ struct Summary {
   std::vector<Field> fields{};         // for `conclave status -w json`
   std::vector<std::int64_t> gauges{};  // in the order of Recipe::gauges
   std::vector<Finding> findings{};
-  std::int64_t next_change_ms = 0;  // when the summary may change even if no key changes
-  std::any state{};                 // the full state, for the recipe's page in the console
+  // The next time at which the summary may change although no key does, such as a deadline.
+  std::int64_t next_change_ms = 0;
+  std::any state{};  // the full state, for the recipe's page in the console
 
   template <class State>
   const State& as() const {
@@ -92,18 +93,19 @@ struct Gauge {
 
 struct Recipe {
   std::string_view plural;  // such as "semaphores"
-  // An item's keys begin with `root`, its encoded name and "/". If empty, keys can be anywhere.
+  // The prefix of all this recipe's keys, before the item's name. Empty if keys can be anywhere.
   std::string_view root;
   // Returns the prefixes that a user of the item needs to read and write, the main prefix first.
   std::vector<std::string> (*prefixes_of)(std::string_view name);
   std::span<const Gauge> gauges{};
-  // Reads one item, given its previous summary or null. Errors: not_found, or any other for keys
-  // that cannot be decoded. Left null if the console must keep more than a summary between reads.
+  // Reads one item. `earlier` is its previous summary, or null. Returns not_found if the item does
+  // not exist, and another error if its keys cannot be decoded. Leave this pointer null if the web
+  // console needs more state between reads than a Summary holds.
   Result<Summary> (*read)(Store& store, const std::string& name, const Summary* earlier,
                           std::int64_t now_ms) = nullptr;
-  // Lists the names of all items. Left null if listing is no cheaper than reading all items.
+  // Lists the names of all items. Leave it null if that is no cheaper than reading all items.
   Result<std::vector<std::string>> (*names)(Store& store) = nullptr;
-  // The folder below an item's prefix that holds the user's own data. Its keys are not read.
+  // The sub-prefix under which an item stores the user's own data. The web console skips it.
   std::string_view data_folder{};
 };
 

@@ -12,8 +12,8 @@ namespace conclave::shards {
 // Computes which shards one member of a group should own.
 //
 // When a member leaves, the new assignment also moves some shards between the remaining members,
-// and moves them back if that member returns. To avoid both moves during a restart, each member
-// keeps such shards for a while. This local decision does not change the shared assignment.
+// and moves them back if that member returns. To avoid both moves during a restart, each remaining
+// member delays giving up such shards. The delay does not change which member is assigned a shard.
 class Share {
  public:
   // `id` identifies this member. A member that leaves is expected to return within `absence_max`.

@@ -17,7 +17,7 @@ class Departures {
   // `kv` is the key as it was before the deletion.
   void add(const KeyValue& kv) {
     const Identity identity = identity_of(kv);
-    // Ignore keys that a person or another client wrote, because they may be put back on purpose.
+    // Ignore keys that this library did not write, because a user may recreate them on purpose.
     if (identity.first == 0) return;
     const auto [last, is_new] = last_revisions_.try_emplace(identity);
     last->second = std::max(last->second, kv.mod_revision);
@@ -27,7 +27,7 @@ class Departures {
     order_.pop_front();
   }
 
-  // Whether `kv` is a value that a remembered key had before its deletion.
+  // Returns true if `kv` is a version of a remembered key from before that key was deleted.
   bool contains(const KeyValue& kv) const {
     const auto found = last_revisions_.find(identity_of(kv));
     return found != last_revisions_.end() && kv.mod_revision <= found->second;

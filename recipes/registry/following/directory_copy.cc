@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kForm = "conclave directory 1\n";
 constexpr std::size_t kChecksumBytes = 4;
 constexpr std::int64_t kDeletedRevision = -1;
-// A smaller copy is always written whole.
+// A cache file below this size is rewritten in full, instead of getting a journal of changes.
 constexpr std::size_t kJournalledBytesMin = 32 << 10;
 
 void append_text(std::string& out, std::string_view text) {
@@ -89,7 +89,7 @@ std::optional<DirectoryCopy> decode_copy(std::string_view text) {
   if (ByteReader(text.substr(summed.size())).le<std::uint32_t>() != crc32c(summed)) {
     return std::nullopt;
   }
-  // Once a read has failed, all later ones fail too.
+  // The fields need no individual checks, because a ByteReader keeps failing after its first error.
   ByteReader reader(summed.substr(kForm.size()));
   const auto number = [&reader] { return reader.le<std::int64_t>().value_or(0); };
   const auto is_intact = [&reader] { return reader.take(0).has_value(); };
@@ -119,7 +119,7 @@ Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {
     }
     return std::move(*copy);
   }
-  // After a crash, some file systems show zeros in place of the last write.
+  // Treat a file of zeros as damaged: some file systems leave zeros behind after a crash.
   const bool is_blank = text->find_first_not_of('\0') == std::string::npos;
   if (is_blank || text->substr(0, kForm.size()) == kForm.substr(0, text->size())) {
     return Error{Errc::corrupt, path.string() + " is damaged"};
@@ -151,7 +151,7 @@ Result<void> CopyWriter::write(DirectoryCopy copy) {
   return {};
 }
 
-// A journal that a crash has cut short is only an older state, so it is not synced.
+// The journal is not synced to disk, because a truncated journal still yields a valid older state.
 bool CopyWriter::append_changes(const std::filesystem::path& file, const DirectoryCopy& copy) {
   std::error_code absent;
   if (file_bytes_ < kJournalledBytesMin || std::filesystem::file_size(file, absent) != file_bytes_)

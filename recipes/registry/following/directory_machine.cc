@@ -7,22 +7,22 @@
 namespace conclave::registry {
 namespace {
 
-// The machine assumes an outage if the store was silent for kOutage despite the probes. Leases of
-// live instances may expire soon after, so it keeps instances that vanish within kGracePeriod.
+// No response from the store for kOutage counts as an outage. Healthy instances may lose their
+// leases right after one, so instances whose keys vanish within kGracePeriod stay listed.
 constexpr Duration kOutage = std::chrono::seconds(8);
 constexpr Duration kGracePeriod = std::chrono::seconds(10);
-// The number of keys in one read of the range.
 constexpr std::int64_t kPageSize = 1000;
-// A cluster serves thousands of directories, so each compares its keys slowly.
+// Rereading keys to verify the cache is kept slow, since a cluster may have thousands of watchers.
 constexpr std::int64_t kSampledBytesPerSecond = 100;
-// The pause after a view for each part of DirectoryState::view_cost(), so that making views takes a
-// small share of the time, however large they are.
+// After publishing a view, wait this long per unit of DirectoryState::view_cost(). This keeps the
+// share of time spent on building views small, however large they are.
 constexpr Duration kPausePerCost = std::chrono::microseconds(1);
-// Only a probe finds out that the member with the watch has fallen silent, and a gateway has to
-// learn of a drain within the drain time.
+// Gateways poll the store this often, because only a read reveals that the watch's server has
+// stopped responding. A gateway must learn of a draining instance before its drain time ends.
 constexpr Duration kGatewayProbeInterval = std::chrono::seconds(1);
 constexpr Duration kOtherServicesInterval = std::chrono::seconds(2);
-// After an outage all gateways read the whole registry, so a large one is read less often.
+// Lengthens the interval between reads of the whole registry, per key. All gateways make these
+// reads after an outage, so a large registry must be read less often.
 constexpr Duration kPausePerOtherKey = std::chrono::microseconds(100);
 
 machine::FollowOptions range_of(const DirectoryConfig& config,
@@ -66,9 +66,9 @@ void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   take_updates(now);
 }
 
-// Whether instances that `loaded` lacks may be alive all the same. A restore with higher revisions
-// looks like a compaction, unless a key has gone back.
-// For a copy, a compaction while the process was not running is the usual thing.
+// Returns true if instances that are absent from `loaded` might still be alive, as after a restore.
+// A restore to a higher revision looks like a compaction, unless some key has an older value again.
+// When starting from the cache file, a compaction is normal and is no reason for distrust.
 bool DirectoryMachine::distrusts(Instant now, const machine::Loaded& loaded) const {
   if (CONCLAVE_PLANTED(believe_restore)) return false;
   if (live_) return !loaded.is_only_compacted || !state_.may_precede(loaded.revision, loaded.kvs);
@@ -88,7 +88,8 @@ void DirectoryMachine::take_updates(Instant now) {
   if (needs_other_services() && now >= reads_others_at_) read_other_services(now);
 }
 
-// A directory of all services sees for itself who gets the address of a missing instance.
+// Whether to read other services, to see if one has taken over the address of a vanished instance.
+// A directory that watches all services sees that without an extra read.
 bool DirectoryMachine::needs_other_services() const {
   return config_.is_for_gateway && state_.shows_missing(config_.service);
 }
@@ -102,7 +103,7 @@ void DirectoryMachine::read_other_services(Instant now) {
 }
 
 void DirectoryMachine::on_txn(Instant now, std::uint64_t, const Result<TxnResult>& answer) {
-  // The user may have the right to read its own service only.
+  // After a refusal, retry less often: the user may have permission to read only its own service.
   const bool is_refused = !answer && !machine::is_transient(answer.error().code);
   reads_others_at_ = now + (is_refused ? config_.keep.keep_for : kOtherServicesInterval);
   if (answer) {
@@ -124,7 +125,7 @@ void DirectoryMachine::take(Instant now, const machine::Loaded& loaded) {
     state_.load(now, loaded.revision, loaded.kvs);
     state_cluster_id_ = cluster_id_;
   }
-  // The first state from the store replaces that of the copy at once.
+  // Publish the first state from the store at once, to replace the state from the cache file.
   if (!live_) published_at_ = Instant::min();
   live_ = true;
 }
@@ -156,7 +157,8 @@ void DirectoryMachine::publish(Instant now) {
   actions_.emplace_back(Published{std::move(view)});
 }
 
-// An instance that was out of the views for a while may have left its address to another service.
+// Whether `view` contains a vanished instance that the last published view did not. Another service
+// may have taken over that instance's address in the meantime.
 bool DirectoryMachine::brings_back_missing(const DirectoryView& view) const {
   const auto service = view.service(config_.service);
   return published_service_ &&

@@ -20,7 +20,7 @@ void MissingInstances::remove(const std::string& id) {
 }
 
 void MissingInstances::one_has_left() {
-  // An instance may leave, return and leave again, so keep expected() from falling below count().
+  // Never let expected() fall below count(), even if one instance leaves and returns repeatedly.
   if (expected() > count()) ++left_;
 }
 

@@ -11,26 +11,26 @@
 
 namespace conclave::registry {
 
-// The instances of one service whose keys vanished without a deregistration. A whole service may
-// vanish and return at once, so no operation on one instance iterates over the others.
+// The instances of one service whose keys vanished without a deregistration. All of them may vanish
+// or return at once, so the operations on a single instance avoid iterating over the others.
 class MissingInstances {
  public:
   struct Missing {
     Instance instance;
     std::int64_t revision = 0;
     Instant since;
-    std::int64_t written = 0;   // The last write of the instance's key, ignoring its override.
-    std::int64_t expected = 0;  // add() sets this to the service's size then, plus `left_`.
+    std::int64_t written = 0;   // the mod revision of the instance's key
+    std::int64_t expected = 0;  // set by add(): the service's size at that time, plus `left_`
   };
 
-  // `available` is the number of instances that got requests just before, including this one. The
-  // instance must not be missing already.
+  // Records an instance that is not yet missing. `available` is the number of instances that were
+  // receiving requests just before it vanished, including itself.
   void add(Missing missing, std::int64_t available);
   void remove(const std::string& id);
-  // Records that another instance has left service without vanishing, which lowers expected().
+  // Lowers expected(), because an instance has stopped serving in an orderly way, such as a drain.
   void one_has_left();
 
-  // Makes the directory's views keep showing the instance, if it is missing.
+  // Marks a missing instance as one that clients still see, although its key is gone.
   void keep(const std::string& id) { not_kept_.erase(id); }
   // Calls keep() for all missing instances, and returns the ids of those not kept before.
   std::set<std::string> keep_all() { return std::exchange(not_kept_, {}); }
@@ -41,14 +41,14 @@ class MissingInstances {
 
   const Missing* find(const std::string& id) const;  // Returns nullptr if `id` is not missing.
   std::int64_t count() const { return std::ssize(by_id_); }
-  // The size that the service should have: the most instances that were available or missing just
-  // before one of the missing ones vanished, minus those counted by one_has_left() since.
+  // Returns the size that the service should have. That is its largest size, counting available and
+  // missing instances, just before an instance vanished, minus the one_has_left() calls since then.
   std::int64_t expected() const;
 
  private:
   std::map<std::string, Missing> by_id_;
   std::set<std::string> not_kept_;
-  std::multiset<std::int64_t> expected_;  // Holds the `expected` of each missing instance.
+  std::multiset<std::int64_t> expected_;  // the `expected` field of each entry in by_id_
   std::int64_t left_ = 0;
 };
 

@@ -13,7 +13,7 @@ namespace conclave::registry {
 namespace {
 
 constexpr std::size_t kMissingIdsShownMax = 5;
-// Most bridges list the same instances, so reading the keys of some bridges is enough.
+// Read at most this many reports. Each process writes one, and most list the same instances.
 constexpr std::int64_t kMissingKeysReadMax = 100;
 constexpr std::chrono::milliseconds kMissingRequestTimeout(1000);
 
@@ -80,7 +80,7 @@ Result<void> MissingKey::write(const MissingByService& missing, const std::stop_
     if (!opened) return opened.error();
     session_ = std::move(*opened);
   }
-  // Without "bridge-", the key would end in a bare lease id and be mistaken for a lock's waiter.
+  // The "bridge-" prefix keeps the key from ending in a bare lease id, as etcdctl's lock keys do.
   const LeaseId lease = session_->lease();
   const std::string key =
       std::string(roots::kMissing) + "bridge-" + hex(static_cast<std::uint64_t>(lease));

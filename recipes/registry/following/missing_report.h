@@ -20,16 +20,17 @@
 // Tells operators about missing instances: those that vanished from the store but still get
 // requests. See DirectoryOptions::keep_for.
 //
-// The store does not record when an instance vanished, so only a process that saw it knows. So each
-// bridge that serves missing instances lists them in a key of its own, which `discover` and
-// `status` read. The key has a lease, and disappears with the bridge.
+// Only a process that saw an instance vanish knows about it. So each bridge (a process that serves
+// the registry in another protocol) lists its missing instances in a key of its own. `conclave
+// discover` and `conclave status` read these keys. Each has a lease, and disappears with its
+// bridge.
 namespace conclave::registry {
 
 // Maps the id of each missing instance to its address.
 using MissingAddresses = std::map<std::string, std::string>;
 using MissingByService = std::map<std::string, MissingAddresses>;
 
-// Finds the missing instances that still get requests in the views of one directory. Pure.
+// Tracks the instances that have vanished from the store but still get requests. It does no I/O.
 class MissingTracker {
  public:
   // Only the given `services` are tracked. An empty set means all services.
@@ -48,17 +49,17 @@ class MissingTracker {
 // Returns a text such as "3 missing instances that still get requests: a, b, c".
 std::string missing_text(const MissingAddresses& missing);
 
-// The key in which one bridge lists its missing instances. Not thread-safe.
+// The key in which this process lists the vanished instances that it still serves. Not thread-safe.
 class MissingKey {
  public:
-  // A key lists at most this many instances, because all bridges write at the same moment, perhaps
-  // to a store that has only just recovered.
+  // The most instances that one key lists. The limit protects a store that has only just recovered,
+  // because all reporting processes write at the same moment.
   static constexpr std::size_t kInstancesMax = 500;
 
   explicit MissingKey(Store& store) : store_(store) {}
 
   // Writes `missing` to the key, or deletes the key if `missing` is empty. Sends nothing if the key
-  // is up to date, and otherwise blocks for a few seconds at most. Errors: those of a transaction.
+  // is up to date. Otherwise it blocks for a few seconds at most, and returns any store error.
   Result<void> write(const MissingByService& missing, const std::stop_token& stop);
 
  private:
@@ -67,8 +68,8 @@ class MissingKey {
   std::string written_;
 };
 
-// Returns the instances that any bridge lists as missing. Some may have registered again a moment
-// ago. Blocks for one read. An error gives an empty result, because the user may lack the right to
+// Returns the instances that any MissingKey lists, although some may just have registered again.
+// Blocks for one read. Returns an empty map on an error, because the user might lack permission to
 // read these keys.
 MissingByService read_missing(Store& store);
 MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service);

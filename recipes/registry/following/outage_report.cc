@@ -12,7 +12,7 @@
 namespace conclave {
 namespace {
 
-// A directory polls every few seconds, so its data stays younger than this while the store answers.
+// A Directory polls the store every few seconds, so data older than this indicates an outage.
 constexpr std::chrono::seconds kLiveAgeMax(8);
 constexpr std::chrono::seconds kBridgeAgeMax(4);
 constexpr std::chrono::seconds kFirstReportInterval(30);
@@ -66,8 +66,8 @@ DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, W
         OutageReport outages;
         registry::MissingTracker tracker(services);
         registry::MissingKey key(store);
-        // A bridge's user may have only the right to read. After a denied write, the next attempt
-        // waits until all missing instances are gone and others vanish.
+        // Set if the user lacks permission to write the key. The write is then not tried again
+        // until the list of missing instances has been empty once.
         bool is_denied = false;
         do {
           const DirectoryStatus status = directory.status();

@@ -12,19 +12,19 @@
 #include "conclave/base/result.h"
 #include "conclave/registry/directory.h"
 
-// Lets a program that follows a Directory tell its operator that the store is unreachable.
+// Lets a program that uses a Directory tell its operator that the store is unreachable.
 namespace conclave {
 
-// Whether the store seems unreachable: the directory has had no answer for longer than the usual
-// time between two answers.
+// Returns true if the Directory has had no response from the store yet, or none for longer than its
+// usual polling interval allows.
 bool is_unreachable(const DirectoryStatus& status);
-// Like is_unreachable(), but with a shorter limit. A bridge polls the store more often, and should
-// quickly send its clients to another bridge.
+// Like is_unreachable(), but with a shorter limit. It is for servers that relay the registry over
+// DNS, xDS or HTTP. They poll more often, and should quickly send their clients to another server.
 bool is_cut_off(const DirectoryStatus& status);
 
-// Decides when to report an unreachable store: at once, then at intervals that grow from 30 s to 1
-// h, and when the store answers again. Also reports, once each, that the directory had to read
-// everything again, and that its copy on disk cannot be written.
+// Decides when to report an unreachable store: at once, then at intervals that grow from 30 s to an
+// hour, and when the store responds again. It also reports, once each, that the Directory had to
+// reload all keys, and that its cache file cannot be written.
 class OutageReport {
  public:
   std::optional<std::string> update(Instant now, const DirectoryStatus& status);
@@ -39,13 +39,14 @@ class OutageReport {
 
 using WarningSink = std::function<void(const std::string& line)>;
 
-// Opens a directory. If the store is unreachable and no copy is on disk, warns once and waits.
+// Opens a Directory. If the store is unreachable and there is no cache file, the call warns once
+// through `tell` and keeps retrying.
 Result<Directory> open_with_retries(Store& store, DirectoryOptions options, const WarningSink& tell,
                                     const std::stop_token& stop = {});
 
-// Monitors a bridge's directory on a thread of its own. Passes the messages of an OutageReport to
-// `tell`, and reports the missing instances (missing_report.h) of `services`, or of all services if
-// that set is empty. The store and the directory must outlive this object.
+// Monitors a Directory on a background thread, and passes warnings about outages to `tell`. It also
+// reports the missing instances (missing_report.h) of `services`, or of all services if that set is
+// empty. The store and the directory must outlive this object.
 class DirectoryReporter {
  public:
   DirectoryReporter(Store& store, const Directory& directory, WarningSink tell,

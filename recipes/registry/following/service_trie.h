@@ -9,9 +9,9 @@
 
 namespace conclave::registry {
 
-// An immutable hash trie that maps names to services. A changed trie shares all nodes with its
-// predecessor, except those on the path to the changed service. So the cost of making a view, or of
-// comparing two, does not depend on the number of other services. nullptr is the empty trie.
+// An immutable hash trie that maps names to services. nullptr is the empty trie. An update copies
+// only the nodes on the path to the changed service, and shares the rest. So the cost of updating a
+// trie, or of comparing two versions, does not depend on the number of unchanged services.
 using ServiceTrie = std::shared_ptr<const ServiceTrieNode>;
 
 // Returns a trie in which `name` maps to `service`. A null `service` removes the name.

@@ -13,7 +13,8 @@
 namespace conclave::session {
 namespace {
 
-// One wait: first at the session's gate, then in the store. The gate or the claim keeps it alive.
+// One asynchronous acquisition. It waits for a slot in the session's EntryGate, which limits
+// concurrent requests, and then starts the Claim. Their callbacks keep this object alive.
 class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
  public:
   AsyncWait(std::shared_ptr<Claim> claim, Claim::Done done)
@@ -38,7 +39,9 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
     if (!done_) return leave_gate();
     started_ = true;
     const auto self = shared_from_this();
-    // From here on the machine keeps the deadline. A claim that is stuck does not shut the gate.
+    // Cancel our timer, because the Claim enforces the deadline from now on. Free the EntryGate
+    // slot after kRequestTimeout at the latest, so that a stuck request cannot block other
+    // acquisitions.
     executor_.cancel(timer_);
     timer_ = executor_.run_at(executor_.now() + kRequestTimeout, [self] { self->leave_gate(); });
     claim_->start([self](Result<void> result) { self->finish(std::move(result)); },
@@ -70,10 +73,10 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
   bool started_ = false;
 };
 
-// How long a destructor waits for the store.
+// How long a release waits for the store if nobody receives its result, as in a destructor.
 constexpr Duration kQuietTimeout = std::chrono::seconds(1);
 
-// One wait of a thread. Whichever way it ends, the claim is either the caller's or given up.
+// One blocking acquisition. If it fails or throws, a lock that is granted anyway is released.
 class BlockingWait {
  public:
   BlockingWait(const std::shared_ptr<Claim>& claim, const ClaimWait& options)
@@ -94,7 +97,7 @@ class BlockingWait {
  private:
   struct Shared : Reply<Result<void>> {
     using Reply::Reply;
-    std::atomic<bool> has_moved = false;  // another contender comes first now
+    std::atomic<bool> has_moved = false;  // set when the waiter or holder ahead of us changes
   };
 
   static void give_back(const std::shared_ptr<Claim>& claim, const std::function<void()>& own_way) {
@@ -125,7 +128,7 @@ class BlockingWait {
                              });
   }
 
-  // From any thread.
+  // Any thread may call this.
   void cancel() {
     is_cancelled_ = true;
     caller_runs::post_to_own_thread(executor_, [claim = claim_] { claim->cancel(); });
@@ -133,7 +136,7 @@ class BlockingWait {
   }
 
   Result<void> wait(bool tells) {
-    // A claim that has failed first removes its keys.
+    // Allow extra time, because a failed acquisition deletes its keys before it reports the error.
     Patience patience(executor_, Claim::kRemovalGrace + Patience::kUsualSlack);
     while (!shared_->is_answered()) {
       const Instant deadline =
@@ -171,7 +174,7 @@ class BlockingWait {
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>(executor_);
   const Instant started_ = executor_.now();
   std::atomic<bool> is_cancelled_ = false;
-  std::optional<Instant> tell_at_;  // not before another contender comes first
+  std::optional<Instant> tell_at_;  // when to call on_status next; unset until we have to wait
   Instant stale_at_ = Instant::min();
 };
 
@@ -219,7 +222,7 @@ void async_release(const std::shared_ptr<Claim>& claim, Duration timeout, Claim:
 }
 
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
-  // As when a handle is destroyed after its release().
+  // There is nothing to do if, for example, a handle is destroyed after its release().
   if (claim->is_released()) return {};
   Executor& executor = claim->executor();
   if (machine::is_own_thread(executor)) {
@@ -231,7 +234,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
       claim->store(),
       [claim, deadline](Claim::Done done) { claim->release(deadline, std::move(done)); }, deadline,
       Patience::kUsualSlack);
-  // The task may not have run yet.
+  // Mark the lock as no longer held now, because the task that releases it might not have run yet.
   if (!released) claim->announce_release();
   return released;
 }

@@ -16,49 +16,54 @@
 
 namespace conclave::session {
 
-// Waits for a Claim, for the public handles. Any thread may call them. Those named async_ take a
-// completion handler instead of blocking; handler.h says where it runs.
+// Functions that acquire and release a Claim, which is one request for a lock, leadership or
+// permit. Any thread may call them. The async_ forms take a handler (see handler.h) instead of
+// blocking.
 
-// How long a try waits for the store's answer.
+// How long try_acquire() waits for the store's response.
 constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
-  std::stop_token stop{};  // ends the wait
-  // The claim's machine keeps this deadline. The thread needs it if the executor is blocked.
+  std::stop_token stop{};
+  // Must match the ClaimMachine's deadline. It lets the caller time out if the executor is blocked.
   std::optional<Instant> deadline{};
-  // wait_for() calls this on the waiting thread when it finds another contender ahead, whenever
-  // that contender changes, and every `status_interval`. `stale`: it is time to read the queue
-  // again. Returns the number of keys that the store has walked for that read. May be empty.
+  // An optional progress callback, which runs on the waiting thread. It is called once another
+  // contender is found ahead, whenever that contender changes, and every `status_interval`. If
+  // `stale` is true, it should read the queue again. It returns the number of keys that the store
+  // scanned for the read.
   std::function<std::int64_t(Duration waited, bool stale)> on_status{};
   std::chrono::milliseconds status_interval{5000};
-  // Runs as a task if the claim is granted after its user has stopped waiting. Empty: release it.
+  // Runs on the executor if the Claim is granted after the caller has stopped waiting. If this is
+  // empty, the Claim is simply released.
   std::function<void()> give_back_unused{};
 };
 
-// How long a waiter goes by what it has read of a queue of so many keys. The time grows with the
-// queue, so that what an idle waiter costs the store does not.
+// Returns how long a waiter may reuse its last read of a queue with `keys` keys. Longer queues are
+// read less often, so that the load that each waiter puts on the store stays constant.
 Duration status_lifetime(std::int64_t keys);
 
-// The time between two reports of a waiter, for any `status_interval` that a user may give.
+// Returns the time between two progress callbacks: `interval`, but at least 1 ms.
 Duration status_pause(Timeout interval);
 
-// The error for a thread that has run out of patience (store/patience.h) with a wait.
+// Returns the error for a blocking call that gave up because the executor did not respond in time.
 Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled);
 
-// Starts the claim and blocks until it is granted. Errors: those with which its machine ends.
-// An exception of `on_status` cancels the wait, and then passes through.
+// Starts `claim` and blocks until it is granted. Fails with the error of its ClaimMachine, or with
+// that of error_of_unanswered_wait() if the executor does not respond. Fails at once in a forked
+// child or on the executor's thread. If `on_status` throws, the wait is cancelled and the exception
+// is rethrown.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
-// The claim's machine has to know the deadline, too.
+// Like wait_for(), but calls `done` instead of blocking. Give the ClaimMachine the same deadline.
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);
 
-// Blocks until the claim is given back, `timeout` at most.
+// Releases the lock, leadership or permit, and blocks for at most `timeout`.
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout);
 void async_release(const std::shared_ptr<Claim>& claim, Duration timeout, Claim::Done done);
-// For destructors, and for unlock().
+// Like release(), but waits only briefly and ignores errors. Destructors use it.
 void release_quietly(const std::shared_ptr<Claim>& claim);
 
-// Calls `done` with success once `host`, a SessionCore or a Claim, is lost. The wait keeps the host
-// alive, since its handle may be destroyed meanwhile.
+// Calls `done` with success once `host`, a SessionCore or a Claim, is lost. The wait holds a
+// reference to `host`, because the user may destroy the Session or lock handle in the meantime.
 template <class Host>
 void async_wait_for_loss(const std::shared_ptr<Host>& host, AsyncOptions options,
                          Handler<void> done) {
@@ -69,7 +74,7 @@ void async_wait_for_loss(const std::shared_ptr<Host>& host, AsyncOptions options
     if (host->is_lost()) done({});
     return host->is_lost();
   };
-  // A host that ends cancels its waits, also if a loss has ended it.
+  // Report success if the wait was cancelled because `host` was lost or the executor shut down.
   wait.fail = [host, done = std::move(done)](Error error) {
     const bool is_lost = host->is_lost() || host->executor().shutdown_token().stop_requested();
     done(is_lost ? Result<void>() : std::move(error));

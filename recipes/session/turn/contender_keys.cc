@@ -25,7 +25,7 @@ ContenderKeys::ContenderKeys(const TurnConfig& config, std::vector<ClaimAction>&
     keys_.push_back({.name = name,
                      .prefix = queue_prefix(name),
                      .key = contender_key(name, config.lease, config.kind, config.nonce),
-                     .watch = WatchId{index == 0 ? 0 : index + 1}});  // 1 is kPredecessor
+                     .watch = WatchId{index == 0 ? 0 : index + 1}});  // id 1 is kPredecessor
   }
 }
 
@@ -106,7 +106,7 @@ Txn ContenderKeys::read_txn() {
     txn.success.emplace_back(read_older_keys(own, create_revision_ - 1));
   }
   if (debris_.empty()) return txn;
-  // The compare keeps the key if it has got a lease in the meantime.
+  // Delete the leftover key only if it still has no lease.
   txn.compares.push_back({.key = debris_, .target = Compare::Target::lease});
   txn.failure = txn.success;
   txn.success.emplace(txn.success.begin(), Delete{std::exchange(debris_, {})});

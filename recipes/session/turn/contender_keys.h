@@ -24,7 +24,8 @@ struct OwnKey {
   std::string key;
   WatchId watch;
   State state = State::unwatched;
-  // A reader skips the keys above this create revision, which belong to other readers. 0: unknown.
+  // For a reader: all older keys above this create revision are known to be other readers, so reads
+  // skip them. It is 0 if no such keys are known.
   std::int64_t skip_above = 0;
 };
 
@@ -33,10 +34,10 @@ struct Predecessor {
   const std::string& key;
   const OwnKey& own;  // the contender's key in the same queue
   const GetResult& older_keys;
-  bool far;  // the contender has to wait for further keys as well
+  bool far;  // true if at least one more contender is ahead of `key`
 };
 
-// How a key stops being a contender's. An overwritten key still exists, but has no lease.
+// How a contender can lose its key. An overwritten key still exists, but has no lease.
 enum class KeyLoss : std::uint8_t { deleted, overwritten };
 std::optional<KeyLoss> key_loss_in(std::span<const Event> events);
 
@@ -45,7 +46,8 @@ inline Watch watch_of_key(std::string key, std::int64_t after) {
 }
 
 // The keys of one contender, one for each lock that it takes. This class builds the requests that
-// create, read, watch and remove them, and interprets the responses. TurnMachine decides when.
+// create, read, watch and remove them, and interprets the responses. TurnMachine sends the
+// requests.
 class ContenderKeys {
  public:
   ContenderKeys(const TurnConfig& config, std::vector<ClaimAction>& actions);
@@ -55,21 +57,22 @@ class ContenderKeys {
   const OwnKey& front() const { return keys_.front(); }
   Result<void> check_names() const;
 
-  // Reads the queues and creates the keys, or only reads the keys if they exist. So the transaction
-  // can be retried when its response was lost.
+  // Returns a transaction that reads the queues and creates our keys. If our keys already exist, it
+  // only reads them, so it is safe to retry after a lost response.
   Txn create_txn(bool needs_empty_queue) const;
   void note_create_answer(const TxnResult& answer);
   void note_create_error(const Error& error);
   void note_unanswered_create() { creation_ = Creation::unanswered; }
-  // A restored backup can contain the keys of an earlier contender with the same nonce, which may
-  // have been a reader. Removes those that create_txn() has found, and returns true if it did.
+  // Removes keys that have our names but that we did not create, and returns true if there were
+  // any. A restored backup can bring back such keys, and their earlier owner may have been a
+  // reader.
   bool remove_restored(const TxnResult& answer);
   std::int64_t create_revision() const { return create_revision_; }  // 0: unknown
 
-  // Reads the contender's keys, and the older keys of each queue. split_read() returns both parts.
+  // Builds a read of our own keys and of the older keys in each queue. split_read() separates them.
   Txn read_txn();
   std::pair<Reads, Reads> split_read(const TxnResult& answer) const;
-  // Returns the reads from index `first` on, or an empty span if the response lacks them.
+  // Returns one result per queue, starting at index `first`, or an empty span if any is missing.
   Reads reads_at(const TxnResult& answer, std::size_t first) const;
   std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
   std::optional<Predecessor> find_predecessor(Reads queues);
@@ -94,7 +97,7 @@ class ContenderKeys {
   bool are_reusable() const;
 
  private:
-  // `unanswered` is final, because a request without a response can create the keys at any time.
+  // `unanswered` never changes again, since a request with no response may create the keys later.
   enum class Creation : std::uint8_t { not_created, created, unanswered };
 
   bool is_uncertain() const { return creation_ == Creation::unanswered; }
@@ -108,9 +111,10 @@ class ContenderKeys {
   std::int64_t create_revision_ = 0;
   std::size_t lost_count_ = 0;
   bool keys_not_reusable_ = false;
-  // A read fetches several keys, since keys of nested names may lie before the predecessor.
+  // The number of keys per read. One would not be enough, because keys of nested locks ("a/b"
+  // inside "a") may lie between our key and its predecessor.
   std::int64_t page_size_ = 4;
-  std::string debris_;  // a key that the next read deletes first
+  std::string debris_;  // a former holder's key without a lease, which the next read_txn() deletes
 };
 
 }  // namespace conclave::session

@@ -9,16 +9,16 @@
 namespace conclave::session {
 namespace {
 
-// At most this many waiters follow the whole queue, because each release wakes all of them.
+// At most this many waiters watch the whole queue, because each release wakes all of them.
 constexpr std::int64_t kMostQueueFollowers = 4;
-// The fast path can cost an extra read, for which the store scans the whole queue. In a queue of
-// more keys than this, the wait outlasts kFastPathWait anyway.
+// Queues longer than this skip the fast path. It can cost an extra scan of the whole queue, and the
+// wait would outlast kFastPathWait anyway.
 constexpr std::int64_t kLongQueue = 2000;
 
 }  // namespace
 
-// Elections have no fast path. Their terms are long, and a hand-over deletes the keys of waiting
-// candidates, which must notice that at once.
+// Only locks use the fast path. An election's terms are long, and a transfer of leadership deletes
+// the keys of waiting candidates, which must notice that at once.
 void FastPath::start(Instant now) {
   if (config_.is_lock()) state_ = State::not_following;
   ends_at_ = now + kFastPathWait;
@@ -28,11 +28,11 @@ bool FastPath::follow(const Predecessor& predecessor, std::int64_t revision) {
   const GetResult& page = predecessor.older_keys;
   if (page.more && page.count > kLongQueue) return false;
   if (is_following()) return true;
-  // A put can only free a reader, when the writer ahead of it downgrades.
+  // Only a reader needs put events, which tell it that the writer ahead has downgraded to a reader.
   Watch watch{.key = predecessor.key, .no_put = !config_.shared};
   state_ = State::following_predecessor;
   const bool is_complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
-  // A reader's page leaves out the readers just ahead of it, so a reader goes by the queue's size.
+  // For a reader, use the size of the whole queue, because its read skips the readers just ahead.
   const std::int64_t ahead = config_.shared ? page.count - 1 : std::ssize(page.kvs);
   if (is_complete && ahead <= kMostQueueFollowers && keys_.size() == 1) {
     watch.key = predecessor.own.prefix;
@@ -53,7 +53,7 @@ FastPath::Outcome FastPath::on_notice(Instant now, const WatchNotice& notice) {
     return NeedsRead();
   }
   if (has_begun) {
-    // A watch that began after the last read has missed the events in between.
+    // Read the queue again if the watch started after our last read, since it has missed events.
     const bool has_gap = notice.revision > read_revision_;
     return has_gap && !CONCLAVE_PLANTED(follower_overlooks_gap) ? NeedsRead() : Outcome();
   }
@@ -84,7 +84,7 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
 
 void FastPath::on_granted(Instant now) {
   ends_at_ = now + kFastPathHold;
-  // A contender stops following before each read. If it still follows, it has seen only events.
+  // Every read ends the subscription. So if it is still active, events alone led to the grant.
   if (is_following()) unfollow(State::granted_without_read);
 }
 

@@ -8,22 +8,22 @@
 
 namespace conclave::session {
 
-// Saves requests while a lock is awaited or held only briefly. The contender starts no watch of its
-// own, but follows a watch that its session keeps open (kept_watches.h). The first few waiters
-// follow the whole queue, so they can take the lock without another read. The others follow their
-// predecessor. ../README.md explains why late events do no harm.
+// Saves requests when a lock is awaited or held only briefly. Instead of starting its own watches,
+// the contender subscribes to ("follows") a watch that its session keeps open (kept_watches.h). The
+// first few waiters subscribe to the whole queue, so they can take the lock without another read.
+// The others subscribe to their predecessor's key. ../README.md explains why late events are safe.
 class FastPath {
  public:
   struct NeedsRead {};
-  // What a notice means for the contender: nothing, that it must read the queue again, that the
-  // older keys are now those in `Reads`, or that its own key is lost.
+  // The result of on_notice(): nothing to do, the queue must be read again (NeedsRead), the updated
+  // list of keys ahead of ours (Reads), or our own key is lost (KeyLoss).
   using Outcome = std::variant<std::monostate, NeedsRead, Reads, KeyLoss>;
 
   FastPath(const TurnConfig& config, const ContenderKeys& keys, std::vector<ClaimAction>& actions)
       : config_(config), keys_(keys), actions_(actions) {}
 
   void start(Instant now);
-  // Follows the events after `revision`. Returns false if the queue is too long for the fast path.
+  // Subscribes to events after `revision`. Returns false instead if the queue is too long.
   bool follow(const Predecessor& predecessor, std::int64_t revision);
   Outcome on_notice(Instant now, const WatchNotice& notice);
   void on_granted(Instant now);
@@ -55,7 +55,7 @@ class FastPath {
   State state_ = State::off;
   Instant ends_at_{};
   std::int64_t read_revision_ = 0;
-  OpResult older_keys_ = GetResult();  // kept up to date in the state following_queue
+  OpResult older_keys_ = GetResult();  // the keys ahead of ours; updated only in following_queue
 };
 
 }  // namespace conclave::session

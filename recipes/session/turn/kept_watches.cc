@@ -12,10 +12,11 @@ namespace conclave::session {
 namespace {
 
 constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
-// An event can arrive before the response that makes a claim subscribe, so recent events are kept.
+// This many events are replayed to a new subscriber, since an event can arrive before the response
+// that makes a waiter subscribe.
 constexpr std::size_t kRecentEvents = 8;
-// A watch is closed after this many notices without a subscriber, since a new watch costs less. A
-// range gets a higher limit, because it also has events while our own claims hold the lock.
+// A watch without subscribers is closed after this many responses, since reopening it is cheaper. A
+// range watch gets a higher limit, because it also sees events while this session holds the lock.
 constexpr int kIdleNoticesOfKey = 2;
 constexpr int kIdleNoticesOfRange = 16;
 
@@ -23,7 +24,7 @@ WatchNotice watch_began_at(std::int64_t revision) {
   return {.kind = WatchNotice::Kind::created, .revision = revision};
 }
 
-// Keys are reused, so an older deletion of the same key must not be mistaken for a new release.
+// Drops events up to `after`. Keys are reused, so an old deletion could look like a new release.
 WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
   WatchNotice notice;
   std::ranges::copy_if(events, std::back_inserter(notice.events), [after](const Event& event) {
@@ -66,7 +67,7 @@ struct KeptWatches::Kept {
     recent.erase(recent.begin(), first);
   }
 
-  // Iterates over a copy, because a sink may unsubscribe any subscriber or end the session.
+  // Iterates over a copy, because a callback may unsubscribe any subscriber or end the session.
   void notify(const WatchNotice& notice) {
     std::vector<std::pair<std::uint64_t, Subscriber>> concerned;
     std::ranges::copy_if(subscribers, std::back_inserter(concerned),
@@ -119,7 +120,7 @@ void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
       break;
     case WatchNotice::Kind::events: {
       if (!kept.since) {
-        // This server has not reported the watch's first revision, so start after these events.
+        // The server did not say at which revision the watch began, so treat this one as its start.
         kept.since = notice.revision;
         return kept.notify(watch_began_at(notice.revision));
       }

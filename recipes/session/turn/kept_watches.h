@@ -18,7 +18,8 @@ namespace conclave::session {
 // Each watch starts at the current revision, because etcd serves past events only every 100 ms. A
 // watch without subscribers is closed after a second, or after a few events.
 //
-// Threads: only the executor's. Call clear() there before another thread destroys this object.
+// Use it only on the executor's thread. Call clear() on that thread before another thread destroys
+// this object.
 class KeptWatches {
   struct Kept;
 

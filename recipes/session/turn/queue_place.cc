@@ -40,7 +40,7 @@ Result<QueuePlace> read_place(Store& store, const std::string& name, const std::
   const Result<GetResult> own = read(store, {.key = key, .revision = head->revision});
   if (!own) return own.error();
   if (own->kvs.empty()) return place;
-  // A response's count ignores filters on the revision, so fetch the keys and count them here.
+  // Fetch the keys and count them here, because the response's `count` ignores revision filters.
   Get side = read_queue(name, SortOrder::none, 0);
   side.sort_target = SortTarget::key;
   side.revision = head->revision;

@@ -15,10 +15,10 @@ struct QueuePlace {
   bool holds = false;     // the contender has nobody to wait for
 };
 
-// Reads the position of `key`, and blocks meanwhile. To stay cheap in a long queue, it reads the
-// first keys, and then only the keys between `key` and the nearer end. `last_position` (0 if
-// unknown) tells which end is nearer. Keys that are not contenders count towards the position,
-// unless such a key is among the first keys.
+// Returns the position of `key` in a lock's queue. The call blocks. To stay cheap in a long queue,
+// it reads the head of the queue, and then only the keys between `key` and the nearer end. It picks
+// that end from `last_position`, which is 0 if unknown. Unrelated keys under the lock's prefix
+// inflate the position, unless one of them is in the head, in which case the whole queue is read.
 Result<QueuePlace> read_place(Store& store, const std::string& name, const std::string& key,
                               int last_position);
 

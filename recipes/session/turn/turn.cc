@@ -10,7 +10,7 @@
 namespace conclave::session {
 namespace {
 
-// The place in the first of the queues in which the contender has to wait.
+// Returns the contender's position in the first of the locks `names` that it does not hold yet.
 Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::string>& names,
                                       int last_position) {
   Result<QueuePlace> place = QueuePlace();
@@ -79,8 +79,8 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
       if (status.holder && status.holder->age) {
         *status.holder->age += duration_cast<std::chrono::milliseconds>(waited - read_after);
       }
-      // The read may show this contender as the holder before its machine knows. Call on_wait only
-      // if the contender is still behind another.
+      // Call on_wait only if somebody is still ahead of us. The read may show us as the holder
+      // before the acquisition has completed.
       if (status.position > 1 && !place.holds) options.on_wait(status);
       return place.keys;
     };

@@ -28,7 +28,7 @@ struct TurnConfig {
   bool needs_new_key = false;         // do not reuse the key of an earlier contender
 
   bool is_lock() const { return kind == TurnKind::lock; }
-  // Returns `name` and `also` without duplicates. The list stops at one name more than kMostNames.
+  // Returns `name` and `also` without duplicates. An overlong list is cut to kMostNames + 1 names.
   std::vector<std::string> names() const {
     std::vector<std::string> all{name};
     for (const std::string& other : also) {

@@ -31,7 +31,7 @@ std::optional<TurnKind> kind_of_key(std::string_view prefix, std::string_view ke
 }
 
 bool is_reader(std::string_view prefix, const KeyValue& kv) {
-  // "host" comes before "mode", and no field has a line end within it.
+  // A substring search is safe: "mode" is never the first field, and no field contains a newline.
   return kv.value.find("\nmode=shared\n") != std::string::npos &&
          kind_of_key(prefix, kv.key) == TurnKind::lock;
 }

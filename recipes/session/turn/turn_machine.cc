@@ -48,7 +48,7 @@ void TurnMachine::on_key_created(Moment moment, const TxnResult& answer) {
   find_predecessor(moment, queues);
 }
 
-// Anybody can delete a contender's key, so the contender watches that key until it releases.
+// Watches our own key for as long as we wait or hold the lock, because anybody can delete it.
 void TurnMachine::watch_own_key(std::int64_t revision) {
   read_revision_ = revision;
   if (!fast_path_.is_on()) keys_.start_watches(revision);
@@ -100,8 +100,9 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   }
 }
 
-// The deletion of the predecessor does not grant the lock. Older contenders may be left, and our
-// own key may be gone too, because the events of two watches arrive in no particular order.
+// Reads the queue again, because the predecessor's deletion alone does not grant the lock. Older
+// contenders may remain, and our own key may be gone too: events of two watches have no fixed
+// order.
 void TurnMachine::reread_queue(Instant now) {
   fast_path_.stop_following();
   send(now, keys_.read_txn());
@@ -116,7 +117,7 @@ void TurnMachine::on_queue_read(Moment moment, const TxnResult& answer) {
   if (phase_ == Phase::waiting) find_predecessor(moment, queues);
 }
 
-// Step 4: hold the lock until release(). The key's create revision is the fence.
+// Step 4: hold the lock until release(). The key's create revision is the fencing token.
 void TurnMachine::hold(Instant now) {
   phase_ = Phase::holding;
   fast_path_.on_granted(now);
@@ -134,8 +135,8 @@ void TurnMachine::release() {
 // The rest of this file handles failed requests, lost keys, timeouts and the fast path.
 
 void TurnMachine::on_request_failed(Instant now, const Error& error) {
-  // A contender that adopts its key from a paused leader retries even after a refusal. If it gave
-  // up, it would delete the key on which that leader still relies.
+  // Retry even a permanent error if we are taking over the existing key of a paused leader. Giving
+  // up would delete that key, on which the leader still relies.
   const bool retries =
       is_transient(error.code) || (config_.enters_with == key() && error.code != Errc::not_found);
   if (phase_ == Phase::entering && !retries) {
@@ -143,7 +144,7 @@ void TurnMachine::on_request_failed(Instant now, const Error& error) {
     return leave(error.code == Errc::not_found ? Error{Errc::session_lost, error.message} : error);
   }
   if (phase_ == Phase::entering && error.code != Errc::unavailable) keys_.note_unanswered_create();
-  // etcd 3.4 refuses all transactions while it is full, even those that only read.
+  // Keep waiting if the store is full: etcd 3.4 then refuses even read-only transactions.
   if (phase_ == Phase::waiting && !retries && !machine::is_store_full(error)) return leave(error);
   retry(now, error);
 }
@@ -167,12 +168,12 @@ void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
   if (const auto predecessor = keys_.find_predecessor(queues)) {
     return leave({Errc::would_block, predecessor->own.name + " is taken"});
   }
-  // The queue is not empty, but it has only keys of nested names, or readers beside a reader.
+  // The queue has keys, but none blocks us: they belong to nested locks, or to fellow readers.
   needs_empty_queue_ = false;
   create_key(now);
 }
 
-// The watch may have missed events, so only a new read shows the state of the queue.
+// Reads the queue again after a watch has ended, because events may have been missed.
 void TurnMachine::on_watch_ended(Instant now, WatchId watch, const WatchNotice& notice) {
   if (OwnKey* own = keys_.watched_by(watch)) own->state = OwnKey::State::unwatched;
   actions_.emplace_back(StopWatch{watch});
@@ -195,8 +196,8 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
 void TurnMachine::on_key_lost(Moment moment, OwnKey& own, KeyLoss loss) {
   if (own.state == OwnKey::State::lost) return;
   const Error error = keys_.note_loss(own, loss);
-  // The store deletes the keys of an expired lease. A process that was paused may see the deletion
-  // before its session reports the expiry, which is the real cause.
+  // If the session has expired, report that as the cause. A process that was paused may see its key
+  // deleted before the session notices that the lease has expired.
   const bool has_expired = !moment.session_valid();
   if (phase_ != Phase::holding) {
     return leave(has_expired ? Error{Errc::session_lost, "the session ran out while waiting"}
@@ -221,7 +222,7 @@ void TurnMachine::on_session_lost(const Error& reason) {
 }
 
 void TurnMachine::leave(Error error) {
-  // While the request that creates the key is in flight, only its response tells what to remove.
+  // If the request that creates our key is in flight, delete the key only after its response.
   const bool awaits_create = phase_ == Phase::entering && pending_;
   if (!awaits_create) keys_.remove_if_created();
   end(std::move(error));
@@ -264,7 +265,7 @@ void TurnMachine::on_fast_path_notice(Moment moment, const WatchNotice& notice) 
   if (const auto* loss = std::get_if<KeyLoss>(&outcome)) on_key_lost(moment, keys_[0], *loss);
 }
 
-// Starts the watches that the fast path has left out.
+// Ends the fast path, and starts the normal watches on our own key and on the predecessor.
 void TurnMachine::leave_fast_path(Instant now) {
   const bool needs_read = fast_path_.was_granted_without_read();
   fast_path_.turn_off();

@@ -60,7 +60,7 @@ class TurnMachine final : public ClaimMachine {
   FastPath fast_path_{config_, keys_, actions_};
   bool needs_empty_queue_ = config_.only_if_free;
   std::string predecessor_;
-  std::int64_t read_revision_ = 0;  // of the latest response that showed this contender's keys
+  std::int64_t read_revision_ = 0;  // the revision of the last response that showed our keys
 };
 
 }  // namespace conclave::session
