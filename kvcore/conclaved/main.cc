@@ -245,7 +245,7 @@ std::vector<std::string> own_addresses() {
   std::vector<std::string> found;
   const auto all = interface_addresses();
   if (!all) return found;
-  for (const auto& [address, is_up] : *all) {
+  for (const auto& [address, is_up, is_on_loopback] : *all) {
     // kube-proxy keeps the addresses of services, which lead elsewhere, on one that is down.
     if (!is_up) continue;
     char text[NI_MAXHOST];

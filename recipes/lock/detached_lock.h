@@ -26,10 +26,12 @@ struct DetachOptions {
 //
 // Caveats. Nobody is notified when the lock expires or an operator removes it. So call renew()
 // before each step, and protect writes with `guard` or its fence. The token is not a secret: anyone
-// who can list the lock can derive it. etcd restarts the TTL when its Raft leader changes.
+// who can list the lock can derive it. etcd restarts the TTL when its Raft leader changes, so on
+// etcd the lock may stay held for longer than its TTL.
 //
 // The caller waits in the same queue as a Mutex (mutex.h), with a key on its session's lease. So a
-// waiter that crashes delays the others only for the session's TTL, not for the lock's.
+// waiter that crashes delays the others only for the session's TTL, not for the lock's. Once the
+// lock is held, its key moves to a lease of its own.
 //
 // The struct is a plain value, and any thread may call its functions. `store` may be a Client.
 //

@@ -27,6 +27,7 @@ class PermitMachine final : public session::ClaimMachine {
  public:
   explicit PermitMachine(PermitConfig config)
       : ClaimMachine(config.demand.name, config.deadline), config_(std::move(config)) {}
+  PermitMachine(const PermitMachine&) = delete;  // the members refer to each other
 
  private:
   void start(Moment moment) override {
@@ -59,6 +60,7 @@ class PermitMachine final : public session::ClaimMachine {
     }
     const Result<StoredLimit> limit = admitter_.limit_in_force(seen);
     if (!limit) return limit.error();
+    // Only try_acquire() gets here while others are ahead. It may pass them if all have room.
     if (auto step = bypass_.try_behind_waiters(moment.now, seen, *limit)) return *std::move(step);
 
     // 3. Wait for room, first in the contender's zone if it has one, and then in the semaphore.

@@ -105,7 +105,7 @@ Result<Reading> PermitRequests::read(Request::Kind kind, Level level,
   };
   Reading reading;
   reading.level = level;
-  reading.revision = response.revision;
+  reading.revision = response.revision;  // nested responses carry no revision
   reading.first = state->succeeded;
   const GetResult* limit = next();
   const GetResult* holder = next();

@@ -21,8 +21,8 @@ struct Reading : Picture {
   // The create revisions of the contender's keys in the two queues, or 0 for a missing key.
   std::int64_t own_zone = 0;
   std::int64_t own_gate = 0;
-  bool first = false;   // no waiter is ahead of the contender
-  std::string older{};  // the key of the next older waiter in the contender's queue
+  bool first = false;   // no waiter is ahead; at Level::outside, both queues are empty
+  std::string older{};  // the next older waiter's key; not read at Level::outside
   std::int64_t older_count = 0;
   LeaseId older_lease = 0;
   std::vector<KeyValue> timers{};

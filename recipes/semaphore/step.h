@@ -22,14 +22,15 @@ struct Request {
   Txn txn{};
 };
 
-// What keeps a contender from getting its permit. The contender waits until `key` is deleted.
+// What keeps a contender from getting its permit. The contender waits until `key` is deleted,
+// except in try_acquire(), which waits only for older waiters and otherwise fails with would_block.
 struct Obstacle {
   // `limit` means that the semaphore is full or frozen, so a change of the limit may also help.
   enum class Kind : std::uint8_t { older_waiter, holder_of_same_id, limit };
   Kind kind = Kind::limit;
   std::string why{};  // for the error message of try_acquire(), such as "is full"
   // The key to watch. With Kind::limit it is the holders' prefix, or empty if the semaphore is
-  // frozen.
+  // frozen or the contender will not wait.
   std::string key{};
   Instant recheck_at = Instant::max();  // when to read the store again even if no key has changed
 };

@@ -199,8 +199,8 @@ class Operation final : public Abandonable {
 };
 
 // Starts an Asio operation. `begin(options, handler)` must make the library's async_ call.
-template <class Outcome, class Options, class Token, class Begin>
-auto initiate(Options options, Token&& token, Begin begin) {
+template <class Outcome, class Options, class Begin, class Token>
+auto initiate(Options options, Begin begin, Token&& token) {
   const auto initiation = [](auto&& handler, Options own, const Begin& call) {
     using Kept = Operation<Outcome, std::decay_t<decltype(handler)>>;
     [[maybe_unused]] const auto executor = boost::asio::get_associated_executor(handler);
@@ -234,9 +234,11 @@ using AcquireOptionsOf = decltype(options_of(&Class::async_acquire));
 template <class Token>
 auto async_open_session(Store& store, SessionOptions session, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<Session>>(
-      std::move(options), std::forward<Token>(token), [&store, session](auto own, auto done) {
+      std::move(options),
+      [&store, session](auto own, auto done) {
         Session::async_open(store, session, std::move(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class Token>
 auto async_open_session(Store& store, SessionOptions session, Token&& token) {
@@ -247,16 +249,17 @@ auto async_open_session(Store& store, SessionOptions session, Token&& token) {
 template <class Token>
 auto async_close(Session& session, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(), std::forward<Token>(token),
-      [&session](const auto&, auto done) { session.async_close(std::move(done)); });
+      AsyncOptions(), [&session](const auto&, auto done) { session.async_close(std::move(done)); },
+      std::forward<Token>(token));
 }
 
 // Completes with success when `held` is lost. `held` is a Session, lock, leadership or permit.
 template <class Held, class Token>
 auto async_lost(const Held& held, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      std::move(options), std::forward<Token>(token),
-      [&held](auto own, auto done) { held.async_lost(std::move(own), std::move(done)); });
+      std::move(options),
+      [&held](auto own, auto done) { held.async_lost(std::move(own), std::move(done)); },
+      std::forward<Token>(token));
 }
 template <class Held, class Token>
 auto async_lost(const Held& held, Token&& token) {
@@ -268,9 +271,11 @@ template <class Token>
 auto async_next_state(const Session& session, SessionState seen, AsyncOptions options,
                       Token&& token) {
   return asio_detail::initiate<Result<SessionState>>(
-      std::move(options), std::forward<Token>(token), [&session, seen](auto own, auto done) {
+      std::move(options),
+      [&session, seen](auto own, auto done) {
         session.async_next_state(seen, std::move(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class Token>
 auto async_next_state(const Session& session, SessionState seen, Token&& token) {
@@ -283,10 +288,11 @@ template <class Transaction, class Token>
 auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> options,
                   Token&& token) {
   return asio_detail::initiate<Result<TxnResult>>(
-      std::move(options), std::forward<Token>(token),
+      std::move(options),
       [txn = std::move(txn)](auto&& own, auto done) {
         txn.async_commit(std::forward<decltype(own)>(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class Transaction, class Token>
 auto async_commit(Transaction txn, Token&& token) {
@@ -297,10 +303,11 @@ template <class ClientType, class Token>
 auto async_get(ClientType& client, Get get, asio_detail::CallOptionsOf<ClientType> options,
                Token&& token) {
   return asio_detail::initiate<Result<GetResult>>(
-      std::move(options), std::forward<Token>(token),
+      std::move(options),
       [&client, get = std::move(get)](const auto& own, auto done) {
         client.async_get(get, own, std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class ClientType, class Token>
 auto async_get(ClientType& client, Get get, Token&& token) {
@@ -311,10 +318,11 @@ template <class ClientType, class Token>
 auto async_put(ClientType& client, Put put, asio_detail::CallOptionsOf<ClientType> options,
                Token&& token) {
   return asio_detail::initiate<Result<PutResult>>(
-      std::move(options), std::forward<Token>(token),
+      std::move(options),
       [&client, put = std::move(put)](const auto& own, auto done) {
         client.async_put(put, own, std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class ClientType, class Token>
 auto async_put(ClientType& client, Put put, Token&& token) {
@@ -325,8 +333,9 @@ auto async_put(ClientType& client, Put put, Token&& token) {
 template <class Source, class Token>
 auto async_acquire(Source& source, asio_detail::AcquireOptionsOf<Source> options, Token&& token) {
   return asio_detail::initiate<decltype(source.acquire())>(
-      std::move(options), std::forward<Token>(token),
-      [&source](auto own, auto done) { source.async_acquire(std::move(own), std::move(done)); });
+      std::move(options),
+      [&source](auto own, auto done) { source.async_acquire(std::move(own), std::move(done)); },
+      std::forward<Token>(token));
 }
 template <class Source, class Token>
 auto async_acquire(Source& source, Token&& token) {
@@ -336,9 +345,11 @@ auto async_acquire(Source& source, Token&& token) {
 template <class SharedMutexType, class Token>
 auto async_acquire_shared(SharedMutexType& mutex, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(mutex.acquire_shared())>(
-      std::move(options), std::forward<Token>(token), [&mutex](auto own, auto done) {
+      std::move(options),
+      [&mutex](auto own, auto done) {
         mutex.async_acquire_shared(std::move(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class SharedMutexType, class Token>
 auto async_acquire_shared(SharedMutexType& mutex, Token&& token) {
@@ -349,10 +360,11 @@ template <class ElectionType, class Token>
 auto async_campaign(ElectionType& election, std::string value, AsyncOptions options,
                     Token&& token) {
   return asio_detail::initiate<decltype(election.campaign(std::string()))>(
-      std::move(options), std::forward<Token>(token),
+      std::move(options),
       [&election, value = std::move(value)](auto own, auto done) {
         election.async_campaign(value, std::move(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class ElectionType, class Token>
 auto async_campaign(ElectionType& election, std::string value, Token&& token) {
@@ -363,8 +375,9 @@ auto async_campaign(ElectionType& election, std::string value, Token&& token) {
 template <class ObserverType, class Token>
 auto async_next_leader(ObserverType& observer, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(observer.next())>(
-      std::move(options), std::forward<Token>(token),
-      [&observer](auto own, auto done) { observer.async_next(std::move(own), std::move(done)); });
+      std::move(options),
+      [&observer](auto own, auto done) { observer.async_next(std::move(own), std::move(done)); },
+      std::forward<Token>(token));
 }
 template <class ObserverType, class Token>
 auto async_next_leader(ObserverType& observer, Token&& token) {
@@ -376,10 +389,11 @@ template <class DirectoryType, class Token>
 auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
                      AsyncOptions options, Token&& token) {
   return asio_detail::initiate<decltype(directory.next(seen))>(
-      std::move(options), std::forward<Token>(token),
+      std::move(options),
       [&directory, seen = std::move(seen)](auto own, auto done) {
         directory.async_next(seen, std::move(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class DirectoryType, class Token>
 auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
@@ -391,9 +405,11 @@ auto async_next_view(const DirectoryType& directory, decltype(directory.view()) 
 template <class RegistrationType, class Token>
 auto async_wait_registered(RegistrationType& registration, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      std::move(options), std::forward<Token>(token), [&registration](auto own, auto done) {
+      std::move(options),
+      [&registration](auto own, auto done) {
         registration.async_wait(std::move(own), std::move(done));
-      });
+      },
+      std::forward<Token>(token));
 }
 template <class RegistrationType, class Token>
 auto async_wait_registered(RegistrationType& registration, Token&& token) {
@@ -404,24 +420,26 @@ auto async_wait_registered(RegistrationType& registration, Token&& token) {
 template <class RegistrationType, class Token>
 auto async_withdraw(RegistrationType& registration, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(), std::forward<Token>(token),
-      [&registration](const auto&, auto done) { registration.async_withdraw(std::move(done)); });
+      AsyncOptions(),
+      [&registration](const auto&, auto done) { registration.async_withdraw(std::move(done)); },
+      std::forward<Token>(token));
 }
 
 // Closes the registry, like Registry::close(). This call cannot be cancelled.
 template <class RegistryType, class Token>
 auto async_close_registry(RegistryType& registry, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(), std::forward<Token>(token),
-      [&registry](const auto&, auto done) { registry.async_close(std::move(done)); });
+      AsyncOptions(),
+      [&registry](const auto&, auto done) { registry.async_close(std::move(done)); },
+      std::forward<Token>(token));
 }
 
 // Releases a lock, a leadership or a permit. This call takes at most 5 s, and cannot be cancelled.
 template <class Held, class Token>
 auto async_release(Held& held, Token&& token) {
   return asio_detail::initiate<Result<void>>(
-      AsyncOptions(), std::forward<Token>(token),
-      [&held](const auto&, auto done) { held.async_release(std::move(done)); });
+      AsyncOptions(), [&held](const auto&, auto done) { held.async_release(std::move(done)); },
+      std::forward<Token>(token));
 }
 
 }  // namespace conclave

@@ -175,7 +175,8 @@ void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
 
 // Reads the queue again after a watch has ended, because events may have been missed.
 void TurnMachine::on_watch_ended(Instant now, WatchId watch, const WatchNotice& notice) {
-  if (OwnKey* own = keys_.watched_by(watch)) own->state = OwnKey::State::unwatched;
+  OwnKey* own = keys_.watched_by(watch);
+  if (own != nullptr && own->state == OwnKey::State::watched) own->state = OwnKey::State::unwatched;
   actions_.emplace_back(StopWatch{watch});
   if (notice.kind == WatchNotice::Kind::compacted) return reread_queue(now);
   if (!pending_) retry(now, notice.error);
