@@ -34,7 +34,7 @@ namespace {
 constexpr Duration kLeavingTime = std::chrono::seconds(3);
 constexpr Duration kClockPoll = std::chrono::milliseconds(50);
 
-// The candidate's threads block all signals. Programs that callbacks start must not inherit that.
+// Wraps `callback` to run with `mask`, so that its child processes do not inherit blocked signals.
 template <class Returned, class... Arguments>
 void run_under_mask(std::function<Returned(Arguments...)>& callback, const sigset_t& mask) {
   if (!callback) return;
@@ -56,7 +56,7 @@ CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
   return options;
 }
 
-// Answers orders after the callback thread has ended. Otherwise the core would wait for ever.
+// Answers orders after the callback thread has ended, so that the core does not wait for ever.
 void answer_without_thread(CandidateCore& core, const Order& order) {
   std::optional<Report> report;
   if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
@@ -107,7 +107,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     thread_ = thread_without_signals<std::thread>([self = shared_from_this()] { self->run(); });
   }
 
-  // After the service is demoted, this waits for the cluster until `patience` has passed.
+  // Demotes the service, and then waits for the cluster until `patience` has passed.
   Result<void> close(Duration patience = Timeout::kLongest) {
     const Executor& executor = core_->executor();
     if (!executor.runs_here() && !executor.shutdown_token().stop_requested()) {
@@ -160,7 +160,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return candidate;
   }
 
-  // Returns false if the executor is blocked, or if `patience` has passed and no demotion is due.
+  // Waits for the core to finish. Returns false if the executor is blocked, or if `patience` has
+  // passed and no demotion is due.
   bool wait_for_core(Duration patience) {
     const Executor& executor = core_->executor();
     const Instant began = executor.now();
@@ -176,7 +177,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return true;
   }
 
-  // Stops the callbacks without the core, whose client is being destroyed or is blocked.
+  // Stops the callbacks without waiting for the core, if the Client is blocked or being destroyed.
   void end_without_core() {
     std::unique_lock lock(mutex_);
     auto sources = stop_sources_;
@@ -194,7 +195,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     std::optional<Leader> leader;
     if (order.kind == Kind::follow) {
       leader = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
-      // A running attempt to follow may itself have restarted the service, so do not interrupt it.
+      // Do not interrupt an attempt to follow this same leader: it may itself have restarted the
+      // service.
       const std::lock_guard lock(mutex_);
       if (followed_ == leader) return;
     }
@@ -202,7 +204,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         order.kind == Kind::follow || order.kind == Kind::lead || order.kind == Kind::clean_up;
     if (ends_detaching) std::exchange(detaching_, {}).request_stop();
     std::exchange(following_, {}).request_stop();
-    // A term that is resumed after a pause keeps its token.
+    // Replace the stop token only if it has fired, so that a term resumed after --resume keeps it.
     if (order.kind == Kind::lead && over_.stop_requested()) over_ = {};
     if (order.kind == Kind::stop || order.kind == Kind::clean_up) over_.request_stop();
     update([&] {
@@ -329,7 +331,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     if (!has_given_up_demotion_) report(end);
   }
 
-  // The core normally orders the demotion in time. If its executor is blocked, this thread does.
+  // The core normally orders the demotion in time. If its executor is blocked, this thread ends the
+  // term.
   void wait_for_end_of_term(std::unique_lock<std::mutex>& lock) {
     const Executor& executor = core_->executor();
     const Duration stop_margin = Timeout(options_.session.ttl).length() / 5;
@@ -376,7 +379,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::stop_source over_;
   std::stop_source following_;
   std::stop_source detaching_;
-  // Used by the callback thread. Terms from before a pause are kept, since the user may hold them.
+  // Used only by the callback thread. Terms from before a pause are kept, as the user may refer to
+  // them.
   std::list<Leadership> terms_;
   bool has_given_up_demotion_ = false;  // the core cannot report this if the Client is gone
   std::atomic<bool> has_left_core_ = false;

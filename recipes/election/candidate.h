@@ -30,9 +30,10 @@ struct CandidateOptions {
   // Demotes the service after on_leader. If it fails, it is called again, this process does not
   // campaign meanwhile, and a pending hand-over is cancelled.
   std::function<Result<void>()> on_demote{};
-  // Called when another candidate leads or proclaims a new value. Only the latest change is passed.
+  // Called when another candidate leads or proclaims a new value. If several changes happen in
+  // quick succession, all but the latest can be skipped.
   std::function<void(const Leader&)> on_follower{};
-  // Reports errors that the candidate retries: an unreachable or full store, or a missing right.
+  // Reports errors that the candidate retries: an unreachable or full store, or denied permission.
   std::function<void(const Error&)> on_trouble{};
 
   // The options below are for a service that has data; docs/election.md has the rules.
@@ -53,10 +54,10 @@ struct CandidateOptions {
   bool never_lead = false;
   // Set this if the service stays promoted when this process dies, as a database server does.
   // on_demote is then also called without on_leader, to finish the demotion of a process that died.
-  // If the dead process ran on this machine, its lease is revoked after that demotion. The election
-  // can also be paused; see Election::pause(). During a pause, leads() and term.valid() are false,
-  // but `over` does not fire and close() does not demote. After the pause, on_leader is called
-  // again, without on_demote in between.
+  // If the dead process ran on this host, its lease is revoked after that demotion. This option
+  // also allows Election::pause(). While failover is paused, leads() and term.valid() are false,
+  // but `over` does not fire and close() does not demote. On Election::resume(), on_leader is
+  // called again, without on_demote in between.
   bool service_outlives_process = false;
   // Set this to N if the service acknowledges a write only when N candidates have it, the leader
   // included. A candidate then leads only if it is known to have every acknowledged write. N is 0
@@ -68,8 +69,8 @@ struct CandidateOptions {
   // it is called again. Without this callback, a leader that is frozen or was not demoted can still
   // get writes acknowledged, which the next leader then lacks.
   std::function<Result<void>(std::stop_token over)> detach{};
-  // The "HOST:PORT" on which this candidate listens for UDP from the others; empty: no failsafe
-  // mode. If all candidates set it, the leader keeps leading while none of them reaches the
+  // To turn on failsafe mode, set the "HOST:PORT" on which this candidate listens for UDP from the
+  // others. If all candidates set it, the leader keeps leading while none of them reaches the
   // cluster. term.valid() then relies on the other candidates' promises not to lead. If the lease
   // has expired when the cluster is back, term.lost() fires but `over` does not, and on_leader is
   // called with a new term, without on_demote in between. docs/failsafe.md has the details.
@@ -88,7 +89,7 @@ struct CandidateOptions {
 // A candidate with callbacks stores its terms and its position without a lease, for
 // Election::history() and for the choice of the next leader.
 //
-// Rights: to read and write "<name>/" and "+elect/<name>/".
+// Permissions: read and write on "<name>/" and "+elect/<name>/".
 //
 // Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
 // library. Only read_position has a thread of its own. These threads block all signals, except that
@@ -107,7 +108,7 @@ struct CandidateOptions {
 class Candidate {
  public:
   // Returns at once, even while the cluster is unreachable, but resolving `failsafe_address` may
-  // block. Errors: invalid_argument; io: the candidate cannot listen on `failsafe_address`.
+  // block. Fails with invalid_argument, or with Errc::io if it cannot listen on `failsafe_address`.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);
 

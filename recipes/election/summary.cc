@@ -100,8 +100,8 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   }
 }
 
-// A leader whose successors are not ready is one failure away from an outage. During a pause this
-// is only a notice, because the operator may have stopped them on purpose.
+// Reports standby candidates that are not ready, since one more failure would cause an outage.
+// While failover is paused this is only a notice, as the operator may have stopped them on purpose.
 void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   if (!status.leader_acts) return;
   const auto add = [&](bool is_problem, const char* kind, const std::string& text) {
@@ -110,7 +110,8 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   CandidateList absent;
   for (const CandidateStatus& one : status.absent) absent.push_back(&one);
   if (!absent.empty()) {
-    // An absent candidate without data is no problem: containers often return under another name.
+    // An absent candidate is a problem only if it has data. Other candidates, such as containers,
+    // often come back under a new name.
     const bool has_data = std::ranges::any_of(
         status.absent, [](const CandidateStatus& one) { return one.position || one.max_lag; });
     add(has_data, "absent",
@@ -132,7 +133,7 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   }
 }
 
-// A pause disables failover, so only this finding tells the operator that the leader has failed.
+// Reports a leader that has failed while failover is paused, since nothing else would reveal it.
 void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& status) {
   if (!status.pause || !status.pause->leader_runs || status.candidates.empty()) return;
   const CandidateStatus& leader = status.candidates.front();
@@ -158,7 +159,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
   const std::string flag = "--copies " + std::to_string(status.copies);
   const CandidateList others = running_with(status, [&](const CandidateStatus& one) {
-    // A paused leader's key has no entry while the leader's process is being restarted.
+    // Skip a paused leader whose process is restarting: its key has no Entry, so no settings.
     const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
     return one.copies != status.copies && !is_kept;
   });
@@ -207,7 +208,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   add_hook_findings(out, status);
   if (!status.max_lag) return;
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
-    // A paused leader's key has no entry while the leader's process is being restarted.
+    // Skip a paused leader, because its key has no Entry while its process is restarting.
     const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
     return !one.max_lag && !one.never_leads && !is_kept;
   });
@@ -261,7 +262,8 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   std::vector<std::string> parts;
   const bool acts = is_acting(status, candidate);
   if (candidate.is_last_leader && !status.leader_acts) parts.emplace_back("the last leader");
-  // Without a maximum lag, positions may fall as well as grow, so a difference may mean nothing.
+  // Show the lag only with max_lag or --copies. Without them, positions are allowed to decrease, so
+  // a difference between two of them may mean nothing.
   if ((candidate.max_lag || candidate.copies != 0) && candidate.lag > 0 && !acts) {
     parts.push_back(std::to_string(candidate.lag.value_or(0)) + " behind");
   }

@@ -12,7 +12,7 @@ namespace conclave {
 
 struct ElectionRecord {
   ElectionStatus status{};
-  // The terms that this process has seen, the oldest first. Not every election has a history.
+  // The terms that this process has seen, oldest first. Not every election stores its own history.
   std::vector<TermRecord> terms{};
   std::string leader_key{};  // the leader's key in the latest term
   std::int64_t vacant_since_ms = 0;
@@ -28,7 +28,7 @@ summary::Summary summarize(ElectionRecord election);
 // Whether an election should be shown. An election that was shut down is hidden, unless it has a
 // maximum lag or --copies: then new candidates would wait for the absent candidates' data.
 bool is_in_use(const ElectionStatus& status);
-// Whether a healthy candidate may not lead: it exceeds its maximum lag, or waits for a better one.
+// Whether a healthy candidate is kept from leading, by its maximum lag or to wait for a better one.
 bool is_held(const CandidateStatus& candidate);
 // Describes a candidate's condition for an operator: "300 behind, out of sync". May be empty.
 std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate);

@@ -50,7 +50,8 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   }
   if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
   status.copies = entry.copies;
-  // Without --copies or a pause, a falling position is either allowed or shown as lag.
+  // Report lost data only with --copies or while failover is paused. In other cases a decreasing
+  // position is either allowed, or is already shown as lag.
   status.has_lost_data = entry.has_lost_data() && (entry.copies != 0 || memory.pause);
   status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(memory, entry);
@@ -78,7 +79,7 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
     // A leader records the reason when its demotion begins, before the term has ended.
     if (term.ended_ms == 0) term.reason.clear();
   }
-  // A term's end is often noticed after the next term has begun, so overlaps are cut off.
+  // Trim overlapping terms, because a term's end is often noticed only after the next has begun.
   for (std::size_t i = 1; i < history.size(); ++i) {
     TermRecord& before = history[i - 1];
     before.ended_ms = std::min(before.ended_ms, std::max(before.began_ms, history[i].began_ms));
@@ -88,7 +89,7 @@ std::vector<TermRecord> history_of(const election::Memory& memory) {
 
 std::int64_t copies_in(const election::Snapshot& snapshot) {
   std::int64_t least = 0;
-  // The --copies of absent candidates counts only while no candidate is running.
+  // Use the --copies setting of stopped candidates only if no candidate is running.
   const bool is_idle = snapshot.running().empty();
   for (const auto& [candidate, record] : snapshot.records) {
     if (record.copies == 0 || (!is_idle && snapshot.entry_of(candidate) == nullptr)) continue;
@@ -188,11 +189,11 @@ struct ElectionRead {
   election::Snapshot snapshot;
   election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
 
-  // False if no candidate records terms. The current term alone is not shown as a history.
+  // False if no candidate stores its terms. The history is then left empty, even if somebody leads.
   bool has_history() const { return snapshot.memory_revision != 0 || !snapshot.records.empty(); }
 };
 
-// With `may_lack_right`, a user who may read only the queue gets a snapshot without the other keys.
+// If `may_lack_right` is set and the user may read only the queue, the other keys are left out.
 Result<ElectionRead> read_election(Store& store, const std::string& name, bool may_lack_right) {
   const election::Keys keys(name);
   const auto queue = session::read(store, session::read_queue(name, SortOrder::ascending, 0));
@@ -213,7 +214,7 @@ std::optional<std::string> election_of_lasting_record(const KeyValue& kv) {
 }
 
 Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_lasting = false) {
-  // A keys-only read may omit the leases, which are needed to recognize lasting records.
+  // With `only_lasting`, read the values too, because a keys-only read may omit the lease ids.
   get.keys_only = !only_lasting;
   get.limit = get.keys_only ? kNamesPerPage : kValuesPerPage;
   std::set<std::string> names;
@@ -229,8 +230,8 @@ Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_l
   }
 }
 
-// With --copies, checks that forgetting a candidate loses no acknowledged write. Also notes in
-// `memory` that the term had more replicas than the remaining records show.
+// With --copies, checks that --forget loses no acknowledged write. Also notes in `memory` that the
+// term had more replicas than will remain listed.
 Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
                             election::Memory& memory) {
   const election::Snapshot& snapshot = read.snapshot;
@@ -239,7 +240,7 @@ Result<void> release_holder(const ElectionRead& read, const election::Entry& rec
   const election::Holders holders(read.memory, snapshot.records, copies);
   if (!holders.includes(record)) return {};
   memory.find(holders.deciding_term()->id)->had_more_holders = true;
-  // Without a leader, nobody knows which writes were acknowledged last.
+  // Require a leader, because without one nobody knows which writes were acknowledged last.
   const bool is_replaced =
       snapshot.acting_leader() != nullptr && holders.count_replacements(snapshot, record) >= copies;
   if (is_replaced || force) return {};
@@ -282,7 +283,8 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   if (is_idle && count == std::ssize(snapshot.records)) {
     for (const std::string& key : keys.lasting()) txn.success.emplace_back(Delete{.key = key});
   } else {
-    // The deleted record may have held the only copy of the last leader's position, so save that.
+    // Write Keys::memory too, since the deleted key may be the only copy of the last leader's
+    // position.
     txn.success.emplace_back(memory.put(keys.memory));
   }
   const Result<TxnResult> done = session::commit(store, std::move(txn));
@@ -290,7 +292,7 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   return done->succeeded ? count : forget_candidate(store, name, value, force);
 }
 
-// Reads the status of each election, and keeps the active ones or the others.
+// Reads each election's status, and keeps the active ones if `are_active`, else the inactive ones.
 Result<std::vector<ElectionStatus>> statuses_of(Store& store, const std::set<std::string>& names,
                                                 bool are_active, bool skips_forbidden) {
   std::vector<ElectionStatus> all;

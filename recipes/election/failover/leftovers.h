@@ -7,7 +7,7 @@
 
 namespace conclave::election {
 
-// A program may run one election for each job, so a finished election must not leave keys for ever.
+// Lets a finished election's keys expire, since a program may run one election for each job.
 //
 // If no candidate is running and the election's keys cannot affect who leads next, this moves them
 // to a lease of one hour. Until then the history can be read, and a new candidate takes the keys

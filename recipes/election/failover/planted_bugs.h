@@ -12,7 +12,7 @@ struct PlantedBugs {
   bool ignores_priority = false;
   // A candidate that was chosen as successor gives way again.
   bool passes_given_turn = false;
-  // A candidate leads although its transaction that gives way may still arrive.
+  // A candidate leads although its unanswered hand-over transaction may still delete its key.
   bool leads_after_unanswered_pass = false;
   // A hand-over also deletes the keys of clients such as etcdctl.
   bool displaces_foreigners = false;
@@ -30,27 +30,28 @@ struct PlantedBugs {
   bool breaks_promise = false;
   // A restarted candidate ignores that its previous process may have promised not to lead.
   bool forgets_predecessors_promise = false;
-  // A candidate promises not to lead although it can reach the cluster.
+  // In failsafe mode, a candidate promises not to lead although it can reach the cluster.
   bool promises_with_cluster = false;
   // A candidate promises not to lead although it has seen the leader's term end.
   bool promises_after_term = false;
-  // A candidate that the leader has not asked leads without waiting for the others' promises.
+  // In failsafe mode, a candidate that is not on the leader's peer list leads without waiting.
   bool unlisted_leads = false;
-  // A candidate announces that its promise not to lead has ended, while the promise still runs.
+  // In failsafe mode, a candidate announces too early that its promise not to lead has expired.
   bool releases_early = false;
   // After a wipe, a candidate forgets that the leader had stored a list of failsafe peers.
   bool forgets_lost_roster = false;
-  // A replayed request for a promise is granted again.
+  // In failsafe mode, a follower grants a replayed request for a promise not to lead.
   bool answers_old_question = false;
   // The HMAC of a message is not checked.
   bool trusts_any_message = false;
   // The leader extends its deadline before all peers have promised not to lead.
   bool one_promise_suffices = false;
-  // The leader counts a promise from its arrival instead of from the request.
+  // In failsafe mode, the leader times a peer's promise not to lead from the reply, not the
+  // request.
   bool promise_from_receipt = false;
   // The leader ignores that an unanswered write of its list of peers may have succeeded.
   bool asks_stored_roster_only = false;
-  // The leader changes its list of peers while its deadline depends on the former peers' promises.
+  // In failsafe mode, the leader changes its peer list while only the old peers keep it leading.
   bool lists_beyond_lease = false;
   // Failsafe mode stays on although a candidate was started without --failsafe.
   bool overlooks_missing_flag = false;
@@ -60,7 +61,7 @@ struct PlantedBugs {
   bool announces_unpromoted = false;
   // The demotion begins while the leader is still in the registry.
   bool demotes_announced = false;
-  // A candidate campaigns while the demotion that an earlier process has left is still due.
+  // A candidate campaigns before the demotion that its previous process began has finished.
   bool ignores_inherited_demotion = false;
   // The lease of a lost session is revoked before the demotion.
   bool revokes_undemoted = false;
@@ -68,11 +69,11 @@ struct PlantedBugs {
   bool requeues_at_once = false;
   // No candidate is ever out of sync.
   bool everybody_is_in_sync = false;
-  // A candidate counts as in sync although its follow hook has failed.
+  // A candidate counts as in sync although its --on-follower hook has failed.
   bool failed_follower_is_in_sync = false;
   // A candidate preempts a leader that it has not followed.
   bool preempts_out_of_sync = false;
-  // The first candidate to come back leads, although the cluster remembers a better one.
+  // After an outage, the first candidate to restart leads without waiting for a known better one.
   bool waits_for_nobody = false;
   // A candidate leads however far it is behind.
   bool ignores_max_lag = false;
@@ -88,19 +89,19 @@ struct PlantedBugs {
   bool never_lead_leads = false;
   // Nothing is written back to a store that was wiped or restored.
   bool trusts_wiped_store = false;
-  // With a maximum lag, a candidate leads at once if the store remembers no term.
+  // With a maximum lag, a candidate leads at once in an empty store, which may have been wiped.
   bool trusts_empty_store = false;
   // A leader that was elected in a wiped store keeps leading, although it was too far behind.
   bool stale_leader_stays = false;
-  // A term that is recorded late counts as later than the one that is running.
+  // An ended term that is stored late is ordered after the running term.
   bool late_term_comes_last = false;
   // A restarted candidate ignores that its previous process never finished its demotion.
   bool forgets_predecessors_term = false;
-  // A candidate is promoted during a pause.
+  // A candidate is promoted while an operator has paused failover.
   bool promotes_in_pause = false;
-  // A pause ends without force although its leader has no process.
+  // --resume succeeds without --force although the paused leader's candidate is not running.
   bool resumes_without_leader = false;
-  // A paused leader's key is moved back to its session before the guardian has a deadline.
+  // On --resume, the leader's key goes back on its session's lease before the watchdog is armed.
   bool resumes_unguarded = false;
   // The maximum lag also blocks a candidate that an operator has chosen with --force.
   bool ignores_force = false;
@@ -108,13 +109,13 @@ struct PlantedBugs {
   bool hands_over_unprepared = false;
   // A leader steps down for the next in the queue, although another is better.
   bool steps_down_to_next = false;
-  // The last leader's record is pruned like any other.
+  // The last leader's stored Entry is pruned like that of any other stopped candidate.
   bool prunes_last_leader = false;
-  // Any number of absent candidates is remembered.
+  // The stored entries of stopped candidates are not limited in number.
   bool keeps_all_records = false;
-  // Of two equal candidates, the one whose follow hook is still running may be chosen.
+  // Of two equal candidates, the one whose --on-follower hook is still running may be chosen.
   bool ignores_running_follow_hook = false;
-  // A leader whose machine is drained does not hand over.
+  // A leader whose host is drained does not hand over.
   bool leader_ignores_drain = false;
   // A drained leader hands over to a candidate that is not in sync, or has no known position.
   bool drain_picks_anybody = false;
@@ -132,31 +133,34 @@ struct PlantedBugs {
   bool unread_leads_at_once = false;
   // Without a maximum lag, a service that was frozen leads without waiting for a better one.
   bool thawed_leads_at_once = false;
-  // Without a maximum lag, a service is promoted although it has long been silent.
+  // Without a maximum lag, a service is promoted although it has stopped answering position
+  // queries.
   bool promotes_frozen = false;
   // A service without a position leads although better candidates are just starting.
   bool silent_overtakes_starting = false;
   // With a maximum lag, a candidate blocks the queue for as long as reading its position hangs.
   bool hung_reading_keeps_turn = false;
-  // With --copies, a candidate leads although one replica too many may have writes that it lacks.
+  // With --copies=N, a candidate leads although N replicas may have writes that it lacks.
   bool needs_one_report_less = false;
   // With --copies, a replica reports its position while it still replicates the former leader.
   bool reports_attached = false;
   // With --copies, a candidate follows a leader before it has stored that it does.
   bool follows_unrecorded = false;
-  // A candidate stops listing its former leader as soon as it is told to follow another.
+  // A candidate drops its former leader from Entry::upstreams before it has switched to the new
+  // one.
   bool forgets_former_upstream = false;
   // With --copies, a replica's position is trusted although the replica has lost data.
   bool counts_lost_copy = false;
   // With --copies, only the last term is examined, even if it cannot have acknowledged a write.
   bool last_term_always_decides = false;
-  // A term whose promotion is not recorded is taken to have acknowledged nothing.
+  // With --copies, a leader whose promotion was not stored is assumed to have acknowledged no
+  // write.
   bool ignores_unnoticed_promotion = false;
   // Without a maximum lag, a paused leader is promoted again although it has lost its data.
   bool resumes_emptied_leader = false;
-  // A pause ends although only a candidate that cannot lead still has the data.
+  // --resume succeeds although the only candidate that still has the data cannot lead.
   bool resumes_without_data = false;
-  // A leader whose positions restart after a pause is still measured by its earlier position.
+  // A leader whose position numbering restarts after --resume keeps its old, higher position.
   bool keeps_position_over_promotion = false;
   // The lease of a lost session is not revoked again when the cluster is back.
   bool waits_for_own_lease = false;
@@ -174,7 +178,7 @@ struct PlantedBugs {
   bool leaves_at_first_failure = false;
   // A candidate records its own demotion for another leader with the same value and host name.
   bool demotes_for_clone = false;
-  // A promise not to lead ends when the same leader is elected again.
+  // In failsafe mode, a promise not to lead ends when the same leader is re-elected.
   bool promise_ends_with_term = false;
   // In failsafe mode, lag is measured from the leader's last stored position, not its latest.
   bool trusts_stored_position = false;

@@ -24,7 +24,7 @@ namespace conclave::election {
 // A key that exists while the candidate has a certain role, such as an instance in the registry.
 // All candidates use the same key for the leader, so the registry can never list two leaders.
 struct Announcement {
-  std::string key{};  // empty: no key is written
+  std::string key{};  // if empty, no key is written
   std::string value{};
 };
 
@@ -42,7 +42,8 @@ enum class Lifetime : std::uint8_t {
 
 // What a candidate does if the store refuses a request before it has ever joined the queue.
 enum class OnRefusal : std::uint8_t {
-  omit_entry,  // without the right to write its entry, it campaigns like etcdctl; else as `end`
+  // If permission to write the Entry is denied, campaign without it. Exit on any other refusal.
+  omit_entry,
   end,
   retry,
 };
@@ -50,23 +51,23 @@ enum class OnRefusal : std::uint8_t {
 enum class FollowMode : std::uint8_t {
   none,
   informed,  // the service is told who leads, and always counts as in sync
-  hook,      // the service is in sync only once its follow hook has succeeded
+  hook,      // the service is in sync only once its --on-follower hook has succeeded
 };
 
 // Which orders (role.h) the service understands, and how it runs.
 struct ServiceConfig {
   FollowMode follow_mode = FollowMode::none;
   bool cleans_up = false;           // the service understands Order::Kind::clean_up
-  bool insists_on_clean_up = true;  // false for hooks that may fail on a demoted service
+  bool insists_on_clean_up = true;  // false if the hook may fail on an already demoted service
   bool has_guardian = false;        // the service understands Order::Kind::guard
   bool may_pause = false;           // the service understands Order::Kind::pause
   bool has_prepare_hook = false;    // the service understands Order::Kind::prepare
-  bool has_command = false;         // the leader runs a program that was given the term's fence
+  bool has_command = false;         // the leader runs a COMMAND, which gets the fencing token
 };
 
 struct InitialState {
   bool healthy = true;
-  bool inherits_demotion = false;  // an earlier process left a demotion, which must finish first
+  bool inherits_demotion = false;  // an earlier process began a demotion, which must finish first
   ServiceNotes notes{};
 };
 
@@ -101,23 +102,25 @@ struct CandidateConfig {
   Announcement as_leader{};
   Announcement as_follower{};
 
-  // The cluster keeps this candidate's record and terms (memory.h), which all fields below need.
-  // With `rank_changes`, the rank is then a position, and the service must answer ReadPosition.
+  // If true, the candidate's Entry and terms are also stored without a lease (memory.h). All fields
+  // below require this. With `rank_changes`, the rank is then a replication position, and the
+  // service must answer ReadPosition.
   bool is_remembered = false;
-  // Whether no other process of this candidate has `pid` on this machine; must not block. Without
-  // it, a dead process's service is demoted only once its key is gone or `is_gone` returns true.
+  // Returns true if no other process of this candidate runs on this host with `pid`. It must not
+  // block. If unset, a dead process's service is demoted only once that process's key is gone or
+  // `is_gone` returns true.
   std::function<bool(std::int64_t pid)> is_absent_here{};
   bool never_leads = false;
   std::optional<FailsafeConfig> failsafe{};  // set by CandidateCore
   std::optional<std::int64_t> max_lag{};     // if set, the rank must be a position that only grows
-  // The service acknowledges a write only when this many candidates have it; 0: unknown. This needs
-  // `max_lag`, which may be kAnyLag, and a service that understands Order::Kind::detach.
+  // The service acknowledges a write only when this many candidates have it, or 0 if unknown. This
+  // needs `max_lag` (kAnyLag will do) and a service that understands Order::Kind::detach.
   std::int64_t copies = 0;
-  // `runs_on` identifies this machine. `is_gone` says whether an earlier process of this candidate
-  // has certainly ended, and must not block. Without it, that process's lease has to expire.
+  // `runs_on` identifies this host. `is_gone` returns true if an earlier process of this candidate
+  // has certainly exited, and must not block. If it is unset, that process's lease has to expire.
   std::string runs_on{};
   std::function<bool(const std::string& runs_on, std::int64_t pid)> is_gone{};
-  Duration ttl = std::chrono::seconds(10);  // the session's TTL, which also limits waits for others
+  Duration ttl = std::chrono::seconds(10);  // the session's TTL; also limits waits for others
 };
 
 // The actions that CandidateMachine asks its driver to carry out.
@@ -129,8 +132,8 @@ struct Enter {  // joins the queue; answered by on_waiting(), on_turn() and on_t
   session::TurnConfig turn;
 };
 struct Leave {};  // leaves the queue; answered only by on_left()
-// Asks the service for its position. The service passes the result, even a failure, to set_rank(),
-// with the serial of the latest request that it had received when the reading began.
+// Asks the service for its replication position. The service passes the result, even a failure, to
+// set_rank(), with the `serial` of the latest request that it had received when its query began.
 struct ReadPosition {
   std::uint64_t serial = 0;
 };
@@ -170,9 +173,9 @@ struct CandidateContext {
         candidate(candidate_id(config.value, config.process.host)),
         reader(config.name) {}
 
-  // Makes the machine's advance() run again no later than `when`.
+  // Makes CandidateMachine::advance() run again no later than `when`.
   void wake_at(Instant when) { timer = std::min(timer, when); }
-  // Returns whether `when` has come. If not, the machine is woken at that time.
+  // Returns true if `when` has come. Otherwise sets the timer for `when`, and returns false.
   bool is_due_else_wake(Instant now, Instant when) {
     if (now < when) wake_at(when);
     return now >= when;
@@ -196,7 +199,8 @@ struct CandidateContext {
     if (std::exchange(last_warning, trouble.message) == trouble.message) return;
     actions.emplace_back(Trouble{trouble});
   }
-  // Once a candidate has been in the queue, it retries what the store refuses instead of ending.
+  // Ends the candidate with `refusal`, or only warns if the request is to be retried. A candidate
+  // that has ever been in the queue always retries.
   void on_refused(const Error& refusal) {
     const bool waits = was_queued || config.on_refusal == OnRefusal::retry ||
                        (machine::is_store_full(refusal) && config.opens_sessions());
@@ -213,7 +217,7 @@ struct CandidateContext {
   SnapshotReader reader;
   std::vector<CandidateAction> actions;
   Instant timer = Instant::max();  // the earliest wake_at() of the last advance()
-  std::uint64_t last_request = 0;  // the id of the latest transaction of any part
+  std::uint64_t last_request = 0;  // the id of the latest transaction sent
   std::string last_warning;  // suppresses repeated warnings until the candidate joins the queue
   bool was_queued = false;
   bool ending = false;

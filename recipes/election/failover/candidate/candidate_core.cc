@@ -28,9 +28,9 @@ CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::Sess
       sessions_(sessions),
       random_(seed),
       link_(std::move(link)) {
-  // The machine revokes a lost lease itself, but only after the service has been demoted.
+  // CandidateMachine revokes a lost lease itself, but only after the service has been demoted.
   sessions_->leave_lost_lease = true;
-  // In failsafe mode, followers must notice an outage well before the leader's lease runs out.
+  // In failsafe mode, renew often, so that followers notice an outage well before leases expire.
   if (link_ &&
       (sessions.renew_interval == Duration() || sessions.renew_interval > sessions.ttl / 10)) {
     sessions_->renew_interval = sessions.ttl / 10;
@@ -43,8 +43,8 @@ CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, Cand
       random_(0),
       session_(std::move(session)) {}
 
-// Sessions and claims may call back synchronously, while the machine's earlier actions are still
-// being carried out. Posting the callback as a new task avoids that reentrancy.
+// The callback is posted as a new task to avoid reentrancy: sessions and claims may call it
+// synchronously, while the state machine's earlier actions are still being carried out.
 template <class Then>
 auto CandidateCore::later(const std::uint64_t& serial, Then then) {
   return [weak = weak_from_this(), &executor = executor(), current = &serial, expected = serial,

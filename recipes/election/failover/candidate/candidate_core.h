@@ -34,8 +34,8 @@ struct CandidateListener {
 // from start() until it finishes, so call quit() and answer each order to lead with `demoted`.
 class CandidateCore final : public machine::Driver<CandidateCore>, public session::SessionMember {
  public:
-  // Opens a new session whenever one is lost. No two candidates may have the same `seed`. A `link`
-  // turns on failsafe mode, which needs CandidateConfig::is_remembered.
+  // A candidate made this way opens a new session whenever it loses one. `seed` must be unique to
+  // it. Passing a `link` turns on failsafe mode, which needs CandidateConfig::is_remembered.
   CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                 std::uint64_t seed, std::unique_ptr<FailsafeLink> link = nullptr);
   // Uses the caller's session. The lifetime in `config` must be Lifetime::given_session.
@@ -47,8 +47,8 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   // ReadPosition explains `serial`.
   void set_rank(Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
   void set_notes(ServiceNotes notes);
-  // `followed` is the fence of the order to follow that the report answers, because a newer order
-  // may already be on its way. An empty fence means the latest order.
+  // `followed` says which Order::Kind::follow the report answers, by that order's fence, because a
+  // newer order may already be on its way. An empty fence means the latest order.
   void on_report(Report report, Fence followed = {});
   void quit();
   // As quit(), for a service that has already stopped leading.
@@ -76,8 +76,8 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void on_session_lost(const Error& reason) override;
   void drop_session(const Error& reason);
   void on_turn(const Result<void>& granted);
-  // Returns a callback that posts `then(core, arguments…)` to the executor and runs the machine.
-  // The call is dropped if `serial` has changed, which means a newer session or queue key.
+  // Returns a callback that posts `then(core, arguments…)` to the executor, followed by run(). The
+  // call is dropped if `serial` has changed, because the session or queue key has been replaced.
   template <class Then>
   auto later(const std::uint64_t& serial, Then then);
 
@@ -85,9 +85,9 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   std::string name_to_expire_;
   CandidateMachine machine_;
   CandidateListener listener_;
-  std::optional<session::SessionConfig> sessions_;  // nullopt: the caller has given the session
+  std::optional<session::SessionConfig> sessions_;  // nullopt if the caller owns the session
   Random random_;
-  std::unique_ptr<FailsafeLink> link_;  // null: no failsafe mode
+  std::unique_ptr<FailsafeLink> link_;  // null unless failsafe mode is on
   std::shared_ptr<session::SessionCore> session_;
   std::uint64_t session_serial_ = 0;
   std::shared_ptr<session::Claim> turn_;

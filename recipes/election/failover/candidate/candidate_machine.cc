@@ -59,21 +59,21 @@ void CandidateMachine::advance(Moment moment) {
   if (!context_.ending) session_.open_if_due(now);
   update_from_snapshot(moment);
 
-  // The pause is handled before any demotion, because a paused leader must stay promoted even if
-  // its service is unhealthy or its session is lost.
+  // Check for paused failover before any demotion, because a paused leader must stay promoted even
+  // if its service is unhealthy or its session is lost.
   pause_.advance(moment, is_active());
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
   prepare_hand_over();
   note_stop();
   place_.set_leads_without_key(leads_without_key());
-  // The key of a lost session stops others from leading, so its lease is revoked only after the
-  // demotion. In failsafe mode, the other candidates' promises stop them instead.
+  // Revoke a lost session's lease only after the demotion, because its key stops others from
+  // leading. The exception is failsafe mode, while the others have promised not to lead.
   bool may_revoke = role_.has_stopped() || failsafe_.needs_no_lease();
   if (CONCLAVE_PLANTED(revokes_undemoted)) may_revoke = true;
   if (may_revoke) session_.end_former_sessions(now);
   shorten_outage(now);
 
-  // This may discard the snapshot, so it comes first: the verdict must not use an outdated one.
+  // Call want() before verdict(), because want() may discard an outdated snapshot.
   context_.reader.want(now, interest());
   const Verdict present = verdict(now);
   if (present.kind == Verdict::Kind::stay_out && present.until > now) {
@@ -119,13 +119,13 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
                                                                                  : nullptr);
 
-  // With --copies, replicas stop replicating so that a frozen leader gets no write acknowledged.
+  // With --copies, stop replicating once a term ends, so a hung leader gets no write acknowledged.
   if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
   if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
   const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
   const bool awaits_demotion = memory_.owes_demotion() && config.service.cleans_up;
   if (is_handed_over || awaits_demotion || position_.entry().follower.is_detached) return;
-  // A leader in failsafe mode still needs its replicas, and may win the next term.
+  // Keep replicating if the last leader may still lead in failsafe mode. It may also be re-elected.
   if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
   role_.detach(view.terms.back().fence);
 }
@@ -213,7 +213,7 @@ void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   }
 }
 
-// A remembered candidate must read the election's history in each new session before it campaigns.
+// With `is_remembered`, a candidate campaigns only once it has read the past terms in this session.
 bool CandidateMachine::may_campaign() const {
   return is_active() &&
          (place_.resumes() || !context_.config.is_remembered || memory_.is_current());
@@ -266,7 +266,7 @@ void CandidateMachine::note_stop() {
       term_end_of(role_.stop_reason(), request != nullptr && !request->by_operator));
 }
 
-// The candidate waits until its demotion is stored, or its next process would demote again.
+// Delays the exit until the demotion is stored, so that the next process does not demote again.
 bool CandidateMachine::may_finish(Moment moment) {
   const CandidateConfig& config = context_.config;
   if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
@@ -282,7 +282,7 @@ bool CandidateMachine::may_finish(Moment moment) {
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
-  // While the candidate is queued, TurnMachine enforces the deadline and reports the better error.
+  // In the queue, leave the deadline to TurnMachine, which reports a more precise error.
   if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, place_.deadline()))
     return;
   const std::string& warning = context_.last_warning;
@@ -299,7 +299,8 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   // A candidate that left the queue after a failed demotion has not lost its key.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
   if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
-  // This candidate was promoted in a wiped store, before another leader's pause was written back.
+  // Step down if this candidate was elected in a wiped store, and it now turns out that failover
+  // was paused with another leader.
   const Term* paused = memory_.view().awaited_term();
   if (context_.config.is_remembered && paused != nullptr && paused->id != memory_.own_term()) {
     return StopReason::lost;
@@ -343,7 +344,8 @@ PublishedRole CandidateMachine::published_role() const {
   if (place_.takes_back() && role_.state() <= RoleState::promoting) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
   }
-  // No hook runs during a pause, so a restarted follower is in sync if its record says so.
+  // The --on-follower hook does not run while failover is paused. So a restarted follower is
+  // registered if its stored Entry shows that it had followed the leader.
   const Memory& view = memory_.view();
   const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&

@@ -48,7 +48,7 @@ class CandidateMachine {
   void on_datagram(Moment moment, std::string_view bytes);
   // A failed revocation needs no handling, because the lease expires anyway.
   void on_revoke(Moment, const Result<void>&) {}
-  // The first call starts the machine.
+  // The first call starts the state machine.
   void on_timer(Moment moment);
 
   std::vector<CandidateAction> take_actions();
@@ -88,10 +88,11 @@ class CandidateMachine {
   CandidatePlace place_{context_, session_, memory_, position_, role_};
   CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
   CandidateFailsafe failsafe_{context_, memory_, role_, place_};
-  // Why the latest snapshot keeps this candidate out of the queue, although its service could lead.
+  // The verdict for the latest snapshot, if it was `stay_out`. It is not updated while the service
+  // itself cannot lead, for example because it is unhealthy.
   std::optional<Verdict> objection_;
   bool is_vacant_ = true;    // the latest snapshot had no promoted leader
-  bool is_drained_ = false;  // the latest snapshot showed this candidate's machine as drained
+  bool is_drained_ = false;  // the latest snapshot showed this candidate's host as drained
   std::string wait_text_;    // see Entry::wait_text
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;

@@ -11,7 +11,7 @@
 namespace conclave::election {
 namespace {
 
-// A follower waits this long before it writes the history, to avoid conflicts with the leader.
+// A follower waits this long before it writes Keys::memory, to avoid conflicts with the leader.
 constexpr Duration kFollowersWriteAfter = std::chrono::milliseconds(500);
 // These limits keep a transaction below the 128 operations that a store allows by default.
 constexpr std::size_t kRecordsMax = 50;
@@ -32,8 +32,8 @@ void CandidateMemory::update(session::Moment moment) {
   if (const Rank& max_lag = context_.config.max_lag) {
     find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
   }
-  // A short term may be stored only after the next term has begun, and must not count as the later.
-  // With a maximum lag, a candidate that is not promoted yet repeats its decision instead.
+  // Keep the running term last, because a short earlier term may be stored only after it has begun.
+  // The exception is an unpromoted candidate with max_lag, which must repeat its decision instead.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
   bool is_head_latest = head != nullptr && !head->has_ended() &&
                         snapshot->memory.find(head->id) == nullptr &&
@@ -54,8 +54,8 @@ void CandidateMemory::update(session::Moment moment) {
   add_reported_position();
   inherit_term(moment.wall_clock_ms);
   if (Term* own = view_.find(own_term_)) {
-    // Memory::merge() prefers any other reason to "lost". If this process insisted on "lost", the
-    // candidates would overwrite each other for ever.
+    // Do not overwrite a specific reason with "lost". Memory::merge() prefers the specific reason,
+    // so the candidates would overwrite each other for ever.
     const bool is_vague = term_end_ == TermEnd::none || term_end_ == TermEnd::lost;
     if (!is_inherited_ && (!is_vague || !own->has_ended())) own->set_why_ended(term_end_);
     if (own->has_ended() && demotion_ == Demotion::done && !is_term_of_clone(*snapshot)) {
@@ -79,7 +79,7 @@ void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
 }
 
 void CandidateMemory::add_reported_position() {
-  // A service may restart its numbering after a pause, so the reported position no longer applies.
+  // Drop the position received over UDP once failover is paused, since numbering may then restart.
   if (view_.pause) reported_term_ = 0;
   auto term = std::ranges::find(view_.terms, reported_term_, &Term::id);
   for (; term != view_.terms.end() && term->has_ended(); ++term) {
@@ -88,7 +88,8 @@ void CandidateMemory::add_reported_position() {
   }
 }
 
-// Cloned machines have the same candidate id, but only one can listen on the leader's address.
+// Whether the inherited term belongs to a clone of this host. A clone has the same candidate id,
+// but must listen on a different failsafe address.
 bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
   if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
   const std::optional<Roster>& roster = snapshot.roster;
@@ -186,7 +187,7 @@ void CandidateMemory::write_if_due(Instant now) {
   if (!is_own && !went_back_ &&
       !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
     return;
-  // Any candidate's successful write brings a new snapshot, so there is no hurry to retry this one.
+  // Delay a retry at the same revision. If any candidate's write succeeds, a new snapshot follows.
   if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
     return;
   written_over_ = snapshot->memory_revision;
@@ -198,7 +199,7 @@ void CandidateMemory::write_if_due(Instant now) {
 }
 
 void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
-  // A restored backup may bring back an old pause, whose lease would keep its key for years.
+  // If the backup has brought back an old pause, delete its leader key, which has a ten-year lease.
   const std::optional<Pause>& restored = snapshot.memory.pause;
   if (restored && restored->lease != 0 && (!view_.pause || view_.pause->lease != restored->lease)) {
     txn.success.emplace_back(Delete{.key = restored->key});
@@ -206,7 +207,8 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
   for (const auto& [candidate, record] : records_) {
     if (txn.success.size() == kOperationsMax) break;
-    // Records of running candidates are rewritten too: a backup can show dead processes as alive.
+    // Write back every missing or outdated Entry copy, even if its candidate seems to be running,
+    // because a restored backup can show dead processes as alive.
     const auto stored = snapshot.records.find(candidate);
     if (stored != snapshot.records.end() && stored->second.seen == record.seen) continue;
     txn.success.emplace_back(
@@ -214,7 +216,8 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
 }
 
-// Deletes the records of candidates that were absent in all stored terms, or exceed kRecordsMax.
+// Deletes the records of stopped candidates that saw none of the stored terms, and the oldest ones
+// beyond kRecordsMax.
 void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
@@ -225,7 +228,8 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
-    // With --copies, an absent candidate may still acknowledge writes, so only --forget removes it.
+    // Never delete a candidate with --copies for its age, because its service may still acknowledge
+    // writes. An operator removes it with --forget.
     const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
     bool is_surplus = i >= kRecordsMax;

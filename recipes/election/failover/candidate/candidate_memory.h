@@ -12,9 +12,9 @@
 
 namespace conclave::election {
 
-// A candidate's copy of the election's history. The candidate adds its own terms and those that it
-// observes, and writes the copy whenever the store has less. That also repairs a wiped or restored
-// store. Without CandidateConfig::is_remembered, this class only reads.
+// A candidate's copy of the election's past terms. The candidate adds its own terms and those that
+// it observes, and writes the copy back if the store lacks any of it. That also repairs a wiped or
+// restored store. Without CandidateConfig::is_remembered, this class only reads.
 class CandidateMemory {
  public:
   explicit CandidateMemory(CandidateContext& context) : context_(context) {}
@@ -26,7 +26,7 @@ class CandidateMemory {
   // Forgets any unanswered write, which must not delay the repair of a store that was replaced.
   void on_session_changed();
 
-  // Records the candidate's own term. Also called after a pause or a cancelled hand-over.
+  // Records the candidate's own term. Also called after --resume or a cancelled hand-over.
   void begin_term(session::Moment moment, const std::string& key, Fence fence, Rank position,
                   bool is_forced);
   void on_promoted();
@@ -34,27 +34,28 @@ class CandidateMemory {
   void on_re_elected();
   void on_stopping(TermEnd end);  // only the first call in a term has an effect
   void on_demoted();
-  // A paused leader's service stays promoted, so it must be resumed or demoted later.
+  // The service stays promoted while failover is paused, so it must be resumed or demoted later.
   void on_paused() { demotion_ = Demotion::owed; }
-  // Gives up the duty to demote the service, without recording a demotion in the history.
+  // Makes owes_demotion() false, without marking the term as demoted.
   void waive_demotion();
 
-  // In failsafe mode, the leader sends its position over UDP, because it cannot reach the store.
+  // Records a position that a leader in failsafe mode has sent over UDP during a store outage.
   void on_leader_position(TermId term, std::int64_t position);
 
   const Memory& view() const { return view_; }
-  // What the cluster remembers of each candidate, by its id.
+  // The last stored Entry of every known candidate, running or not, keyed by candidate id.
   const std::map<std::string, Entry>& records() const { return records_; }
   bool has_read() const { return first_read_ms_.has_value(); }
   // Whether view() includes a snapshot that was read in the current session.
   bool is_current() const { return version_.has_value(); }
   // Whether the store has all of view(), as of the newest snapshot.
   bool is_stored() const { return is_current() && is_stored_ && !has_changed_; }
-  // The latest term of this process, or an undemoted term of its predecessor. 0 if there is none.
+  // This process's latest term, or else a term that this candidate's previous process left without
+  // a demotion. 0 if there is neither.
   TermId own_term() const { return own_term_; }
   // Whether the service may still be promoted, although this process has not ordered it to lead.
   bool owes_demotion() const { return demotion_ == Demotion::owed; }
-  // Whether every term of this candidate, also of an earlier process, has ended in a demotion.
+  // Whether the service has been demoted since own_term(), or has never had a term.
   bool is_demoted() const;
   bool has_demoted_own_term() const { return !is_inherited_ && demotion_ == Demotion::done; }
   bool has_unrecorded_demotion() const;
@@ -91,7 +92,7 @@ class CandidateMemory {
   Demotion demotion_ = Demotion::not_owed;
   std::int64_t demoted_ms_ = 0;  // the wall-clock time at which the demotion finished
 
-  std::uint64_t request_ = 0;       // the id of the unanswered write; 0: none
+  std::uint64_t request_ = 0;       // the id of the write in flight, or 0
   std::int64_t written_over_ = -1;  // the revision that the last write tried to replace
   Instant retry_at_{};              // the earliest time for another write over that revision
   std::optional<Instant> differs_since_;

@@ -13,7 +13,8 @@ namespace {
 constexpr Duration kPauseTtl = std::chrono::hours(24 * 365 * 10);
 // How long --resume waits for the health check to notice that the service has recovered.
 constexpr Duration kRecoveryTime = std::chrono::seconds(5);
-// The session does not report its renewals, so they are polled to extend the guardian's deadline.
+// How often the deadline of the service's watchdog is extended. This has to poll, because the
+// session does not report its renewals.
 constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 
 }  // namespace
@@ -21,7 +22,8 @@ constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 std::string CandidatePause::kept_key() const {
   const Memory& view = memory_.view();
   const Term* term = view.paused_term();
-  // If this process has demoted the service in that term, another machine's process paused it.
+  // `disowned_term_` is excluded because its leader is a process on another host that only shares
+  // this candidate's id. The local service has been demoted.
   const bool is_own =
       term != nullptr && term->id == memory_.own_term() && term->id != disowned_term_;
   return view.pause && is_own ? view.pause->key : "";
@@ -68,7 +70,7 @@ CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Paus
 
 bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Instant now = moment.now;
-  // Once the key may be back on the session's lease, it can expire, so the demotion must be timely.
+  // Demote at once if resuming is no longer safe: the key may be back on a lease that can expire.
   if (take_back_ && memory_.owes_demotion()) {
     const bool is_in_time =
         session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
@@ -117,12 +119,12 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   return false;
 }
 
-// The transaction compares the memory key's revision, so it cannot succeed after that has changed.
+// Forgets `take_back_` once Keys::memory has changed, because its transaction can then only fail.
 void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
   if (take_back_ && snapshot.memory_revision != take_back_->memory_revision) take_back_.reset();
 }
 
-// Another client has been elected. There must not be two leaders, so the paused leader is demoted.
+// Demotes the paused leader because another client has been elected, to avoid having two leaders.
 void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& pause) {
   clean_up();
   if (!role_.has_stopped() || !may_send(now)) return;
@@ -132,7 +134,7 @@ void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& p
 // Moves the leader's keys to a lease of ten years, so that they cannot expire during the pause.
 void CandidatePause::move_to_long_lease(Instant now, const Snapshot& snapshot, const Pause& pause) {
   if (!may_send(now)) return;
-  // Each pause has a lease of its own, so that a late revocation cannot hit the next pause.
+  // Use a new lease id for every --pause, so that a delayed revocation cannot affect a later one.
   const std::uint64_t digest = digest_of(pause.key + std::to_string(pause.since_ms));
   const auto lease = static_cast<LeaseId>(digest >> 1 | 1);
   if (std::exchange(long_lease_, lease) != lease) grant_ = LongLease::unknown;
@@ -167,7 +169,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
       config.max_lag ? position_.final_position().has_value() : position_.is_read_after_own_term();
   const bool has_data = is_read && !lacks_data;
   const bool takes_back = may_recover && role_.may_lead() && has_data;
-  // `--resume` reads from this leader's entry that it was restored, and withdraws the request.
+  // Do nothing if a backup was restored here. `--resume` sees that in our Entry, and backs out.
   if (pause.spares_restore && position_.is_restored()) return false;
   if (!takes_back) {
     const bool may_be_restored = position_.has_own_history() && !is_read;
@@ -226,7 +228,7 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     other_entry_ = head->entry->key;
     return clean_up_if_absent(*head->entry);
   }
-  // The other process is alive and has ended its term itself, so it also handles the demotion.
+  // Leave the demotion to the other process if it is alive and has ended its term itself.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;
   const Term* last = memory_.view().last_of(context_.candidate);
   if (lives && last != nullptr && last->why_ended() != TermEnd::lost &&
@@ -236,7 +238,8 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   clean_up();
 }
 
-// This checks once per term. If the other process dies later, its guardian demotes the service.
+// Demotes the service if `holder`, the leading process, is not running on this host. One check per
+// term is enough: if that process dies later, its watchdog demotes the service.
 void CandidatePause::clean_up_if_absent(const Entry& holder) {
   const TermId term = memory_.own_term();
   if (std::exchange(examined_term_, term) == term) return;

@@ -15,17 +15,17 @@
 namespace conclave::election {
 
 // Handles a service that is still promoted while its candidate has no running term. That happens
-// during a pause, and after the candidate's previous process was killed.
+// while an operator has paused failover, and after the candidate's previous process was killed.
 //
-// When a pause begins, the leader moves its key to a lease of ten years and stops tracking the key.
-// From then on, it is in the same state as a restarted process. When the pause ends, the running
-// process moves the key to its own session and promotes the service again, or else demotes it. The
-// guardian gets a deadline before the key is moved, so the process may die at any step.
+// On --pause, the leader moves its key to a ten-year lease and stops tracking it, so it is in the
+// same state as a restarted process. On --resume, the running process moves the key to its own
+// session and promotes the service again, or else demotes it. Before the key is moved back, the
+// guardian (a watchdog process) gets a deadline, so the candidate can safely die at any step.
 //
 // Two live processes with the same value and host name look like one candidate. So while another
 // process of this candidate leads, the service is demoted only if that process is not running on
-// this machine. It may be alive on another machine, so its key and its term are left alone. The
-// demotion is recorded once that key is gone.
+// this host. It may be alive on another host, so its key and its term are left alone. The demotion
+// is recorded once that key is gone.
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
@@ -42,19 +42,19 @@ class CandidatePause {
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_grant(Instant now, const Result<Grant>& answer);
 
-  // The queue key that a pause keeps for this candidate, or "" if there is none.
+  // This candidate's queue key if it is the leader while failover is paused. Otherwise "".
   std::string kept_key() const;
 
  private:
-  // This candidate's phase in a pause. It is derived from the store, so it survives a restart.
+  // This candidate's state while failover is paused. Derived from the store, it survives restarts.
   enum class Phase : std::uint8_t {
     bystander,   // another candidate is the paused leader, or a hook is still running
     confirming,  // the leader is moving its keys to the long lease
     confirmed,   // the keys are on the long lease, so the leader can pause without a demotion
     kept,        // the service stays promoted, without a deadline
     key_lost,    // the store has lost the leader's keys, and no other candidate leads
-    displaced,   // a client that ignores pauses has been elected in a wiped store
-    resuming,    // an operator has ended the pause
+    displaced,   // the store was wiped, and a client such as etcdctl has been elected
+    resuming,    // an operator has run --resume
   };
   enum class LongLease : std::uint8_t { unknown, requested, granted };
   // A transaction, possibly already applied, that moves the leader's key back to a session's lease.
@@ -64,7 +64,7 @@ class CandidatePause {
     bool has_entered = false;          // CandidatePlace::take_back() has been called
   };
 
-  // Both return true if the guardian needs a deadline, because the paused term is about to resume.
+  // Both return true if the paused term is about to resume, so that Order::Kind::guard is needed.
   bool advance_pause(session::Moment moment, bool is_active);
   bool resume(Instant now, const Snapshot& snapshot, const Pause& pause);
   Phase phase(const Snapshot& snapshot, const Pause& pause, bool is_active) const;
@@ -77,7 +77,7 @@ class CandidatePause {
   void clean_up_if_absent(const Entry& holder);
   void revoke_long_lease(Instant now);
   void clean_up();
-  // Returns a transaction that replaces the pause, if nothing has changed since the snapshot.
+  // Returns a transaction that sets Memory::pause, unless that key has changed since the snapshot.
   Txn replacing(const Snapshot& snapshot, std::optional<Pause> pause) const;
   void add_leaders_keys(Txn& txn, const std::string& key, LeaseId lease) const;
   bool may_send(Instant now);
@@ -91,15 +91,15 @@ class CandidatePause {
   CandidatePlace& place_;
 
   bool was_paused_ = false;
-  LeaseId long_lease_ = 0;  // the lease to revoke after the pause; 0: none
+  LeaseId long_lease_ = 0;  // the ten-year lease, to be revoked after --resume; 0 if there is none
   LongLease grant_ = LongLease::unknown;
   std::optional<TakeBack> take_back_;
-  std::string other_entry_;  // the entry of another process of this candidate that was seen leading
+  std::string other_entry_;   // the Entry key of another process of this candidate, seen leading
   TermId examined_term_ = 0;  // the last term that clean_up_if_absent() has checked
   TermId disowned_term_ = 0;  // another process's term, during which this one demoted the service
   std::optional<Instant> resuming_since_;
 
-  std::uint64_t request_ = 0;  // the id of the unanswered transaction; 0: none
+  std::uint64_t request_ = 0;  // the id of the transaction in flight, or 0
   Instant send_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
 };

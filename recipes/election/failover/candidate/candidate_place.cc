@@ -37,7 +37,7 @@ bool CandidatePlace::is_asked() const {
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
-// A service that is still promoted, as after a pause, must be demoted before it can hand over.
+// A service that is still promoted, as on --resume, must be demoted before it can hand over.
 bool CandidatePlace::is_asked_to_pass() const {
   return is_asked() && !takes_back_ && !leads_without_key_ &&
          !(state_ == State::resuming && needs_catch_up());
@@ -112,7 +112,7 @@ void CandidatePlace::give_up_undemoted(Instant now) {
 }
 
 void CandidatePlace::set_leads_without_key(bool is_keyless) {
-  // The leader in failsafe mode is being demoted, so its new key must not win the election.
+  // If a leader without a key is being demoted, leave the queue so that its new key cannot win.
   const bool has_ended = std::exchange(leads_without_key_, is_keyless) && !is_keyless;
   if (has_ended && (state_ == State::waiting || state_ == State::deciding)) leave();
 }
@@ -137,12 +137,12 @@ void CandidatePlace::enter() {
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
   turn.only_if_free = config.first_campaign.only_if_free && !has_led_;
   turn.deadline = deadline();
-  // Delayed requests can recreate an ended session's lease, and then this key. Without its entry,
-  // the key would look like etcdctl's, and others would follow it at once. So the entry must exist.
+  // Create the key only if our Entry exists. Delayed requests could otherwise recreate an ended
+  // session's lease and this key. Others would mistake it for etcdctl's, and follow it at once.
   turn.enters_with = session_.entry_key();
   const std::string former_key =
       std::exchange(key_, session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce));
-  // A restore may have removed the previous key together with the entry, so rewrite the entry.
+  // Rewrite the Entry, because a restore that removed our previous key may have removed it too.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
   takes_back_ = false;
@@ -192,7 +192,7 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   state_ = State::out;
   const Error& error = turn.error();
   const bool stays = context_.config.stays();
-  // mismatch means that the entry is gone, not_held that a hand-over has deleted this key.
+  // Errc::mismatch means that our Entry is gone. Errc::not_held means a hand-over deleted our key.
   if (error.code == Errc::mismatch) session_.invalidate();
   if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
     enter_at_ = now + kPauseAfterLoss;
@@ -207,7 +207,7 @@ bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
   if (session_.is_foreign()) return begin_term(moment, {});
   if (context_.reader.snapshot() == nullptr) return false;
   const Snapshot* snapshot = snapshot_as_head();
-  // If later terms have been written back to the store, this candidate's decision is outdated.
+  // Leave if our key is not first, or if terms that we did not know have since been written back.
   if (snapshot == nullptr ||
       (is_recording_ && memory_.view().terms.back().id != memory_.own_term())) {
     leave();
@@ -231,7 +231,7 @@ bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
 
 bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   const bool resumes = state_ == State::resuming;
-  // The lease is about to expire. The store has just answered, so a renewal should arrive soon.
+  // Wait if the lease is about to expire. The store has just answered, so a renewal is likely soon.
   if (context_.is_out_of_time(moment)) {
     context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
@@ -242,7 +242,7 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   if (was_keyless) memory_.on_re_elected();
   memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
                      given.force);
-  // With a maximum lag, the next election depends on this term, so it is stored before it begins.
+  // With max_lag, store the term before the promotion, because the next election depends on it.
   is_recording_ = !resumes && !was_keyless && context_.config.max_lag && !memory_.is_stored();
   if (is_recording_) return false;
   if (std::exchange(ends_unless_resumed_, false) || resumes) last_term_.reset();
@@ -302,8 +302,8 @@ void CandidatePlace::catch_up(Instant now) {
   context_.reader.refresh(now);
 }
 
-// Once the transaction that deletes its key may have been sent, the candidate never leads with that
-// key, because the transaction could arrive in the middle of its term.
+// Sends the transaction that makes the successor first. From then on, the candidate never leads
+// with its current key, because a delayed transaction could delete that key in mid-term.
 void CandidatePlace::give(Instant now) {
   CONCLAVE_CHECK(is_giving(), "a candidate that may still lead does not give the turn away");
   if (context_.is_due_else_wake(now, give_by_)) return leave();
@@ -339,7 +339,7 @@ void CandidatePlace::on_left(const Result<void>& left) {
   }
 }
 
-// A candidate that cannot read the election cannot decide to lead, and must not block the queue.
+// Leaves the queue, because a candidate that cannot read the election would block all others.
 void CandidatePlace::on_read_refused(Instant now) {
   if (!has_turn() || state_ == State::holding) return;
   enter_at_ = now + kPauseAfterRefusal;
@@ -383,14 +383,14 @@ void CandidatePlace::on_quit(Instant now) {
 
 void CandidatePlace::refuse_request(const std::string& why) {
   const Snapshot& snapshot = *snapshot_as_head();
-  // A preempting candidate would repeat a `refused` request at once, so it gets `cancelled`.
+  // Answer a preemption with `cancelled`, because after `refused` it would be retried at once.
   using enum RequestOutcome;
   cancelled_ = {snapshot.request_revision,
                 snapshot.pending_request()->by_operator ? refused : cancelled,
                 why.empty() ? "it has failed" : why};
 }
 
-// Writes the outcome into a request that will not be met, and deletes requests to earlier leaders.
+// Marks a hand-over request as refused or cancelled, and deletes requests made to earlier leaders.
 void CandidatePlace::answer_request(Instant now) {
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr || state_ != State::holding || snapshot->request_revision == 0) return;
@@ -433,7 +433,7 @@ void CandidatePlace::yield_to_drain(Instant now) {
   if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
   const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
   Txn txn = request_txn(context_.keys, *snapshot, *verdict.successor, request);
-  // The request must fail if a pause has begun, or the successor was drained, since the snapshot.
+  // Fail if failover has been paused, or the successor has been drained, since the snapshot.
   txn.compares.push_back(modified_at(context_.keys.memory, snapshot->memory_revision));
   txn.compares.push_back(absent(context_.keys.drain(verdict.successor->entry.value())));
   request_ = context_.send(now, std::move(txn));
@@ -443,7 +443,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
   const Memory& view = memory_.view();
-  // This uses the stored entry, because the comparison with the leader uses the stored rank.
+  // Use our stored Entry rather than the local one, because Preemption compares stored priorities.
   const Place* own = snapshot->find(key_);
   const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
   bool may_ask = waits && has_followed_last_term(view, own->entry.value());

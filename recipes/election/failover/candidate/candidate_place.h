@@ -26,8 +26,8 @@ class CandidatePlace {
     waiting,
     // In the next six states, the candidate's key is first in the queue, as far as it knows.
     deciding,      // the candidate is reading the election, to decide whether to lead
-    resuming,      // as `deciding`, but the term continues after a pause or a cancelled hand-over
-    holding,       // the candidate leads, or its demotion has neither succeeded nor been given up
+    resuming,      // like `deciding`, but after --resume or a cancelled hand-over
+    holding,       // the candidate leads, or is still trying to demote its service
     passing,       // the candidate has not led, and gives way to another candidate
     catching_up,   // the demoted leader waits until the successor has all its data
     handing_over,  // the demoted leader is making the successor first in the queue
@@ -44,19 +44,19 @@ class CandidatePlace {
   void answer_request(Instant now);
   // Refuses the pending hand-over on behalf of the service. Call it only while is_asked().
   void refuse_request(const std::string& why);
-  // Requests a hand-over if this candidate leads on a drained machine, or only as a last resort.
+  // Requests a hand-over if this leader's host is drained, or it has ServiceNotes::is_last_resort.
   void yield_to_drain(Instant now);
   void preempt(Instant now, Preemption& preemption);
 
-  // Stops tracking the key without deleting it, for a pause. Call it only in State::holding.
+  // Stops tracking the key but keeps it, because failover is paused. Call only in State::holding.
   void on_paused();
   // Resumes a paused term whose key is back on the session's lease. Call it only in State::out.
   void take_back(const std::string& key, Fence fence);
 
   // Call this when no former leader can still be active; see CandidateConfig::requeue_delay.
   void end_requeue_delay() { requeue_at_ = {}; }
-  // Set while failsafe mode keeps the service promoted although its key is gone. The candidate then
-  // rejoins the queue at once, and leads again as soon as it is first.
+  // Pass true while failsafe mode keeps the service promoted although the leader's key has expired.
+  // The candidate then rejoins the queue at once, and starts a new term as soon as it is first.
   void set_leads_without_key(bool is_keyless);
 
   void on_session_opened(Instant now);
@@ -68,13 +68,13 @@ class CandidatePlace {
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_read_refused(Instant now);
   void on_demotion_failed();
-  // `had_failed`: an earlier attempt at this demotion had failed.
+  // `had_failed` is true if an earlier attempt at this demotion failed.
   void on_demoted(Instant now, bool had_failed);
   void on_quit(Instant now);
 
   State state() const { return state_; }
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
-  // Whether the term continues without a new election, as after a pause or a cancelled hand-over.
+  // Whether the term continues without a new election, as after --resume or a cancelled hand-over.
   bool resumes() const {
     return leads_without_key_ || state_ == State::resuming ||
            (state_ == State::waiting && takes_back_);
@@ -87,9 +87,9 @@ class CandidatePlace {
   Situation::Stage stage() const;
   Instant has_turn_since() const { return has_turn_since_; }
   Instant may_enter_at() const { return std::max(enter_at_, requeue_at_); }
-  // Whether this candidate is asked for a hand-over that is possible.
+  // Whether a pending request asks this candidate to hand over, and that hand-over is possible.
   bool is_asked() const;
-  // Whether the candidate can carry out that hand-over at once, without a demotion.
+  // Whether is_asked() is true, and the service needs no demotion before the hand-over.
   bool is_asked_to_pass() const;
   const std::string& key() const { return key_; }
   std::string key_in_queue() const { return state_ == State::out ? "" : key_; }
@@ -136,19 +136,20 @@ class CandidatePlace {
     std::int64_t revision = 0;
     RequestOutcome outcome = RequestOutcome::pending;
     std::string refusal{};              // the service's reason, if the service has refused
-  } cancelled_;                         // a request for a hand-over that will not be carried out
-  std::int64_t caught_up_request_ = 0;  // the revision of a request whose successor has all data
+  } cancelled_;                         // a hand-over request that this leader has turned down
+  std::int64_t caught_up_request_ = 0;  // the revision of the request whose successor has caught up
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool leads_without_key_ = false;
-  bool was_last_resort_ = false;      // the service was a last resort when it was elected
-  bool is_recording_ = false;         // the candidate may lead, and waits until its term is stored
+  bool was_last_resort_ = false;      // ServiceNotes::is_last_resort at the time of the election
+  bool is_recording_ = false;         // the candidate has won, and waits until its term is stored
   bool ends_unless_resumed_ = false;  // the candidate exits, unless its hand-over is cancelled
 
   // At most one transaction is under way at a time.
-  std::uint64_t request_ = 0;   // the id of the unanswered transaction; 0: none
-  bool is_store_full_ = false;  // the last transaction found the store full, so the next has no put
-  Instant send_at_{};           // the earliest time for the next transaction
+  std::uint64_t request_ = 0;  // the id of the transaction in flight, or 0
+  // True if the last transaction failed because the store is full. The next one then has no Put.
+  bool is_store_full_ = false;
+  Instant send_at_{};  // the earliest time for the next transaction
   Backoff backoff_ = machine::kRetryBackoff;
 };
 

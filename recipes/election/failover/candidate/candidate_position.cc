@@ -65,7 +65,7 @@ void CandidatePosition::note_pace(Rank position) {
   readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
 }
 
-// Returns false whenever positions may decide who leads, so that every reading is then published.
+// Whether this follower may skip position updates. False whenever positions may decide who leads.
 bool CandidatePosition::keeps_up() const {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (readings_in_step_ < kReadingsInStepMin || !facts_.settings.must_follow || snapshot == nullptr)
@@ -99,9 +99,9 @@ void CandidatePosition::on_promoted() {
   if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
 }
 
-// Earlier leaders stay listed until the follow hook succeeds, because the service replicates them
-// until then. Following starts only once a snapshot shows both the leader and this record. So any
-// candidate that sees the term end also sees that this service may have the term's writes.
+// Earlier leaders stay in `upstreams` until the --on-follower hook succeeds, because the service
+// replicates them until then. The hook starts only once one snapshot shows both the leader and the
+// updated list. So whoever sees the term end also sees that this service may have its writes.
 bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
   if (facts_.copies == 0) return true;
   const Term* term = memory_.view().find(leader.term());
@@ -146,7 +146,8 @@ void CandidatePosition::advance(Instant now, const Placement& placement) {
     note_highest();
     note_lag(now, *snapshot, placement);
     note_overdue_reading(now);
-    // The wait for a better candidate must not run out during a pause, when nobody can be elected.
+    // Do not start the wait for a better candidate while failover is paused, as nobody can be
+    // elected.
     if (!facts_.settings.never_leads &&
         !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
       if (awaits_loading(*snapshot, memory_.view(), facts_)) first_ttl_ends_.reset();
@@ -172,9 +173,9 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
   is_lag_checked_ = true;
 }
 
-// A service that reports no position may be frozen and missing writes, but without a maximum lag it
-// could still lead. So its wait for better candidates restarts when it falls silent, and again when
-// it recovers. Each restart happens once per failover, so the wait always ends.
+// Restarts the wait for better candidates when position queries start failing, and again when they
+// recover. Without max_lag, a service that hung and missed writes could otherwise lead at once.
+// Each restart happens once per failover, so the wait always ends.
 void CandidatePosition::note_silence() {
   const TermId ended = memory_.view().vacant_after();
   if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
@@ -187,7 +188,7 @@ void CandidatePosition::note_silence() {
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
 }
 
-// A reading or a hook may hang even though the health check passes.
+// Notices a position that stays stale for a TTL. A query or hook can hang while the check passes.
 void CandidatePosition::note_overdue_reading(Instant now) {
   const Memory& view = memory_.view();
   const bool is_stale = view.vacant_after() != 0 && !has_fresh_position(view, entry());
@@ -208,7 +209,7 @@ void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) 
                         !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
 }
 
-// Loads the record that an earlier process of this candidate has stored.
+// Restores the state that an earlier process of this candidate has stored.
 void CandidatePosition::load(const Entry& record) {
   facts_.synced = record.synced;
   facts_.failed = record.failed;
@@ -222,8 +223,9 @@ void CandidatePosition::load(const Entry& record) {
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
 }
 
-// Without a maximum lag, the position may legitimately fall. In a pause, nothing else would detect
-// lost data, so the position is assumed to only grow unless it has already fallen repeatedly.
+// Whether a decrease of the position means data loss. With max_lag it always does. Otherwise it
+// does only while failover is paused (nothing else would detect the loss) or after a first decrease
+// in this term, and never once the position has decreased repeatedly.
 bool CandidatePosition::is_monotonic() const {
   if (!context_.config.rank_changes) return false;
   const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
@@ -240,14 +242,15 @@ void CandidatePosition::note_terms() {
   const auto record = memory_.records().find(context_.candidate);
   if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
   const Term* last = view.last_promoted();
-  // After a wipe, the record may have been written back after this process first looked for it.
+  // Check our stored Entry again: after a wipe, it may have been written back since load() was due.
   if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
     facts_.synced = last->id;
   }
   if (last == nullptr) facts_.synced = kBeforeAnyTerm;
   if (last != nullptr) facts_.seen = last->id;
 
-  // A leader's highest position is tracked separately, because its latest falls if it loses data.
+  // The rest of this function maintains `facts_.led`, the position reached as leader. It is
+  // separate from `facts_.position`, which decreases if the service loses data.
   const bool has_max_lag = context_.config.max_lag.has_value();
   const Term* own = view.find(memory_.own_term());
   if (own == nullptr || own->has_ended()) {
@@ -263,10 +266,12 @@ void CandidatePosition::note_terms() {
 
 void CandidatePosition::note_led_position(const Term& own) {
   const bool leads = role_.state() == CandidateRole::State::leading;
-  // A promotion may discard data, so earlier readings are ignored. Those during a demotion count.
+  // While leading, ignore a position that was read before the promotion finished, because a
+  // promotion may discard data. A position that was read during a demotion does count.
   if (is_outdated() && leads) return;
-  // A service may restart its numbering at any promotion, also after a pause. If it names no
-  // history, a position below the one at its election may be lost data, and is not accepted.
+  // Accept a lower position right after a promotion (also on --resume), since numbering may
+  // restart. Unless the service reports a history id, a position below the one at its election may
+  // be data loss, and is not accepted.
   const bool names_history = leads && !facts_.provenance.history.empty();
   const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
   bool counts_anew = std::exchange(is_just_promoted_, false) && facts_.position < before;
@@ -300,7 +305,7 @@ void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snap
     facts_.reading.after_term = ended;
     return;
   }
-  // A hand-over's successor starts reading once the leader is demoted, and repeats until caught up.
+  // A hand-over's successor polls its position from the leader's demotion until it has caught up.
   const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
   const bool repeats = is_awaited || (placement.catches_up && facts_.reading.is_missing);
   if (asked_serial_ < needed_serial_ || has_begun ||

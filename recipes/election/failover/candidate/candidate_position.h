@@ -11,14 +11,14 @@
 
 namespace conclave::election {
 
-// Tracks the service's data: its position, when that was read, and which leaders the service has
+// Tracks the service's replication position, when it was read, and which leaders the service has
 // followed. This class asks the service for its position whenever decide() (rules/verdict.h) needs
 // a fresh one. It sends nothing to the store.
 class CandidatePosition {
  public:
   // What this class needs to know from CandidatePlace.
   struct Placement {
-    std::string queue_key{};  // empty: the candidate is not in the queue
+    std::string queue_key{};  // empty if the candidate is not in the queue
     bool catches_up = false;  // the demoted leader waits for its successor to catch up
     Instant may_enter_at{};   // the earliest time to rejoin the queue
     Instant deadline = Instant::max();
@@ -30,9 +30,9 @@ class CandidatePosition {
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
   void on_promoted();
-  // Notes that the service is about to follow `leader`. Returns true once that fact is stored.
+  // Adds `leader` to Entry::upstreams. Returns true once that is stored and following can begin.
   bool record_upstream(const Snapshot& snapshot, const Place& leader);
-  // A hook may have changed the data, so only readings that begin after this call count.
+  // Marks the position as outdated until it is read again, because the hook may have changed data.
   void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
   void on_session_opened() { first_ttl_ends_.reset(); }
   // Call this after every input, before any of the queries below.
@@ -44,13 +44,13 @@ class CandidatePosition {
     return facts_.reading.is_missing || is_outdated() ? std::nullopt : facts_.position;
   }
   bool is_outdated() const;
-  // The highest position of this candidate's last term. Empty until the position has been read
-  // after the demotion, or at the end of the pause.
+  // The position that this candidate reached as leader: the highest one read with max_lag,
+  // otherwise the latest. Empty until it has been read after the demotion or after --resume.
   Rank final_position() const;
-  // Whether the candidate exceeds its maximum lag. A leader does so if its service has lost data.
+  // Whether the candidate lags by more than max_lag. For a leader, that means it has lost data.
   bool is_behind() const;
-  // is_behind() at the time of the last reading. The leader's position keeps growing between two
-  // readings, so only a new reading can show that this candidate has really fallen behind.
+  // The result of is_behind() when the position was last read. Between reads the leader moves on
+  // while this candidate's known position does not, so is_behind() would overstate the lag.
   bool was_read_behind() const { return was_read_behind_; }
   // Whether the election has been waiting a whole TTL for this candidate's fresh position.
   bool is_reading_overdue() const { return is_reading_overdue_; }
@@ -58,7 +58,8 @@ class CandidatePosition {
   bool has_moved() const { return has_moved_; }
   // Whether the service has been promoted, and has not been told to follow anybody since.
   bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
-  // Whether a reading has finished, even with an error, since this candidate's last term or pause.
+  // Whether a position query has finished, even with an error, since this candidate stopped leading
+  // or failover was resumed.
   bool is_read_after_own_term() const { return facts_.reading.after_term == memory_.own_term(); }
   // Whether this paused leader lacks data, for example because its service was restarted or a
   // follower was promoted by hand.
@@ -89,23 +90,24 @@ class CandidatePosition {
   Entry facts_;  // without the fields that CandidateRole sets
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
-  bool has_loaded_ = false;  // an earlier process's record has been looked for
+  bool has_loaded_ = false;  // load() has been called, or there was nothing to load
   bool was_read_behind_ = false;
-  bool is_lag_checked_ = false;  // `was_read_behind_` reflects the latest reading
+  bool is_lag_checked_ = false;  // `was_read_behind_` reflects the latest position
   std::optional<Instant> first_ttl_ends_;
-  // The last terms after whose end the service fell silent, and after whose end it recovered.
+  // The ended terms for which note_silence() last saw position queries fail, and then recover.
   TermId silent_after_ = 0;
   TermId back_after_ = 0;
-  std::optional<Instant> stale_since_;  // since when a failover has lacked this fresh position
+  std::optional<Instant> stale_since_;  // since when a failover has been waiting for this position
   bool is_reading_overdue_ = false;
 
-  Rank leaders_at_reading_;   // the leader's position at this candidate's latest reading
-  int readings_in_step_ = 0;  // consecutive readings that reached the leader's previous position
+  Rank leaders_at_reading_;  // the leader's position when this candidate last read its own
+  // How many times in a row this follower had reached `leaders_at_reading_` by its next read.
+  int readings_in_step_ = 0;
 
-  bool is_just_promoted_ = false;  // until the first reading after the promotion
+  bool is_just_promoted_ = false;  // true from a promotion until the position is next read
   Rank highest_;                   // see Entry::highest_position
-  // How the position has changed in this candidate's last term. One fall may be a loss of data, but
-  // a number that falls twice is not a replication offset.
+  // How the position has changed in this candidate's last term. One decrease may be data loss, but
+  // a number that decreases twice is assumed not to be a replication offset.
   enum class Trend : std::uint8_t { constant, grows, has_fallen, erratic };
   Trend trend_ = Trend::constant;
 
@@ -116,8 +118,8 @@ class CandidatePosition {
   std::uint64_t answered_serial_ = 0;
   Instant answered_at_{};
   Instant ask_again_at_{};
-  // The highest position of any follower when a pause ends. It is noted before the leader reads its
-  // own position, so the leader can be lower only if that follower got data from elsewhere.
+  // The highest position of any follower at --resume. It is sampled before the leader reads its own
+  // position, so the leader can be lower only if that follower got data from elsewhere.
   Rank best_follower_{};
   bool was_awaited_ = false;  // a demoted leader was waiting for this candidate to catch up
 };

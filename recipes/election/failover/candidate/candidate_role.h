@@ -73,11 +73,11 @@ class CandidateRole {
   void demote(Instant now, StopReason reason);
   // `is_withdrawn` says that the registry no longer lists the service as the leader.
   void finish_withdrawal(Instant now, bool is_withdrawn);
-  // Demotes a service that a pause or an earlier process left promoted. Call this only while idle.
+  // Demotes a service that is still promoted after a pause or a crash. Call this only while idle.
   void clean_up(Fence fence);
   // Ends the term but leaves the service promoted. Call this only while leading, or after guard().
   void pause();
-  // Sets or extends the time at which the guardian demotes a paused leader. Call this while idle.
+  // Sends Order::Kind::guard, unless the deadline is already as late. Call this only while idle.
   void guard(const std::string& key, Fence fence, Instant valid_until);
   // Null if there is no leader to follow. `own_key` is this candidate's latest key in the queue.
   const Place* leader_to_follow(const Snapshot& snapshot, const Memory& memory,
@@ -99,17 +99,18 @@ class CandidateRole {
   bool is_pausing() const { return guard_ == Guard::pausing; }
   bool has_guard_order() const { return guard_ >= Guard::ordered; }
   bool is_guarded() const { return guard_ == Guard::confirmed; }
-  // Whether the running demotion is for a service that a pause or an earlier process left promoted.
+  // Whether the running demotion was started by clean_up(), or by the service itself during
+  // pause().
   bool is_cleaning_up() const { return leftover_ == Leftover::demoting; }
   const ServiceNotes& notes() const { return notes_; }
   const Preparation& preparation() const { return preparation_; }
   const Following& following() const { return following_; }
-  // Whether a promotion, a demotion or an attempt to follow may be changing the service's data now.
+  // Whether a hook that may change the service's data (promote, demote, follow, detach) is running.
   bool runs_hook() const;
   bool is_following() const { return state_ == State::idle && following_.serves(); }
   // Why the service cannot lead, regardless of its data. Reason::none if it can lead.
   Reason reason() const;
-  // Whether the service is healthy, has a rank, and has no demotion left from an earlier process.
+  // Whether the service is healthy, its priority is known, and no leftover demotion is running.
   bool may_lead() const;
   // A service whose promotion has failed does not campaign before this time.
   Instant may_campaign_at() const { return may_campaign_at_; }
@@ -125,7 +126,7 @@ class CandidateRole {
     inherited,  // an earlier process has ordered the demotion, which is still running
     demoting,
   };
-  // The guardian's deadline for a service that a pause keeps promoted.
+  // The state of the orders `pause` and `guard` to the guardian, the service's watchdog process.
   enum class Guard : std::uint8_t {
     none,
     pausing,  // the guardian has yet to confirm that it has dropped the deadline
@@ -144,9 +145,10 @@ class CandidateRole {
   Health health_;
   Rank rank_;
   bool is_changing_;
-  bool awaits_rank_;  // until the first set_rank()
+  bool awaits_rank_;  // true until the first set_rank(), if the rank can change
   Leftover leftover_;
-  // The penalties for a failed promotion. Only a successful promotion resets the backoff.
+  // After a failed promotion, the candidate ranks last for a while and backs off before it
+  // campaigns. Only a successful promotion resets the backoff.
   std::optional<Instant> ranks_last_until_;
   Instant may_campaign_at_{};
   Backoff promotion_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};

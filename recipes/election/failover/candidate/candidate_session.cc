@@ -46,7 +46,8 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
 }
 
 void CandidateSession::end_former_sessions(Instant now) {
-  // A restarted cluster gives every lease a full TTL again, which would delay the next election.
+  // Revoke lost leases, since a restarted cluster would give them a full TTL and delay the
+  // election.
   if (!std::exchange(has_tried_revoking_, true) || is_connected()) {
     for (const LeaseId lease : lost_leases_) context_.revoke(now, lease);
     if (CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
@@ -63,8 +64,8 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   if (!config.is_gone || !is_connected()) return;
   std::vector<const Entry*> earlier = snapshot.running();
-  // An earlier process that cannot pause may have run a command instead of a service. Only the
-  // expiry of its lease proves that the command has ended, so that lease is not revoked.
+  // Skip processes without `may_pause`, because they may have run a COMMAND instead of a service.
+  // Only the expiry of the lease proves that such a command has ended.
   std::erase_if(earlier, [&](const Entry* entry) {
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
            !entry->settings.may_pause;
@@ -84,8 +85,8 @@ void CandidateSession::on_snapshot(const Snapshot& snapshot) {
 
 void CandidateSession::on_history_lost(const Error& cause) {
   invalidate();
-  // A watch may have seen a later revision than the last snapshot did, so comparing snapshots alone
-  // could miss that the store was restored.
+  // Treat this error as a restore too. Comparing snapshot revisions alone could miss the restore,
+  // because a watch may have seen a later revision than the last snapshot did.
   if (is_open() && cause.reason == ErrorReason::store_replaced) on_revision_went_back();
 }
 

@@ -28,8 +28,8 @@ class CandidateSession {
   void end_former_sessions(Instant now);
   // Revokes the leases of this candidate's dead processes. Call this only if no demotion is due.
   void end_sessions_of_predecessors(Instant now, const Snapshot& snapshot);
-  // `queue_key` is empty if the candidate is not in the queue. With `is_recorded`, the entry is
-  // also written to the candidate's record, which has no lease.
+  // Writes the candidate's Entry and registry keys. With `is_recorded`, a copy of the Entry is also
+  // stored without a lease. `queue_key` is empty if the candidate is not in the queue.
   void publish(Instant now, const Entry& entry, bool is_recorded, const PublishedRole& role,
                const std::string& queue_key);
   // Makes the next publish() write all keys again, because somebody may have deleted one.
@@ -51,7 +51,8 @@ class CandidateSession {
   // Whether the store was restored from a backup that has this session's lease. The backup may also
   // have the candidate's keys of earlier terms, which only closing the session removes.
   bool is_rolled_back() const { return phase_ == Phase::rolled_back; }
-  // Whether the store has refused the entry, so that others treat this candidate like etcdctl.
+  // Whether permission to write the Entry was denied. Others then treat this candidate like
+  // etcdctl.
   bool is_foreign() const { return is_foreign_; }
   // Whether the keys that announced the candidate's previous role have been deleted.
   bool is_withdrawn() const { return !writer_ || writer_->is_withdrawn(); }
@@ -71,7 +72,7 @@ class CandidateSession {
   Link link_;          // valid while is_open()
   bool is_foreign_ = false;
   std::optional<EntryWriter> writer_;  // set while is_open(), unless is_foreign_
-  std::string watched_key_;            // the registry key that is watched for deletion; empty: none
+  std::string watched_key_;            // the registry key that is watched for deletion, if any
   std::int64_t read_revision_ = 0;     // the revision of this session's latest snapshot
   // Each lost lease is revoked at once, and again when the cluster is reachable.
   std::vector<LeaseId> lost_leases_;

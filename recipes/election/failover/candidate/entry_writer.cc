@@ -15,14 +15,15 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
   if (is_published() && entry + record_key == stored_entry_) return;
   Txn txn;
   only_removes_ = is_full_ && !is_withdrawn();
-  // The first write includes the deletions too, so a missing right is noticed before campaigning.
+  // Even the first write includes the deletions, so that a missing permission is noticed before the
+  // candidate campaigns.
   if (!is_published()) add_removals(txn);
   if (!only_removes_) {
     txn.compares.push_back(modified_at(entry_key_, entry_revision_));
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     txn.failure.emplace_back(Get{.key = entry_key_});
-    // etcd 3.4 checks no rights in nested transactions, so these no-op deletions force the check.
+    // These no-op deletions force a permission check, which etcd 3.4 skips in nested transactions.
     for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
@@ -33,7 +34,7 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
   request_ = context_.send(now, std::move(txn));
 }
 
-// Another process may have written the key since, so it is deleted only if it is on our lease.
+// Deletes each key only if it is still on our lease, since another process may have rewritten it.
 void EntryWriter::add_removals(Txn& txn) const {
   const auto remove = [&](const std::string& key) {
     if (key.empty()) return;
@@ -78,7 +79,7 @@ Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
   }
   is_answered_ = true;
   if (!answer->succeeded) {
-    // Either an earlier attempt whose answer was lost has written the entry, or it was deleted.
+    // The revision check failed: a write whose response was lost succeeded, or the key was deleted.
     const auto* read =
         answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
     entry_revision_ = read == nullptr || read->kvs.empty() ? 0 : read->kvs.front().mod_revision;

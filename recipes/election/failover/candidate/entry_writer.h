@@ -16,8 +16,8 @@ namespace conclave::election {
 struct PublishedRole {
   enum class Kind : std::uint8_t { none, leader, follower };
   Kind kind = Kind::none;
-  // For a leader: its queue key and fence, and the value for Keys::ready. `ready` is empty while a
-  // leader is being promoted again after a pause.
+  // These three fields are set only for a leader: its queue key, its fencing token, and the value
+  // for Keys::ready. `ready` is empty while the leader is being promoted again after --resume.
   std::string key{};
   Fence fence{};
   std::string ready{};
@@ -32,13 +32,14 @@ class EntryWriter {
   EntryWriter(CandidateContext& context, std::string entry_key, LeaseId lease)
       : context_(context), entry_key_(std::move(entry_key)), lease_(lease) {}
 
-  // Sends a transaction if the store is out of date and no transaction is under way. Unless
-  // `record_key` is empty, a copy of the entry is written there without a lease.
+  // Writes `entry` and the keys for `role`, unless they are already stored or a write is in flight.
+  // If `record_key` is not empty, a copy of `entry` is also written to that key, without a lease.
   void keep(Instant now, const std::string& entry, const std::string& record_key,
             const PublishedRole& role);
   // Makes the next write include all keys, because somebody may have deleted one.
   void invalidate() { ++wanted_serial_; }
-  // Takes the answer to request(). Returns an error if the store refused, but retries in any case.
+  // Handles the response to the write with the id request(). Returns an error if the store has
+  // refused the write, which is retried in any case.
   Result<void> on_txn(Instant now, const Result<TxnResult>& answer);
 
   const std::string& entry_key() const { return entry_key_; }
@@ -46,12 +47,12 @@ class EntryWriter {
   bool has_entry() const { return entry_revision_ != 0; }
   // Whether the store has the role that was last given to keep(), as of revision().
   bool is_published() const { return published_serial_ == wanted_serial_; }
-  // Whether the keys of the previous role are deleted. Even a full store allows that.
+  // Whether the keys of the previous role have been deleted, which works even in a full store.
   bool is_withdrawn() const { return withdrawn_serial_ == wanted_serial_; }
   // Whether the store has everything that was last given to keep().
   bool is_written() const { return is_published() && request_ == 0 && !stored_entry_.empty(); }
   std::int64_t revision() const { return entry_revision_; }
-  std::uint64_t request() const { return request_; }  // the unanswered write's id; 0: none
+  std::uint64_t request() const { return request_; }  // the id of the write in flight, or 0
 
  private:
   void add_removals(Txn& txn) const;

@@ -8,7 +8,7 @@ namespace conclave::election {
 
 bool Following::begin(const Order& follow) {
   CONCLAVE_CHECK(follow.kind == Order::Kind::follow, "an attempt begins with an order to follow");
-  // A client that campaigns again in the same session has the same key, and a new fence.
+  // Compare the fence too, because a client that campaigns again in one session reuses its key.
   if (order_ && order_->key == follow.key && order_->value == follow.value &&
       order_->fence == follow.fence) {
     return false;

@@ -7,14 +7,14 @@
 
 namespace conclave::election {
 
-// Tracks a service's attempts to follow a leader. An attempt can outlast its order, because a hook
-// needs time to stop, and may change the service's data until then.
+// Tracks a service's attempts to follow a leader. An attempt can go on after it is cancelled,
+// because the --on-follower hook needs time to stop, and may change the service's data until then.
 class Following {
  public:
   enum class Attempt : std::uint8_t {
     none,       // there has been no attempt, or the last attempt has succeeded
     running,    // the service retries until it succeeds, or confirms that it has stopped
-    ending,     // the attempt succeeded after its order was withdrawn; its end is unconfirmed
+    ending,     // the attempt succeeded after withdraw(); the service has yet to confirm the stop
     abandoned,  // the attempt has ended without success
   };
 
@@ -24,7 +24,7 @@ class Following {
   // These three methods return whether the order has to be sent to the service.
   bool begin(const Order& follow);
   bool withdraw();
-  // `ended` is the last term's fence, which matches the service's report to this order.
+  // `ended` is the fence of the term that has ended. on_detached() must be given the same fence.
   bool detach(Fence ended);
   // A promotion or a demotion terminates any attempt to follow.
   void on_promotion();

@@ -10,7 +10,8 @@
 namespace conclave::election {
 
 // The messages between a candidate and its service. The service is whatever is promoted and
-// demoted: the hooks of `conclave elect`, or the callbacks of a Candidate.
+// demoted: the hooks of `conclave elect`, or the callbacks of a Candidate. The guardian is a
+// watchdog process that demotes the service if the candidate dies or misses its deadline.
 
 enum class StopReason : std::uint8_t {
   hand_over,
@@ -33,18 +34,18 @@ struct Order {
     // service promoted. The order has that term's fence but no key. The service reports as it does
     // after `stop`. See also `insists`.
     clean_up,
-    // The election is paused. The guardian drops its deadline, and the service stays promoted. The
-    // next order is `guard`, `lead` or `clean_up`.
+    // An operator has paused failover. The service stays promoted, and its watchdog (the guardian)
+    // drops its deadline. The next order is `guard`, `lead` or `clean_up`.
     pause,
-    // A pause is about to end. From now on, the guardian demotes the service without a report if
-    // the candidate dies or `valid_until` comes near. The order is repeated with later times, until
-    // `lead`, `clean_up` or `pause`.
+    // Failover is about to resume. From now on, the watchdog (guardian) demotes the service,
+    // without a report, if the candidate dies or `valid_until` comes near. The order is repeated
+    // with later times, until `lead`, `clean_up` or `pause`.
     guard,
     // Stop any attempt to follow, and then stop replicating the former leader. A later `follow`,
     // `lead`, `clean_up` or `guard` cancels this order, which then gets no answer.
     detach,
-    // A hand-over to the candidate `value` is planned. The service keeps leading, and answers with
-    // Report::prepared or `preparation_failed`, unless its term ends first.
+    // Prepare for a hand-over to the candidate named in `value`. The service keeps leading, and
+    // answers with Report::prepared or `preparation_failed`, unless its term ends first.
     prepare,
   };
   Kind kind = Kind::wait;
@@ -55,7 +56,7 @@ struct Order {
   Fence fence{};
   std::int64_t lease = 0;
   std::int64_t mod_revision = 0;
-  Instant valid_until{};  // the guardian's deadline, for `guard` and `lead`
+  Instant valid_until{};  // for `guard` and `lead`: the deadline of the service's watchdog
   // For `clean_up`: if false, the service gives up after a few failures, and reports that.
   bool insists = true;
   // For `lead`: the service is already promoted, and gets a new term without a demotion. A service
@@ -77,7 +78,7 @@ enum class Report : std::uint8_t {
   paused,
   guarded,            // answers Order::Kind::guard
   demotion_given_up,  // replaces `demoted`; see Order::insists
-  waiting,            // sent once for each Order::Kind::wait, when the follow hook has stopped
+  waiting,            // answers each Order::Kind::wait, once the --on-follower hook has stopped
   detached,
   detach_failed,  // the service tries again to detach
   prepared,
@@ -93,8 +94,9 @@ struct ServiceNotes {
   bool cannot_reach_leader = false;
   bool cannot_demote = false;  // the demotion hook cannot start, so the service must not lead
   bool is_loading = false;     // the service is unhealthy only because it is still loading its data
-  bool is_last_resort = false;  // the service should lead only if no other has as much data
-  // How many replicas may acknowledge this leader's writes; 0: none, or not reported.
+  // The service should lead only if no other candidate has as much data.
+  bool is_last_resort = false;
+  // The number of replicas that can acknowledge this leader's writes, or 0 if not reported.
   std::int64_t acknowledgers = 0;
 
   friend bool operator==(const ServiceNotes&, const ServiceNotes&) = default;
@@ -102,10 +104,11 @@ struct ServiceNotes {
 
 // Where a service's data comes from. The service may report this together with its position.
 struct Provenance {
-  // Names the replication history that the position belongs to. Empty: not reported.
+  // An id for the replication history that the position belongs to. Positions from different
+  // histories cannot be compared. Empty if the service does not report one.
   std::string history{};
-  // The service has written its data itself, and would not lose it in a restart. So if the position
-  // falls, an operator has restored a backup.
+  // True if the service wrote its data itself, and would not lose it in a restart. If the position
+  // then decreases, an operator must have restored a backup.
   bool is_own = false;
 };
 

@@ -17,8 +17,8 @@ bool is_about_to_be_read(const Place& place) {
   return place.entry && place.entry->reading.is_outdated && !place.entry->follow_runs();
 }
 
-// If several keys have the successor's value, this picks the newest. The others may belong to a
-// killed process, and would leave the election without a leader until their leases expire.
+// Finds the successor's key. If several keys match, this picks the newest. The others may belong to
+// a killed process, and would leave the election without a leader until their leases expire.
 const Place* successor_in(const Snapshot& snapshot, const std::string& successor) {
   const CandidateName name = snapshot.resolve(successor);
   const Place* newest = nullptr;

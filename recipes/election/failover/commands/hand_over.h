@@ -11,11 +11,12 @@ namespace conclave::election {
 
 struct HandOverConfig {
   std::string name{};
-  std::string successor{};  // the successor's value
-  bool steps_down = false;  // the best other candidate is the successor
+  std::string successor{};  // the value with which the successor campaigns
+  bool steps_down = false;  // if true, the best other candidate is chosen as the successor
   bool force = false;
   Instant deadline = Instant::max();
-  // The leader's key, if the leader itself asks. The machine then ends once the request is stored.
+  // Set to the leader's key if the leader itself asks. The operation then ends once the request is
+  // stored.
   std::string own_key{};
   std::string drained_host{};  // see HandOverOptions
 };
@@ -30,7 +31,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
  public:
   explicit HandOverMachine(HandOverConfig config);
 
-  // Called only on a stop request, because the machine enforces HandOverConfig::deadline itself.
+  // Called only on a stop request, because this class enforces HandOverConfig::deadline itself.
   void give_up(Clocks clocks, bool cancelled);
 
  private:
@@ -49,7 +50,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
 
   HandOverConfig config_;
   bool is_stored_ = false;
-  std::int64_t earlier_request_ = 0;  // the revision of the request key before this machine's write
+  std::int64_t earlier_request_ = 0;  // the revision of Keys::request before our write
   std::optional<Leader> former_;
   Memory memory_;
   std::string successor_key_;

@@ -63,8 +63,8 @@ class OperatorMachine {
     reader_.refresh(clocks.now);
     advance(clocks);
   }
-  // A failed revocation is ignored. The operator may lack the right to the registry key on the
-  // pause's lease, and the next leader overwrites that key anyway.
+  // A failed revocation is ignored. The operator may lack permission for the registry key on the
+  // paused leader's lease, and the next leader overwrites that key anyway.
   void on_revoke(Clocks clocks, const Result<void>&) {
     is_sending_ = false;
     advance(clocks);
@@ -90,7 +90,7 @@ class OperatorMachine {
   // Called when the deadline has passed, or the first read has not been answered in time.
   virtual void time_out() = 0;
 
-  // Makes the transaction fail if the history or the pause has changed since the snapshot.
+  // Sends `txn`, adding the condition that Keys::memory has not changed since the snapshot.
   void send(Instant now, const Snapshot& snapshot, Txn txn) {
     txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
     send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
@@ -105,7 +105,7 @@ class OperatorMachine {
   std::string why_unanswered() const {
     return outage_.empty() ? "no answer from the cluster" : outage_;
   }
-  // Whether the command has run for `length`. If not, the machine is woken at that time.
+  // Whether the command has run for `length`. If not, this sets the timer for that time.
   bool has_run_for(Instant now, Duration length) {
     if (now < started_at_ + length) wake_at_ = started_at_ + length;
     return now >= started_at_ + length;

@@ -122,7 +122,7 @@ void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<
 void PauseMachine::succeed(const Snapshot& snapshot) {
   PauseChange change{.changed = has_begun_};
   const Place* leader = snapshot.acting_leader();
-  // A leader whose demotion began before the pause keeps retrying it, and then deletes its key.
+  // Do not report a leader that is retrying a failed demotion, because it is about to leave.
   const bool is_leaving =
       leader != nullptr && leader->entry && leader->entry->reason == Reason::demotion_fails;
   if (leader != nullptr && !is_leaving) change.leader = leader->leader();

@@ -21,7 +21,7 @@ class PauseMachine final : public OperatorMachine<PauseChange> {
  public:
   explicit PauseMachine(PauseConfig config);
 
-  // Called only on a stop request, because the machine enforces PauseConfig::deadline itself.
+  // Called only on a stop request, because this class enforces PauseConfig::deadline itself.
   void give_up(Clocks clocks, bool cancelled);
 
  private:
@@ -34,7 +34,7 @@ class PauseMachine final : public OperatorMachine<PauseChange> {
   void succeed(const Snapshot& snapshot);
 
   PauseConfig config_;
-  bool has_begun_ = false;  // the election was not in the wanted state at first
+  bool has_begun_ = false;  // this command had to change something, or to wait for a change
   std::string kept_key_;    // the key of the leader that is to be promoted again
   LeaseId to_revoke_ = 0;
 };

@@ -29,7 +29,7 @@ void CandidateFailsafe::advance(session::Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     keeper_->observe(*snapshot, memory_.view());
   }
-  // The leader is on its own roster. Others must keep waiting until its service is demoted.
+  // A former leader tells the others to stop waiting only once its own service is demoted.
   const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
   const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
   released_roster_ = is_due ? roster : 0;
@@ -44,7 +44,7 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
     return;
   }
   if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
-  // A candidate of release 0.4 has joined, and that release needs a new secret for each term.
+  // Start over if a candidate of release 0.4 has joined, since it needs a new secret for each term.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();
@@ -73,7 +73,8 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
 }
 
 void CandidateFailsafe::advance_without_key(session::Moment moment) {
-  // If the lease was still being renewed, somebody has deleted the key on purpose to end the term.
+  // Keep leading without the key only if the peers' promises not to lead outlast the lease. If the
+  // lease was still being renewed, somebody has deleted the key on purpose to end the term.
   if (seeker_) leads_without_key_ = needs_no_lease();
   const std::vector<Term>& terms = memory_.view().terms;
   if (terms.empty() || terms.back().id != memory_.own_term()) leads_without_key_ = false;
@@ -108,10 +109,10 @@ void CandidateFailsafe::drop_promises() {
     context_.actions.emplace_back(ExtendDeadline{});
 }
 
-// The term is stored before the roster, so that a reader of the roster can tell when the term ends.
+// Writes the peer list once the term is stored, so that its readers can see when the term ends.
 void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& snapshot) {
   if (is_overdue_ || !memory_.is_stored()) return;
-  // The answer is ignored, because the watch brings a new snapshot if any write has succeeded.
+  // Retry on a timer and ignore the response: any successful write triggers a new snapshot.
   if (snapshot.roster_revision == written_over_ &&
       !context_.is_due_else_wake(moment.now, write_at_)) {
     return;
@@ -153,7 +154,7 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
     if (answer) context_.actions.emplace_back(*std::move(answer));
     return;
   }
-  // A promise that arrives after the deadline is ignored, because the demotion is already due.
+  // Ignore answers that arrive after the leader's deadline, because the demotion is already due.
   if (context_.is_out_of_time(with_promises(moment))) return;
   seeker_->on_answer(moment.now, bytes);
   if (seeker_->promised_until() <= promised_until_) return;
@@ -166,7 +167,7 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
 }
 
 session::Moment CandidateFailsafe::with_promises(session::Moment moment) const {
-  // Once the leader's key is gone, its lease does not stop others from leading. Only promises do.
+  // Once the leader's key is gone, its lease no longer stops others from leading, so ignore it.
   moment.valid_until =
       leads_without_key_ ? promised_until_ : std::max(moment.valid_until, promised_until_);
   return moment;

@@ -13,9 +13,9 @@
 
 namespace conclave::election {
 
-// Runs failsafe mode for a candidate; see README.md. It decides when PromiseSeeker and
-// PromiseKeeper send messages, and how long the promises let this candidate lead. Without
-// CandidateConfig::failsafe it does nothing.
+// Runs failsafe mode, in which a leader keeps leading during a cluster outage as long as all other
+// candidates promise over UDP not to lead; see README.md. This class drives PromiseSeeker and
+// PromiseKeeper, and computes the deadline. Without CandidateConfig::failsafe it does nothing.
 class CandidateFailsafe {
  public:
   CandidateFailsafe(CandidateContext& context, CandidateMemory& memory, const CandidateRole& role,
@@ -24,13 +24,13 @@ class CandidateFailsafe {
   // Call this after CandidateMemory::update(), and before decide().
   void advance(session::Moment moment);
   void on_datagram(session::Moment moment, std::string_view bytes);
-  // Call this when a promotion begins. It drops old promises, unless the service still leads.
+  // Call this when a promotion begins. It resets the leader's deadline, except on a re-election.
   void on_promotion();
   void set_position(Rank position) { position_ = position; }
 
-  // Returns `moment` with the term's deadline, which promises may extend, in `valid_until`.
+  // Returns `moment` with `valid_until` set to the leader's deadline, as extended by failsafe mode.
   session::Moment with_promises(session::Moment moment) const;
-  // Whether the peers' promises let the service lead for longer than its lease does.
+  // Whether this leader's peers have promised not to lead until after its lease expires.
   bool needs_no_lease() const { return is_leading() && promised_until_ > renewed_until_; }
   // Whether the leader's key has expired, but failsafe mode keeps the service promoted.
   bool leads_without_key() const { return leads_without_key_ && is_leading(); }
@@ -65,7 +65,7 @@ class CandidateFailsafe {
   Instant renewed_until_{};   // the latest end of the lease's validity seen in this term
   Instant promised_until_{};  // the peers have promised not to lead until this time
   bool is_overdue_ = false;
-  bool rests_on_promises_ = false;  // the log has said that the leader relies on promises
+  bool rests_on_promises_ = false;  // the log has said that only failsafe mode keeps us leading
   bool leads_without_key_ = false;
   Rank position_;
   Instant asked_at_{};

@@ -26,9 +26,9 @@ class FailsafeLink {
   virtual void send(const Datagram& datagram) = 0;
 };
 
-// Listens for UDP on "HOST:PORT". HOST is resolved only once, here, which may block; a later DNS
-// outage then does no harm. Errors: invalid_argument: other candidates could not use the address.
-// io: the address is in use, or does not belong to this machine.
+// Listens for UDP on "HOST:PORT". HOST is resolved once, in this call, which may block; a later DNS
+// outage does no harm. Fails with invalid_argument if other candidates could not use the address,
+// and with Errc::io if it cannot be resolved, is in use, or does not belong to this host.
 Result<std::unique_ptr<FailsafeLink>> listen_for_failsafe(const std::string& address);
 
 }  // namespace conclave::election

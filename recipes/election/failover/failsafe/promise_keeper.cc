@@ -17,7 +17,7 @@ bool has_stopped_leading(const Memory& memory, TermId id) {
          });
 }
 
-// A term is stored before its roster, so a term that is missing from the history ended long ago.
+// Terms are stored before their Roster, so a term that is missing from `memory` ended long ago.
 bool may_still_lead(const Memory& memory, TermId id) {
   return memory.find(id) != nullptr && !has_stopped_leading(memory, id);
 }
@@ -65,7 +65,8 @@ std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view byte
   if (CONCLAVE_PLANTED(answers_old_question)) is_old = false;
   if (is_old) return std::nullopt;
   last_asked_at_ = message->asked_at;
-  // A running promise may be extended even after the leader's key is gone: nobody has led since.
+  // Once the leader's key is gone, give no new promise not to lead. Extending one that has not
+  // expired is still safe, because no other candidate can have led meanwhile.
   bool has_ended =
       has_seen_end() && (promised_secret_ != roster_->secret || now >= promised_until_);
   if (CONCLAVE_PLANTED(promises_with_cluster)) reaches_cluster = false;
@@ -120,7 +121,7 @@ Instant PromiseKeeper::release_at() const {
   return std::max(promised_until_, predecessor_promised_until());
 }
 
-// The previous process may have given or received a promise just before this process started.
+// Assume that the previous process gave or received a promise not to lead just before the restart.
 Instant PromiseKeeper::predecessor_promised_until() const {
   if (CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
   if (!roster_) return {};

@@ -15,10 +15,12 @@ namespace conclave::election {
 // Whether this candidate may lead, given that the last leader may still lead in failsafe mode.
 struct Clearance {
   enum class Kind : std::uint8_t {
-    clear,           // the last leader cannot be leading
-    promised,        // this candidate or its previous process may have promised to wait `until`
-    awaits_release,  // the leader did not ask this candidate, which waits for one that it asked
-    unlisted,        // no peer of the leader is running; only an operator can tell that it is down
+    clear,     // the last leader cannot be leading
+    promised,  // this candidate may have promised the leader not to lead before `until`
+    // This candidate is not on the leader's peer list. It waits until a listed candidate confirms
+    // that the leader must have stopped.
+    awaits_release,
+    unlisted,  // no peer of the leader is running; only an operator can tell that it is down
   };
   Kind kind = Kind::clear;
   Instant until = Instant::max();
@@ -32,14 +34,14 @@ class PromiseKeeper {
 
   // Call this with each snapshot, before anything is decided from that snapshot.
   void observe(const Snapshot& snapshot, const Memory& memory);
-  // Returns the reply, or nullopt if the bytes are not the leader's new request to this process.
+  // Returns the reply, or nullopt unless `bytes` is a new request from the leader to this process.
   std::optional<Datagram> answer(Instant now, std::string_view bytes, bool reaches_cluster);
 
   // If the bytes are the leader's report of its position, returns the term and the position.
   std::optional<std::pair<TermId, std::int64_t>> position_in(std::string_view bytes) const;
   Clearance clearance(Instant now, const Snapshot& snapshot, const Memory& memory) const;
-  // The id of the roster for which this candidate can announce, from release_at() on, that all its
-  // promises have ended and that it will give no more. Returns 0 if there is no such roster.
+  // Returns the Roster::id() to publish in Entry::Failsafe::released_roster from release_at() on,
+  // or 0. It tells others that our promises not to lead have expired and will not be renewed.
   std::int64_t roster_to_release(const Memory& memory) const;
   Instant release_at() const;
 
@@ -49,9 +51,10 @@ class PromiseKeeper {
 
   Peer self_;
   Instant started_at_;
-  std::optional<Roster> roster_;   // from the latest snapshot
-  std::int64_t ended_roster_ = 0;  // the last roster whose leader was seen to lose its key
-  TermId lost_term_ = 0;  // a term that may still be running, whose roster the store has lost
+  std::optional<Roster> roster_;  // from the latest snapshot
+  // The id of the last Roster for which this candidate has seen that the leader's key is gone.
+  std::int64_t ended_roster_ = 0;
+  TermId lost_term_ = 0;  // a term that may still be running, whose Roster the store has lost
   std::string asking_secret_;
   Instant last_asked_at_{};  // the last request signed with `asking_secret_`, on the leader's clock
   TermId promised_term_ = 0;

@@ -8,7 +8,8 @@
 namespace conclave::election {
 namespace {
 
-// Returns a candidate that would ignore failsafe mode. Absent ones count, as they may be cut off.
+// Returns the name of a candidate that does not use failsafe mode, if there is one. Candidates that
+// seem to have stopped count too, because they may only be partitioned from the cluster.
 std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) {
   if (CONCLAVE_PLANTED(overlooks_missing_flag)) return std::nullopt;
   for (const Place& place : snapshot.queue) {
@@ -23,7 +24,7 @@ std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) 
   return std::nullopt;
 }
 
-// A killed process's entry stays for one TTL, so each candidate's newest entry is used.
+// Uses each candidate's newest Entry, because that of a killed process stays for up to one TTL.
 std::vector<Peer> running_peers(const Snapshot& snapshot, const Peer& leader) {
   std::map<std::pair<std::string, std::string>, const Entry*> newest;
   for (const Entry* entry : snapshot.running()) {
@@ -44,7 +45,7 @@ PromiseSeeker::PromiseSeeker(Roster blank, Duration margin, bool has_command)
 
 void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   observed_at_ = now;
-  // Each write compares the roster's revision, so no earlier write can succeed once it has changed.
+  // Writes compare the key's revision, so once that changes, no earlier write can still succeed.
   if (std::exchange(stored_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
     stored_ = snapshot.roster;
     is_recorded_ = stored_ && stored_->secret == wanted_.secret && !stored_->peers.empty();
@@ -78,7 +79,8 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   }
 }
 
-// After an outage, a peer needs a moment to rewrite its entry. It stays listed in case of another.
+// Keeps a peer listed while its promise not to lead lasts, even if it has no Entry. After an outage
+// it needs a moment to rewrite its Entry, and a second outage could begin meanwhile.
 void PromiseSeeker::keep_promising_peers(Instant now) {
   if (!is_recorded_) return;
   for (const Peer& peer : stored_.value().peers) {
@@ -90,7 +92,7 @@ void PromiseSeeker::keep_promising_peers(Instant now) {
   std::ranges::stable_sort(wanted_.peers, {}, &Peer::address);
 }
 
-// The previous term's key is gone, so no earlier write of the roster can still succeed.
+// Forgets pending writes of the peer list, which cannot succeed now that the old key is gone.
 void PromiseSeeker::on_re_elected(TermId term) {
   wanted_.term = term;
   ++wanted_.re_elections;
@@ -99,7 +101,8 @@ void PromiseSeeker::on_re_elected(TermId term) {
 
 std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until) {
   if (stored_ == wanted_) return std::nullopt;
-  // A newly listed candidate has promised nothing, and could lead as soon as the lease expires.
+  // Do not change the peer list while the leader's deadline is later than its lease's. A new peer
+  // has not promised to wait, and could lead as soon as the lease expires.
   bool outlasts_lease = renewed_until < promised_until_;
   if (CONCLAVE_PLANTED(lists_beyond_lease)) outlasts_lease = false;
   if (outlasts_lease) return std::nullopt;

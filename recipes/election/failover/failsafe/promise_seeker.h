@@ -15,16 +15,16 @@
 namespace conclave::election {
 
 // The leader's side of failsafe mode, from its promotion to its demotion; see README.md. It chooses
-// the peers, asks them to promise not to lead, and counts their promises. Pure.
+// the peers, asks them to promise not to lead, and tracks their answers. It does no I/O.
 class PromiseSeeker {
  public:
-  // `blank` is a roster without peers. `margin` is the session's allowance for clock drift.
+  // `blank` is the initial Roster, with no peers. `margin` is the allowance for clock drift.
   PromiseSeeker(Roster blank, Duration margin, bool has_command);
 
   // Call this with each snapshot in which the leader's key is first in the queue.
   void observe(Instant now, const Snapshot& snapshot);
-  // Returns the roster to write, or nullopt if no write is needed or safe. From this call on, the
-  // roster is treated as possibly stored. `renewed_until` is the end of the lease's validity.
+  // Returns the peer list to write, or nullopt if no write is needed or safe. From this call on,
+  // the list is treated as possibly stored. `renewed_until` is when the lease's validity ends.
   std::optional<Roster> take_roster_to_write(Instant renewed_until);
 
   std::vector<Datagram> ask(Instant now, FailsafeMessage::Kind kind);
@@ -32,14 +32,14 @@ class PromiseSeeker {
   // Ignores bytes that are not a peer's answer. Do not call this after the leader's deadline.
   void on_answer(Instant now, std::string_view bytes);
 
-  // Whether every candidate keeps its promises when this leader is elected again.
+  // Whether all candidates support promises not to lead that survive this leader's re-election.
   bool may_outlast_term() const { return may_outlast_term_; }
   bool has_outlasted_term() const { return wanted_.re_elections != 0; }
   void on_re_elected(TermId term);
 
   // No other candidate leads before this time, which never decreases.
   Instant promised_until() const { return promised_until_; }
-  // The address of the peer whose promise ends first, or "" if failsafe mode is off.
+  // The address of the peer that limits promised_until(), or "" if failsafe mode is off.
   std::string peer_with_shortest_promise() const;
 
  private:
@@ -59,9 +59,10 @@ class PromiseSeeker {
   Instant observed_at_{};
   std::optional<Roster> stored_;
   std::int64_t stored_revision_ = -1;
-  bool is_recorded_ = false;        // the stored roster was written by this seeker, and has peers
-  bool may_record_nobody_ = false;  // a roster without peers may be on its way to the store
-  // The peers on the stored roster, and on any roster whose write may still succeed, by Peer::run.
+  bool is_recorded_ = false;        // the stored peer list is ours, and is not empty
+  bool may_record_nobody_ = false;  // a write of an empty peer list may still be in flight
+  // The peers in the stored list, and in any list whose write may still succeed, keyed by
+  // Peer::run.
   std::map<std::int64_t, Contact> contacts_;
   Instant promised_until_{};
 };

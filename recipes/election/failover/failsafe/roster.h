@@ -17,7 +17,7 @@ struct Peer {
   std::string address{};    // numeric HOST:PORT
   std::int64_t run = 0;     // differs for each process
 
-  // Two processes that match cannot run at once, because only one can listen on the address.
+  // Whether both are processes of one candidate. They cannot run at once, as they share an address.
   bool is_same_candidate(const Peer& other) const {
     return candidate == other.candidate && address == other.address;
   }
@@ -28,19 +28,19 @@ struct Peer {
 enum class FailsafeFault : std::uint8_t {
   none = 0,
   lacks_flag = 1,   // the candidate named in Roster::subject has no --failsafe
-  has_command = 2,  // a COMMAND cannot be given a new fence
+  has_command = 2,  // the leader runs a COMMAND, which cannot be given a new fencing token
   alone = 3,
   silent = 4,  // Roster::subject is the address that does not answer
 };
 
-// The peers that a leader in failsafe mode asks for promises not to lead. It is stored without a
-// lease. It is written only while the leader's key exists, so it is final once that key is gone.
+// The list of peers that a leader in failsafe mode asks to promise not to lead. It is stored
+// without a lease, and written only while the leader's key exists, so it is final after that.
 struct Roster {
   TermId term = 0;
   std::string secret{};  // authenticates the messages; new after each demotion
-  Duration ttl{};        // how long a promise lasts
+  Duration ttl{};        // how long a peer's promise not to lead lasts
   Peer leader{};
-  std::vector<Peer> peers{};  // empty: the leader relies on no promise
+  std::vector<Peer> peers{};  // if empty, the leader relies on its lease alone
   FailsafeFault fault = FailsafeFault::none;
   std::string subject{};
   std::int64_t re_elections = 0;  // how many earlier terms have had this secret

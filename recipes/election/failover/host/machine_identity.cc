@@ -24,7 +24,8 @@
 namespace conclave::election {
 namespace {
 
-// /sys may show the interfaces of another network namespace, so the address is compared too.
+// Whether the interface `name` is a physical network card. Its address is compared too, because
+// /sys may show the interfaces of another network namespace.
 bool is_card(const char* name, const std::string& address) {
   const std::filesystem::path folder = std::filesystem::path("/sys/class/net") / name;
   const Result<std::string> text = read_file(folder / "address");
@@ -76,9 +77,8 @@ MachineIdentity MachineIdentity::of(const std::string& machine_id, const std::st
     if (link.is_card) cards.insert(link.address);
     if (!link.is_derived) own.insert(link.address);
   }
-  // If there is a physical card, virtual interfaces are ignored, because they come and go.
-  // Otherwise they count only with a machine id, which most containers lack unless they boot a
-  // whole system.
+  // Ignore virtual interfaces if there is a physical card, because they come and go. Also ignore
+  // them if there is no /etc/machine-id, as in most containers that do not boot a whole system.
   if (!cards.empty() || machine_id.empty()) own = cards;
   return {.machine = digest_text(machine_id + joined(cards, "")),
           .boot = digest_text(boot),

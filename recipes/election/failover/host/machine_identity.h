@@ -10,7 +10,7 @@ namespace conclave::election {
 struct NetworkLink {
   std::string address{};  // six bytes
   bool is_card = false;   // a physical network card, which a container does not have
-  // Container engines derive the address from the IP address, so it is the same on many hosts.
+  // True if the address is derived from the IP address, as in containers, so it is not unique.
   bool is_derived = false;
 };
 
@@ -31,7 +31,7 @@ struct MachineIdentity {
   static MachineIdentity of_this_process();
   // Returns "" if the system does not provide enough information.
   std::string encode() const;
-  // Whether `encoded` is this machine, so that a missing RunningMark proves its process has ended.
+  // Whether `encoded` identifies this host, where a missing RunningMark proves that a process died.
   bool covers(std::string_view encoded) const;
 };
 

@@ -14,7 +14,7 @@
 namespace conclave::election {
 namespace {
 
-// Containers that share a network may repeat a process id, so each process takes a free slot.
+// Containers that share a network namespace can have equal pids, so a slot number is added.
 constexpr int kRunningMarkSlots = 8;
 
 UniqueFd take_mark_slot(const std::string& candidate, std::int64_t pid, int slot) {
@@ -36,8 +36,8 @@ UniqueFd local_socket(const std::string& purpose, const std::string& identity,
   return socket;
 }
 
-// The name omits the user and the endpoints. Mistaking another candidate for this one is safe, but
-// overlooking a running leader is not.
+// The socket's name omits the user and the endpoints on purpose. Mistaking another candidate for
+// this one is safe, but overlooking a running leader is not.
 RunningMark::RunningMark(const std::string& election, const std::string& value)
     : candidate_(election + '\n' + value) {
   for (; slot_ < kRunningMarkSlots; ++slot_) {
@@ -56,7 +56,8 @@ bool RunningMark::is_absent(std::int64_t pid) const {
 
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark) {
   const MachineIdentity here = MachineIdentity::of_this_process();
-  // Without a visible mark, another process would think that this one had died, and end its term.
+  // Publish `runs_on` only if the socket is bound. Otherwise another process on this host would
+  // think that this one had died, and end its term.
   if (mark->is_visible()) config.runs_on = here.encode();
   config.is_gone = [mark = std::move(mark), here](const std::string& runs_on, std::int64_t pid) {
     return here.covers(runs_on) && mark->is_absent(pid);

@@ -26,7 +26,7 @@ class RunningMark {
 
   // False if the system has refused the socket, so that others would overlook this process.
   bool is_visible() const { return socket_.valid(); }
-  // Whether no other process with this pid has a mark for this candidate. False if in doubt.
+  // Whether no other process of this candidate is running with `pid`. Returns false if in doubt.
   bool is_absent(std::int64_t pid) const;
 
  private:

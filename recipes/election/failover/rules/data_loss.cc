@@ -56,7 +56,7 @@ bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, 
   if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
   if (keeper_of_lost_data(memory, records, leader.entry) != nullptr) return true;
   if (CONCLAVE_PLANTED(resumes_behind_follower)) return false;
-  // A number that has never changed may be a fixed priority, and then says nothing about data.
+  // Without max_lag, a number that has never changed may be a fixed priority, so do not compare it.
   const bool is_position = leader.has_max_lag || leader.position_moves;
   return is_position && leader.position < leader.best_follower;
 }

@@ -9,8 +9,8 @@
 
 namespace conclave::election {
 
-// Pure rules that compare positions, so that no data is lost in a hand-over, at the end of a pause,
-// or after a restore of the store.
+// Pure functions that compare replication positions. They prevent data loss in a hand-over, when
+// paused failover is resumed, and after the store is restored from a backup.
 
 // Whether `position` is more than `max_lag` below the position of the current or last leader.
 bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag);
@@ -19,7 +19,7 @@ bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
-// What a leader knows at the end of a pause, once it has read its position again.
+// What a leader knows when paused failover is resumed, once it has read its position again.
 struct PausedLeader {
   Entry entry;
   Rank position;
@@ -36,9 +36,9 @@ bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, 
 bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
                     const Entry& leader);
 
-// Returns why the pause must not end, or "" if it may. After the pause, all followers copy the
-// leader. That would destroy data if the best candidate has lost data that another still has, or if
-// it would undo an operator's restore of the leader.
+// Returns why failover must stay paused, or "" if it is safe to resume. On resuming, all followers
+// copy the new leader. That is unsafe if the best candidate has lost data that another candidate
+// still has, or if it would overwrite a backup that an operator has restored on the paused leader.
 std::string why_data_would_be_lost(const Snapshot& snapshot);
 
 // Call this after Memory::merge() has added terms that the store had lost. If a leader was elected

@@ -8,7 +8,7 @@ namespace {
 
 using DrainKind = DrainVerdict::Kind;
 
-// This is stricter than an operator's hand-over, because nobody is there to read a warning.
+// The checks are stricter than for a manual hand-over, since no operator is there to see a warning.
 bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
   if (entry.is_drained || entry.reason != Reason::none) return false;
   if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;

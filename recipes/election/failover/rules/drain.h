@@ -7,8 +7,8 @@
 
 namespace conclave::election {
 
-// What a leader does when a rollout has drained its machine. The leader acts on this verdict and
-// the rollout waits for the outcome, so both call the same pure function.
+// What a leader does when a rollout has drained its host. The leader and the rollout both call
+// decide_drain(), so they agree on whether a hand-over is to be expected.
 struct DrainVerdict {
   enum class Kind : std::uint8_t {
     none,       // the first candidate in the queue is not drained
@@ -23,16 +23,16 @@ struct DrainVerdict {
 };
 
 DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
-// The verdict for a rollout that waits until `candidate`, a key of Snapshot::drains, does not lead.
-// `none` means that the wait is over.
+// Tells a rollout whether to keep waiting for the drained `candidate` (a key of Snapshot::drains)
+// to give up the leadership. Kind::none means that the wait is over.
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
                              const Memory& memory);
 
-// The successor for a leader that was elected only as a last resort, or null. The leader tries to
-// hand over once, and not at all if an operator has chosen it.
+// Returns a replacement for a leader that has ServiceNotes::is_last_resort set, or null. The leader
+// tries this hand-over only once, and never if an operator has chosen that leader.
 const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory);
 
-// Null unless the first candidate in the queue is on a drained machine.
+// The Drain of the first candidate in the queue, or null if its host is not drained.
 const Drain* drain_of_head(const Snapshot& snapshot);
 
 }  // namespace conclave::election

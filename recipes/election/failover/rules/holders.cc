@@ -11,7 +11,8 @@ namespace conclave::election {
 namespace {
 
 bool is_holder_of(const std::set<std::string>& leaders, const Entry& entry) {
-  // A candidate without --copies, or of an earlier release, does not record whom it replicates.
+  // A candidate without --copies, or of an earlier release, does not store which leader it
+  // replicates. To be safe, assume that it replicates one of `leaders`.
   if (leaders.contains(entry.candidate) || entry.upstreams.empty()) return true;
   return std::ranges::any_of(entry.upstreams, [&](const std::string& upstream) {
     return upstream == kAnyUpstream || leaders.contains(upstream);
@@ -37,19 +38,20 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     leaders_.insert(term.candidate);
     promoted_leaders_.insert(term.candidate);
     terms_of_history_.insert(term.id);
-    // An operator who forces a leader accepts the loss of any earlier writes that the leader lacks.
+    // Stop at a leader chosen with --force: the operator has accepted the loss of earlier writes.
     const bool was_forced = !term.chosen_at;
     const bool may_have_acknowledged =
         term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
     if (CONCLAVE_PLANTED(last_term_always_decides)) break;
-    // The service has restarted its numbering, so positions of earlier terms cannot be compared.
+    // Also stop if position numbering restarted in this term, as older positions are not
+    // comparable.
     if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
   }
   if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
 }
 
-// If the same leader is elected again, its replicas keep replicating, even while their candidates
-// are not running. So they share the leader's history, unless the leader has lost data in between.
+// Adds the leader's directly preceding terms to `terms_of_history_`, unless it lost data in
+// between. Its replicas keep replicating across a re-election, even if their candidates are down.
 void Holders::add_earlier_terms_of_same_leader() {
   const Term* later = deciding_;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -61,8 +63,8 @@ void Holders::add_earlier_terms_of_same_leader() {
   }
 }
 
-// A candidate that has followed in one of `terms` counts too. It may have switched to another
-// leader since, in a term whose promotion was not recorded.
+// Counts `leaders` and their replicas. A candidate that followed in one of `terms` counts too, even
+// if it has since switched to another leader whose promotion was never stored.
 std::int64_t Holders::count_holders_of(const std::set<std::string>& leaders,
                                        const std::set<TermId>& terms) const {
   return std::ranges::count_if(records_, [&](const auto& record) {
@@ -80,7 +82,8 @@ bool Holders::shares_history(const Entry& entry) const {
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
-// A reported position stays valid until the service follows a leader or is promoted.
+// A position read after an earlier term still counts if no leader has been promoted since, and this
+// candidate has not been elected.
 bool Holders::has_reported(const Entry& entry) const {
   if (!entry.follower.is_detached) return false;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -93,9 +96,11 @@ bool Holders::has_reported(const Entry& entry) const {
 bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   if (!has_reported(holder)) return true;
   const bool is_comparable = shares_history(holder);
-  // A replica that never had a position and never followed is still making its first copy.
+  // A replica whose position is unreadable may have more data. The exception is one that has never
+  // had a position or followed a leader, because it is still making its initial copy.
   if (holder.reading.is_missing) return holder.position || is_comparable;
-  // An unrecorded promotion may have led to writes that `own` lacks, however high its position is.
+  // A leader whose promotion was never stored may still have accepted writes. If `holder`
+  // replicated it and has advanced, `own` may lack those writes, however high its position is.
   for (const Term* term : unnoticed_) {
     const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
     if (!is_party && is_holder_of({term->candidate}, holder) && holder.position > term->chosen_at) {
@@ -104,11 +109,13 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   }
   // The former leader has every write that it acknowledged, unless it has lost data itself.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
-  // A replica with another history can have our writes only if it took part in the deciding term.
+  // If the replica's data has diverged from the last leader's, the positions are not comparable. It
+  // can then have acknowledged writes only if it led or followed in deciding_term().
   if (is_of_other_history(*memory_.last_promoted(), holder)) {
     return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
   }
-  // A follow hook may discard data from earlier terms on purpose, which is not a loss.
+  // A replica that has begun, but not finished, switching to the new leader may have discarded its
+  // old data on purpose. Do not count that as data loss.
   const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
                                 holder.upstreams.back() == deciding_->candidate;
   const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
@@ -136,7 +143,7 @@ bool Holders::is_current(const Entry* running) const {
 bool Holders::has_successor(const Snapshot& snapshot) const {
   const Term* last = memory_.last_promoted();
   if (last == nullptr) return false;
-  std::int64_t silent = 1;  // counts the holders that could not report, starting with the leader
+  std::int64_t silent = 1;  // the failed leader, plus the replicas that could not report a position
   bool can_lead = false;
   for (const auto& [candidate, record] : records_) {
     if (candidate == last->candidate || !includes(record)) continue;
@@ -151,7 +158,7 @@ bool Holders::has_successor(const Snapshot& snapshot) const {
 }
 
 std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& absent) const {
-  // If `absent` has missed the recent terms, its position may belong to an abandoned history.
+  // If `absent` has missed recent terms, its data may have diverged, so its position is ignored.
   const bool is_comparable = shares_history(absent);
   return std::ranges::count_if(records_, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);

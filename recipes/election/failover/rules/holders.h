@@ -15,7 +15,7 @@ namespace conclave::election {
 inline constexpr std::string_view kAnyUpstream = "?";
 
 // Works out which candidates may have acknowledged writes, for a service that acknowledges a write
-// only when `copies` candidates have it. Pure.
+// only when `copies` candidates have it. This class does no I/O.
 //
 // The *holders* of a term are its leader, and every candidate that has recorded that it replicates
 // this leader. Each acknowledged write is on `copies` holders. So a candidate has all those writes
@@ -28,21 +28,23 @@ class Holders {
   // `memory` and `records` must outlive this object.
   Holders(const Memory& memory, const std::map<std::string, Entry>& records, std::int64_t copies);
 
-  // Null if no leader has been promoted yet.
+  // The last term that may have acknowledged a write. Null if no leader has been promoted yet.
   const Term* deciding_term() const { return deciding_; }
   bool includes(const Entry& entry) const;
-  // Whether the candidate has led or finished following since the deciding term began. It then has
-  // the writes of all earlier terms, and its position can be compared with the holders'.
+  // Whether the candidate has led, or has synced with a leader, since deciding_term() began. It
+  // then has the writes of all earlier terms, so its position is comparable with other replicas'.
   bool shares_history(const Entry& entry) const;
   // Whether the candidate has stopped replicating the last leader, and then tried to read its
   // position.
   bool has_reported(const Entry& entry) const;
-  // The values of the holders that may have an acknowledged write which `own` lacks.
+  // Returns the names (for display) of the candidates that may have an acknowledged write that
+  // `own` lacks.
   std::vector<std::string> possibly_ahead_of(const Entry& own) const;
 
-  // While a leader is running: whether another candidate could take over if the leader failed now.
+  // Whether another candidate could take over if the current leader failed now.
   bool has_successor(const Snapshot& snapshot) const;
-  // While a leader is running: how many running holders have all the data that `absent` had.
+  // How many running candidates have all the data that `absent` had. Call this only if there is a
+  // leader.
   std::int64_t count_replacements(const Snapshot& snapshot, const Entry& absent) const;
 
  private:
@@ -56,10 +58,11 @@ class Holders {
   const std::map<std::string, Entry>& records_;
   std::int64_t copies_;
   const Term* deciding_ = nullptr;
-  std::set<std::string> leaders_;  // the leaders of the deciding term and of all later terms
+  std::set<std::string> leaders_;           // the leaders of `deciding_` and of all later terms
   std::set<std::string> promoted_leaders_;  // those of `leaders_` whose promotion is recorded
   std::set<TermId> terms_of_history_;
-  // Later terms without a recorded promotion, but with enough replicas to have acknowledged writes.
+  // Terms after `deciding_` whose promotion was never stored, but that had enough replicas to
+  // acknowledge writes.
   std::vector<const Term*> unnoticed_;
 };
 

@@ -10,11 +10,11 @@ namespace {
 struct Wording {
   Reason reason;
   std::string_view code;
-  std::string_view sentence;  // if this ends with a space, another candidate's value is appended
+  std::string_view sentence;  // if this ends with a space, another candidate's name is appended
 };
 
-// Release 0.3 identifies reasons by their sentences, so those above `not_first` must not change. No
-// sentence contains a position, because each change of the position would then cause a write.
+// Do not change the sentences above `not_first`: release 0.3 identifies reasons by their text. Do
+// not put a position in a sentence, or every change of the position would cause a write.
 constexpr Wording kWordings[] = {
     {Reason::none, "", ""},
     {Reason::demotion_fails, "demotion-fails", "its demotion fails"},

@@ -30,11 +30,12 @@ enum class Reason : std::uint8_t {
   behind,
   detaching,
   may_lack_writes,
-  // The last leader may still lead in failsafe mode, and none of its peers is running to rule that
-  // out. `--force` overrides this reason too.
+  // The last leader may still be leading in failsafe mode, and none of its peers is running to
+  // confirm that it has stopped. `--force` overrides this reason too.
   not_on_roster,
 
-  // The candidate has just started, and waits in case a better one returns. A hand-over ends this.
+  // The candidate has just started, and waits in case a better candidate comes back. A hand-over
+  // ends the wait.
   better_absent,
   store_may_be_wiped,
 
@@ -57,9 +58,9 @@ enum class Reason : std::uint8_t {
   unknown,
 };
 
-// The word that is stored for a reason, such as "out-of-sync". It is empty for `none`.
+// The code that is stored for a reason, such as "out-of-sync". It is empty for `none`.
 std::string_view code_of(Reason reason);
-// The reason as a sentence. `other` is the value of the candidate that the reason is about, if any.
+// The reason as a sentence. `other` names the candidate that the sentence mentions, if any.
 std::string sentence_of(Reason reason, std::string_view other = {});
 // Releases 0.2 and 0.3 store only the sentence, so `code` may be empty.
 Reason stored_reason(std::string_view code, std::string_view sentence);

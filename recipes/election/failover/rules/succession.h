@@ -19,24 +19,26 @@ namespace conclave::election {
 // client cannot be displaced, so it is an obstacle if it leads or is ahead of `key`.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
-// Whether the term's leader has restarted the numbering of positions, and the candidate's position
-// is known to belong to another history.
+// Whether the candidate's data is known to have diverged from that of the leader of `term`: the
+// leader's position numbering has restarted, and the candidate reports a different history id.
 bool is_of_other_history(const Term& term, const Entry& entry);
-// Whether the candidate led or followed in the last promoted term, or has no follow hook.
+// Whether the candidate is the last promoted leader, has synced with that leader, or has no
+// --on-follower hook.
 bool has_followed_last_term(const Memory& memory, const Entry& entry);
-// As has_followed_last_term(), but while the last term is running, it is enough to have followed
-// the previous leader. That grace ends when the candidate's follow hook fails.
+// Like has_followed_last_term(), but while the last term is running, it is enough to have followed
+// the previous leader, unless the candidate's --on-follower hook has failed since.
 bool is_in_sync(const Memory& memory, const Entry& entry);
 
-// The entry's position, or the last leader's position if the candidate was keeping up with it.
+// Estimates the candidate's position. A follower with `keeps_up` rarely publishes its position, so
+// it is assumed to have reached the last leader's.
 Rank likely_position(const Memory& memory, const Entry& entry);
 
 // Orders candidates: the candidate with the greater Ranking leads.
 struct Ranking {
   bool in_sync = true;
   Rank rank{};
-  bool is_in_service = true;  // the machine is not drained, and the service is not a last resort
-  bool is_idle = true;        // the follow hook is not running
+  bool is_in_service = true;  // the host is not drained, and `is_last_resort` is not set
+  bool is_idle = true;        // the --on-follower hook is not running
 
   static Ranking of(const Memory& memory, const Entry& entry);
   friend auto operator<=>(const Ranking&, const Ranking&) = default;
@@ -44,19 +46,20 @@ struct Ranking {
 // Compares below the ranking of every candidate.
 inline constexpr std::optional<Ranking> kAnyRanking;
 
-// The best waiting candidate above `ranking` that could take over, or null. Ties go to the first.
+// Returns the best waiting candidate that outranks `ranking` and could take over, or null. Of equal
+// candidates, the one that is earlier in the queue wins.
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
                          std::optional<Ranking> ranking);
-// The best waiting candidate whose machine is not drained, or null.
+// The best waiting candidate whose host is not drained, or null.
 const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory);
 
 // Asks the leader to hand over. The transaction fails if the leader or the successor has left the
 // queue, or if another request was made since the snapshot.
 Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Signal request);
 
-// Makes the successor first by deleting all keys ahead of it. If there are very many, it deletes
-// only some, and must be repeated. `signal` tells the successor not to give way again. Pass no
-// signal to a full store, which refuses puts; the request then stays and serves that purpose.
+// Moves the successor to the front by deleting all keys ahead of it. More than 100 keys need
+// repeated transactions. `signal` is written to Keys::given, so that the successor does not give
+// way in turn. If the store is full, pass nullopt; the request key then stays and has that effect.
 Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
                std::optional<Signal> signal);
 
@@ -79,9 +82,10 @@ class Preemption {
   Instant timer() const { return ask_at_; }
 
   void on_promoted(Instant now);
-  // After a failed promotion, the candidate does not preempt until a promotion has succeeded.
+  // After a failed promotion, the candidate does not preempt until it has been promoted
+  // successfully.
   void on_failed_promotion() { barred_ = true; }
-  // Doubles the delay before preempting, after a term lost to bad health or an unrenewed lease.
+  // Doubles the delay before preempting. Call this if a failed check or renewal has ended a term.
   void on_term_lost(Instant now);
 
  private:

@@ -18,9 +18,9 @@ namespace {
 
 using Stage = Situation::Stage;
 
-// Without a maximum lag, the first candidate waits this long for a candidate that may be better.
+// Without max_lag, the first candidate in the queue waits this long for a possibly better one.
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
-// Positions are usually read once a second, so a service that is silent this long may be frozen.
+// Positions are usually read once a second, so a service with no answer for this long may be hung.
 constexpr Duration kSuspiciousSilence = std::chrono::seconds(3);
 
 Verdict stay_out(Reason reason, const Entry* other = nullptr) {
@@ -44,8 +44,7 @@ bool is_forced(const Situation& at) {
   return invitation != nullptr && invitation->force;
 }
 
-// Whether the candidate led the latest term, stepped down in good order, and has lost no data
-// since.
+// Whether the candidate led the latest term, stepped down cleanly, and has lost no data since.
 bool has_all_of_last_term(const Memory& memory, const Entry& own) {
   const Term& last = memory.terms.back();
   const bool was_orderly =
@@ -82,7 +81,7 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (holders ? !holders->shares_history(at.own) : !is_in_sync(at.memory, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
-  // A candidate that cannot read its position leaves the queue, or it would block those behind it.
+  // Leave the queue if the position cannot be read, so as not to block the candidates behind.
   bool hangs = at.is_reading_overdue;
   if (CONCLAVE_PLANTED(hung_reading_keeps_turn)) hangs = false;
   if (at.own.reading.is_missing || hangs) return stay_out(Reason::no_position);
@@ -90,8 +89,8 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   return holders ? objection_by_copies(at, *holders) : std::nullopt;
 }
 
-// Returns a remembered candidate that is better than this one, but is absent, unhealthy or without
-// a position. Returns null if there is none.
+// Returns a previously seen candidate that may be better than this one, but is not running, is
+// unhealthy or has no position. Returns null if there is none.
 const Entry* better_absentee(const Situation& at) {
   if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
   const bool positions_move = at.own.max_lag || at.position_moves;
@@ -112,7 +111,7 @@ const Entry* better_absentee(const Situation& at) {
       // A crashed leader may have accepted more writes after it last stored its position.
       return &record;
     }
-    // A hook has run since the record's position was read, so the real position may be higher.
+    // A hook has run since the stored position was read, so the real position may be higher.
     if (record.reading.is_outdated && ranking.in_sync && (positions_move || !has_led))
       return &record;
     if (ranking <= highest) continue;
@@ -122,7 +121,7 @@ const Entry* better_absentee(const Situation& at) {
   return best;
 }
 
-// Whether the next leader has been chosen, or will be chosen without a wait for absent candidates.
+// Whether the election is already being decided, so that waiting for absent candidates is useless.
 bool is_choice_under_way(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   if (snapshot.acting_leader() != nullptr || snapshot.invitation_for(at.own.key) != nullptr) {
@@ -137,8 +136,9 @@ bool is_choice_under_way(const Situation& at) {
   });
 }
 
-// A service that still reports no position after its first TTL would be a poor leader. So its
-// candidate waits up to one more TTL if other candidates have just started and may be ready soon.
+// If the service still reports no position after its first TTL, it would be a poor leader. So the
+// candidate stays out for up to one more TTL, if other candidates have just started and a better
+// one may soon be ready.
 std::optional<Verdict> objection_while_silent(const Situation& at) {
   const Instant until = at.vacant_since + 2 * at.ttl;
   if (!at.own.reading.is_missing || at.memory.vacant_after() == 0 || at.now >= until)
@@ -154,8 +154,8 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
   return Verdict{Verdict::Kind::stay_out, Reason::better_absent, better->process.label, until};
 }
 
-// After an outage, the first candidate to come back may not be the best. So during its first TTL, a
-// candidate waits for any better candidate that the cluster remembers.
+// During its first TTL, a candidate stays out of the queue if a better candidate is known but not
+// ready yet. Otherwise the first one to restart after an outage would win, even with older data.
 std::optional<Verdict> objection_after_return(const Situation& at) {
   if (is_choice_under_way(at)) return std::nullopt;
   if (!at.own.in_first_ttl) return objection_while_silent(at);
@@ -163,7 +163,8 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
   if (CONCLAVE_PLANTED(trusts_empty_store)) return std::nullopt;
-  // A new election looks the same as a wiped store, until a running candidate restores the history.
+  // With max_lag, also wait if the store has no promoted term. It may have been wiped, and running
+  // candidates need time to write their terms back.
   if (at.own.max_lag && at.memory.last_promoted() == nullptr) {
     return stay_out(Reason::store_may_be_wiped);
   }
@@ -172,13 +173,14 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
 
 std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.own.reason != Reason::none) return stay_out(at.own.reason);
-  // A resumed term needs no new election. It ends only if the leader's service has lost data.
+  // A leader that resumes its term needs no new election, so only lost data can stop it.
   if (at.stage == Stage::resuming) {
     const bool lacks_data = at.is_behind || (at.own.copies != 0 && at.own.has_lost_data());
     return lacks_data ? std::optional(stay_out(Reason::behind)) : std::nullopt;
   }
   if (at.is_kept_by_pause) return stay_out(Reason::paused);
-  // A resumed term skips this check, since its service is promoted and would stay so anyway.
+  // A resuming leader skips this check: its service is already promoted, and refusing cannot undo
+  // that.
   if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
   bool never_leads = at.own.settings.never_leads;
@@ -215,21 +217,21 @@ bool owes_position(const Situation& at, const Entry& other) {
   if (!at.own.max_lag || !other.max_lag) return false;
   const TermId ended = at.memory.vacant_after();
   if (ended == 0 || other.reading.after_term == ended) return false;
-  // Lag is measured from the last leader's final position, even if that leader is not campaigning.
+  // Wait for the last leader even if it is not campaigning, as lag is measured from its position.
   return is_last_leader(at.memory, other) || (other.is_fit() && is_in_sync(at.memory, other));
 }
 
-// Whether `other`, which is not in the queue, is better and only needs a moment to get there.
+// Whether `other` is a better candidate that is about to join the queue.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
-  // With --copies, `other` waits for the same positions that this candidate has just received.
+  // With --copies, `other` may only be waiting for position reports that we have already seen.
   const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data();
   return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
 }
 
-// With a maximum lag, a running replica may be the only one with the latest writes, even while it
-// is too busy to report its position or pass its check. With --copies, that is already ruled out.
+// With max_lag, waits for a running replica that has not reported its position, or is ahead but
+// unhealthy: it may be the only one with the latest writes. --copies has its own check for this.
 Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   const TermId ended = at.memory.vacant_after();
   if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
@@ -238,8 +240,8 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
     return Reason::none;
   }
   if (is_last_leader(at.memory, other)) {
-    // The last leader's failure has caused this failover. Its synchronous writes are also on a
-    // replica, so waiting for the leader is worthwhile only if a replica is missing.
+    // Wait for the failed leader only if an in-sync replica is not running. Otherwise the leader's
+    // synchronous writes are on a running replica.
     const bool misses_replica = std::ranges::any_of(at.records, [&](const auto& record) {
       return at.snapshot->entry_of(record.first) == nullptr && is_in_sync(at.memory, record.second);
     });
@@ -263,8 +265,8 @@ Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queue
   return Reason::none;
 }
 
-// A service that has been silent for a while may be frozen, so one more reading must finish before
-// it is promoted. With a maximum lag, a fresh position is required anyway.
+// If the service has not answered a position query for a while, wait for one more answer, so that a
+// hung service is not promoted. With max_lag, has_fresh_position() already ensures this.
 std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
   if (at.own.max_lag || at.own.reading.after_term == at.memory.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
@@ -277,7 +279,8 @@ std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
 std::optional<Verdict> reason_to_wait(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   const std::optional<Signal>& given = snapshot.given;
-  // A candidate that the cluster does not remember stores no position, so it has nothing to await.
+  // There is nothing to wait for if this candidate stores no position (it lacks `is_remembered`),
+  // or if an operator has chosen it with --force.
   if (at.own.candidate.empty() || (given && given->force)) return std::nullopt;
   if (given && given->has_caught_up && !at.own.reading.is_outdated) return std::nullopt;
   if (!has_fresh_position(at.memory, at.own)) return wait_for(Reason::own_position_stale);
@@ -294,7 +297,7 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
     const Reason reason = reason_to_wait_for(at, *other, snapshot.place_of(other->key) != nullptr);
     if (reason != Reason::none) return wait_for(reason, other, until);
   }
-  // This wait counts from the leader's loss, so it does not restart when a candidate gives way.
+  // This wait is timed from when the leader was lost, so all candidates together wait only one TTL.
   const Instant data_until = std::min(until, at.vacant_since + at.ttl);
   if (at.now >= data_until) return std::nullopt;
   for (const Entry* other : snapshot.running()) {
@@ -304,7 +307,7 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   return std::nullopt;
 }
 
-// In failsafe mode, the last leader may still be leading although its key is gone.
+// In failsafe mode, waits until the last leader must have stopped. It can lead without its key.
 std::optional<Verdict> wait_for_promises(const Situation& at) {
   if (at.clearance.kind == Clearance::Kind::promised) {
     return wait_for(Reason::promised, nullptr, at.clearance.until);
@@ -365,9 +368,9 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
 
 // 3. Should the first candidate in the queue give way to another?
 
-// A candidate that was chosen as successor does not give way again, or changing priorities could
-// pass the leadership around for ever. The exception is a successor that is out of sync, which
-// release 0.2 can choose because it compares only priorities.
+// Returns the candidate to give way to. A candidate that was itself chosen as successor does not
+// give way, or changing priorities could pass the leadership around for ever. The exception is an
+// out-of-sync successor, which release 0.2 can choose because it compares only priorities.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);

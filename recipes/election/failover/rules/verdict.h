@@ -23,7 +23,7 @@ struct Verdict {
   };
   Kind kind = Kind::wait;
   Reason reason = Reason::none;
-  std::string other{};             // the value of the candidate that the reason is about
+  std::string other{};             // the name of the candidate that `reason` refers to, if any
   Instant until = Instant::max();  // when a wait ends, even if nothing else changes
 
   std::string sentence() const { return sentence_of(reason, other); }
@@ -36,7 +36,7 @@ struct Situation {
     campaigning,  // the candidate is not first in the queue, or already leads
     choosing,     // the candidate's key has become the first in the queue
     chosen,       // the candidate may lead, and waits until its term is stored
-    resuming,     // the candidate's term continues after a pause or a cancelled hand-over
+    resuming,     // the term continues after --resume or a cancelled hand-over
   };
 
   // The state of the election. `snapshot` is null while the election is being read again.
@@ -47,15 +47,15 @@ struct Situation {
   // The state of this candidate. `own.reason` says whether its service can lead.
   const Entry& own;
   Stage stage = Stage::campaigning;
-  std::string queue_key{};  // empty: the candidate is not in the queue
+  std::string queue_key{};  // empty if the candidate is not in the queue
   TermId own_term = 0;
   bool is_kept_by_pause = false;
   bool is_asked_to_pass = false;    // a hand-over is requested, and needs no demotion first
   bool is_behind = false;           // the candidate exceeds its maximum lag
-  bool is_reading_overdue = false;  // the candidate has lacked a fresh position for a whole TTL
+  bool is_reading_overdue = false;  // a failover has waited a whole TTL for our position
   bool position_moves = false;      // the service has reported two different positions
   Clearance clearance{};
-  // The last snapshot's verdict, if that was to stay out. It applies while `snapshot` is null.
+  // The previous verdict, if it was `stay_out`. decide() repeats it while `snapshot` is null.
   std::optional<Verdict> last_objection{};
 
   Instant now{};
@@ -65,20 +65,21 @@ struct Situation {
   Duration ttl = std::chrono::seconds(10);
 };
 
-// Decides who leads next, from one candidate's point of view. Pure. See ../README.md.
+// Decides who leads next, from one candidate's point of view. It does no I/O. See ../README.md.
 Verdict decide(const Situation& at);
 
 // The functions below are parts of decide() that the candidate also calls directly.
 
-// Whether a pause keeps the candidate with `queue_key` out of the queue. While another candidate
-// leads, the followers keep their places.
+// Whether the candidate with `queue_key` must stay out of the queue because an operator has paused
+// failover. As long as another candidate leads, followers stay in the queue.
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory, const std::string& queue_key);
-// Whether the position was read after the last term and hook ended. True without a maximum lag.
+// Whether the position was read after the last hook finished and, if nobody leads, after the last
+// term ended. Always true if max_lag is not configured.
 bool has_fresh_position(const Memory& memory, const Entry& entry);
 // Whether the candidate should keep waiting, because a possibly better one is loading its data.
 bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own);
-// Whether the last leader has been demoted, and every remembered candidate is running and knows
-// that. No former leader can then still be active, even if the store was wiped.
+// Whether the last leader has been demoted, and every known candidate is running and has seen that
+// term end. No former leader can then still be active, even if the store was wiped.
 bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
                             const std::map<std::string, Entry>& records);
 // The candidate to which `own`, the first in the queue, should give way. Null if there is none.

@@ -16,7 +16,7 @@ namespace conclave::election {
 namespace {
 
 constexpr std::string_view kCandidateTag = "+elect-";
-// The stored words, in the order of RequestOutcome.
+// The stored string for each RequestOutcome, in the order of the enum.
 constexpr std::array<std::string_view, 4> kOutcomeWords{"", "refused", "cancelled", "behind"};
 static_assert(kOutcomeWords.size() == static_cast<std::size_t>(RequestOutcome::other));
 
@@ -26,8 +26,8 @@ std::optional<Signal> signal_about(const Snapshot& snapshot, const KeyValue& kv)
   return std::nullopt;
 }
 
-// Returns the entry that belongs to a key in the queue. After a pause there can be two: that of a
-// killed process, which has not expired yet, and that of the process which has replaced it.
+// Returns the Entry of the process that owns the queue key `kv`. If that process was killed and
+// restarted while failover was paused, two entries match until the old one expires.
 const Entry* entry_for(const Keys& keys, const KeyValue& kv,
                        const std::map<std::string, Entry>& entries) {
   const std::string of_its_lease = keys.entries + hex(static_cast<std::uint64_t>(kv.lease)) + "-";
@@ -53,7 +53,7 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
     snapshot.invitation = request;
   }
-  // `given` is missing if the former leader died during the hand-over, or the store was full.
+  // Derive `given` from the request if it is missing: the old leader died, or the store was full.
   if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
 }
 
@@ -206,7 +206,7 @@ void Signal::set_outcome(RequestOutcome outcome) {
 }
 
 Signal Signal::given() const {
-  // A hand-over for a drain is not an operator's choice, so the former leader may preempt later.
+  // `by_operator` would forbid the old leader to preempt later, so it is cleared for a drain.
   return {.key = to,
           .by_operator = by_operator && for_drain == 0,
           .round = round,
@@ -280,7 +280,7 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
   for (const KeyValue& kv : own_kvs) {
     if (kv.key == keys.ready) snapshot.ready = signal_about(snapshot, kv);
     if (kv.key == keys.given) snapshot.given = signal_about(snapshot, kv);
-    // The keys are sorted, so `given` and `ready`, which take_request() uses, are set by now.
+    // take_request() needs `given`, which is already set because the keys are sorted.
     if (kv.key == keys.request) take_request(snapshot, kv);
     if (kv.key == keys.roster) {
       snapshot.roster = Roster::decode(kv.value);
@@ -315,7 +315,7 @@ bool Snapshot::take_reading(const KeyValue& kv) {
   Entry updated = *entry;
   take_numbers(updated);
   if (updated.encode() != kv.value) return false;
-  // A candidate writes its record in the same transaction as its entry.
+  // Update the copy in `records` too, since the candidate writes both keys in one transaction.
   if (!entry->candidate.empty()) {
     const auto record = records.find(entry->candidate);
     if (record == records.end() || record->second.revision != entry->revision) return false;
@@ -409,8 +409,8 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     if (leader->entry) term.host = leader->entry->process.host;
     if (leader->entry) term.candidate = leader->entry->candidate;
   }
-  // If the store loses a paused leader's key, the leader creates the key again. The paused term
-  // then counts as the latest, even if another candidate has led in the meantime.
+  // If the store has lost the key of a paused leader, make that leader's term the latest again,
+  // even if another candidate has led in the meantime. The leader will recreate the key.
   if (const Term* paused = known.awaited_term(); paused != nullptr && queue.empty()) {
     known.make_latest(*paused);
   }

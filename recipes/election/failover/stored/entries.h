@@ -19,8 +19,8 @@
 
 namespace conclave::election {
 
-// The keys that an election has in addition to its queue (session/turn/turn_key.h). Their values
-// have one "name=value" per line. In <name>, the characters / + % are written as %2f %2b %25.
+// This file defines the keys that an election stores besides its queue (session/turn/turn_key.h).
+// Values have one "name=value" per line. In <name>, the characters / + % are written %2f %2b %25.
 //
 //   +elect/<name>/c/<lease>-<id>   Entry: a running candidate, on its lease
 //   +elect/<name>/s/ready          Signal: the leader has been promoted, on its lease
@@ -31,9 +31,9 @@ namespace conclave::election {
 //   +elect/<name>/s/roster         Roster: the leader's peers in failsafe mode, without a lease
 //   +elect/<name>/m/<candidate>    a candidate's *record*: its last Entry, without a lease
 //
-// `request` and `given` have no lease, because a put on another client's lease needs the rights to
-// all keys of that lease. Both name the leader's key, so they have no effect after the leader's
-// term. The next leader deletes them.
+// `request` and `given` have no lease, because attaching a key to another client's lease requires
+// permission for all keys of that lease. Both name the leader's key, so they have no effect after
+// the leader's term. The next leader deletes them.
 //
 // <id> is the upper half of the nonce in each queue key of the candidate. So one entry covers all
 // queue keys of a session, and none of those keys is ever without an entry.
@@ -47,11 +47,12 @@ struct Keys {
   explicit Keys(std::string_view name);
 
   std::string entry(LeaseId lease, std::uint32_t id) const;
-  // The key of the entry that a queue key belongs to; empty if another client made the queue key.
+  // Returns the key of the Entry for `queue_key`, or "" for the key of a client such as etcdctl.
   std::string entry_of(std::string_view queue_key) const;
-  // The drain key is the same for all processes of a candidate, remembered or not.
+  // The key that marks the candidate's host as drained. It depends only on the value and the host.
   std::string drain(const Entry& entry) const;
-  // The keys that remain after all candidates have exited, apart from the records.
+  // The keys that remain after all candidates have exited, except those below `records` and
+  // `drains`.
   std::vector<std::string> lasting() const { return {memory, request, given, roster}; }
 
   std::string queue;
@@ -67,20 +68,20 @@ struct Keys {
   std::string drains = signals + "drain/";
 };
 
-// The name of the election that an entry, a memory key or one of our queue keys belongs to.
+// Extracts the election's name from an Entry key, a Keys::memory key or a Conclave queue key.
 std::optional<std::string> election_of(std::string_view key);
 
 // A priority. nullopt ranks below every number: the priority is unknown, or a promotion has failed.
 using Rank = std::optional<std::int64_t>;
 
-// What a candidate publishes about itself. A candidate that the cluster does not remember sets only
-// the fields before `candidate`. KEYS.md lists the stored names.
+// What a candidate publishes about itself; KEYS.md lists the stored names. The fields from
+// `candidate` on are set only if CandidateConfig::is_remembered is true.
 struct Entry {
   struct Settings {
     bool rank_changes = false;
     bool preempts = false;
-    bool yields_to_drain = false;  // as leader, the candidate hands over if its machine is drained
-    bool must_follow = false;      // the candidate has a follow hook, so it can be out of sync
+    bool yields_to_drain = false;  // as leader, the candidate hands over if its host is drained
+    bool must_follow = false;  // the candidate has an --on-follower hook, so it can be out of sync
     bool may_pause = false;
     bool never_leads = false;
   };
@@ -90,40 +91,44 @@ struct Entry {
     bool pacing = false;                 // since 0.5: understands Follower::keeps_up
     bool promises_across_terms = false;  // since 0.5: failsafe promises survive a re-election
   };
-  // How far `position` can be trusted.
+  // Whether `position` is up to date.
   struct Reading {
-    bool is_missing = false;   // the latest attempt to read has failed, or there has been none
-    bool is_outdated = false;  // a hook may have changed the data since the reading began
+    bool is_missing = false;   // the latest position query failed, or none has been made yet
+    bool is_outdated = false;  // a hook may have changed the data since the query began
     TermId after_term = 0;     // the position was read after this term had ended
   };
-  // The follow hook is `retrying` after a failure. Only a later release might store `failed`.
+  // The state of the --on-follower hook. After a failure it is `retrying`. This release never
+  // stores `failed`, but a later one might.
   enum class FollowHook : std::uint8_t { idle, running, retrying, failed };
   struct Follower {
     FollowHook hook = FollowHook::idle;
-    bool keeps_up = false;  // the follower is not falling behind, so it skips most position updates
-    bool is_detached = false;  // with --copies: the service acknowledges no leader's writes
+    // The follower is keeping up with the leader, so it publishes its position only every 20 s.
+    bool keeps_up = false;
+    bool is_detached = false;  // with --copies: the service has stopped replicating
   };
   // The candidate's latest term as leader.
   struct LedTerm {
     TermId term = 0;
     Rank position{};
-    bool is_renumbered = false;  // a promotion lowered the position, so earlier readings are void
-    std::string history{};       // the Provenance::history that began with the renumbering
+    bool is_renumbered = false;  // a promotion reset the position, so ignore earlier positions
+    std::string history{};       // the Provenance::history that began with that reset
     TermId final_term = 0;       // `position` was read right after the demotion in this term
   };
   struct PausedTerm {
-    std::string kept_key{};     // the leader's queue key, which may be from an earlier session
-    bool is_confirmed = false;  // the pause has taken effect, so nothing will demote the service
+    std::string kept_key{};     // the paused leader's queue key, possibly from an earlier session
+    bool is_confirmed = false;  // the leader has seen the pause, and will not demote its service
     bool is_restored = false;   // an operator has restored older data on the paused leader
   };
   struct Failsafe {
-    std::string address{};  // empty: the candidate does not use failsafe mode
+    std::string address{};  // empty if the candidate does not use failsafe mode
     std::int64_t run = 0;
-    std::int64_t released_roster = 0;  // the Roster::id() for which this peer's promises have ended
-    bool leads_without_key = false;    // the leader's key has expired, but it keeps leading
+    // The Roster::id() of a former leader for which this candidate's promises not to lead have
+    // expired.
+    std::int64_t released_roster = 0;
+    bool leads_without_key = false;  // the leader's key has expired, but it keeps leading
   };
 
-  HolderInfo process{};  // the label is the beginning of the candidate's value
+  HolderInfo process{};  // `process.label` is the candidate's value, cut to kLabelBytesMax
   Rank rank = 0;
   Settings settings{};
   Features supports{};
@@ -133,8 +138,10 @@ struct Entry {
 
   std::string candidate{};  // see candidate_id()
   std::optional<std::int64_t> max_lag{};
-  Rank position{};          // the last position that was read successfully
-  Rank highest_position{};  // set if `position` may have fallen since the last follow or promotion
+  Rank position{};  // the last replication position that was read successfully
+  // The peak of `position` since the service last switched leaders or was promoted. Empty unless
+  // `position` is lower or outdated.
+  Rank highest_position{};
   Provenance provenance{};
   Reading reading{};
   Follower follower{};
@@ -149,7 +156,8 @@ struct Entry {
   std::string runs_on{};          // see CandidateConfig::runs_on
   std::string wait_text{};  // why the first candidate in the queue does not lead yet; for display
   std::int64_t copies = 0;
-  // With --copies: the ids of the leaders that the service may be replicating, the latest last.
+  // With --copies: the candidate ids of the leaders that the service may be replicating from,
+  // oldest first.
   std::vector<std::string> upstreams{};
 
   // Snapshot::of() sets these four fields. They are not part of the stored value.
@@ -168,7 +176,7 @@ struct Entry {
   void set_reason(Reason why, std::string_view other = {});
   bool waits_for_better() const { return is_wait_for_absent(reason); }
   bool is_held_by_max_lag() const { return is_about_data(reason); }
-  // Whether the candidate may campaign, at least if an operator forces it to.
+  // Whether the candidate could lead, if necessary with an operator's --force.
   bool is_fit() const {
     return reason == Reason::none || waits_for_better() || is_held_by_max_lag();
   }
@@ -181,7 +189,7 @@ struct Entry {
 // Selects the candidates that an operator has named on the command line.
 struct CandidateName {
   std::string value{};
-  std::string host{};  // empty: any host
+  std::string host{};  // if empty, any host matches
 
   bool matches(const Entry& entry) const;
 };
@@ -189,10 +197,11 @@ struct CandidateName {
 // The leader's answer to a request for a hand-over.
 enum class RequestOutcome : std::uint8_t {
   pending,
-  refused,    // the successor cannot take over or the leader's service refused; nothing was demoted
+  // The successor cannot take over, or the leader's service has refused. Nothing was demoted.
+  refused,
   cancelled,  // the leader's demotion has failed, or its service has refused a preemption
   behind,     // the successor has not reached the leader's final position in time
-  other,      // a word that this release does not know
+  other,      // an outcome that a later release has stored
 };
 
 // The value of the keys `ready`, `request` and `given`.
@@ -200,15 +209,18 @@ struct Signal {
   std::string key{};  // the leader's queue key; in `given`, the successor's
   std::string to{};   // in a request, the successor's queue key
   bool by_operator = false;
-  std::int64_t round = 0;  // counts consecutive preemptions that involved a changing priority
+  std::int64_t round = 0;  // the number of preemptions in a row that involved a changing priority
   std::string outcome_word{};
   std::int64_t since_ms = 0;
-  std::string entry{};  // the key of the successor's entry, which invites it to join the queue
-  bool force = false;   // the successor may lead even if it exceeds its maximum lag
+  // The successor's Entry key. If the successor is not in the queue, this invites it to join.
+  std::string entry{};
+  bool force = false;          // the successor is allowed to lead even if it exceeds max_lag
   bool has_caught_up = false;  // the successor has reached the leader's final position
   std::string refusal{};       // why the leader's service has refused the hand-over
-  std::int64_t for_drain = 0;  // the Drain::revision that has made the leader request this itself
-  std::int64_t despite_drain = 0;  // the successor's Drain::revision, which an operator overrules
+  // If the leader made this request because its host is drained: that Drain::revision.
+  std::int64_t for_drain = 0;
+  // If an operator chose a successor although its host is drained: that Drain::revision.
+  std::int64_t despite_drain = 0;
 
   RequestOutcome outcome() const;
   void set_outcome(RequestOutcome outcome);
@@ -219,9 +231,9 @@ struct Signal {
   static std::optional<Signal> decode(std::string_view value);
 };
 
-// Says that a rollout has drained a candidate's machine. rollout/drains.h writes the key.
+// Marks a candidate's host as drained by a rollout. rollout/drains.h writes the key.
 struct Drain {
-  std::string host{};         // the machine, as `rollout run --drain-host` names it
+  std::string host{};         // the argument of `rollout run --drain-host`
   std::int64_t revision = 0;  // the key's create revision
 };
 
@@ -238,31 +250,33 @@ struct Place {
   }
 };
 
-// An election at one revision, except that ranks and positions may be newer.
+// An election's keys at one revision. Only priorities and positions may be from later revisions.
 struct Snapshot {
   std::int64_t revision = 0;
   std::int64_t readings_revision = 0;  // the revision of the newest rank or position
   std::vector<Place> queue{};          // the first candidate leads
   std::vector<Entry> ineligible{};     // candidates that are not in the queue
-  // These three signals are set only if they are about the first candidate in the queue.
+  // These three fields are set only if the stored key refers to the first candidate in the queue.
   std::optional<Signal> ready{};
   std::optional<Signal> given{};
   std::optional<Signal> request{};
-  std::int64_t request_revision = 0;  // the mod revision of the key `request`; 0: no such key
+  std::int64_t request_revision = 0;  // the mod revision of Keys::request, or 0 if it is absent
   // A pending request that invites a successor into the queue. It is set even while nobody leads.
   std::optional<Signal> invitation{};
   Memory memory{};                         // as stored; observe() brings it up to date
-  std::int64_t memory_revision = 0;        // 0: the key does not exist
+  std::int64_t memory_revision = 0;        // 0 if Keys::memory does not exist
   std::map<std::string, Entry> records{};  // keyed by Entry::candidate
   std::map<std::string, Drain> drains{};   // keyed by candidate id
   std::optional<Roster> roster{};
-  std::int64_t roster_revision = 0;  // 0: the key does not exist
+  std::int64_t roster_revision = 0;  // 0 if Keys::roster does not exist
 
-  // `queue_kvs` are the keys below "<name>/" by create revision, `own_kvs` those below Keys::root.
+  // `queue_kvs` must hold the keys below "<name>/", sorted by create revision. `own_kvs` must hold
+  // the keys below Keys::root.
   static Snapshot of(const Keys& keys, std::int64_t revision,
                      const std::vector<KeyValue>& queue_kvs, const std::vector<KeyValue>& own_kvs);
 
-  // Applies a newer value of an entry. Returns false if more than its rank or positions differ.
+  // Applies an update of an Entry key in place, if only its priority or positions have changed.
+  // Otherwise returns false, and the caller must read the election again.
   bool take_reading(const KeyValue& kv);
 
   using Version = std::pair<std::int64_t, std::int64_t>;
@@ -279,16 +293,17 @@ struct Snapshot {
   bool may_enter(std::string_view entry_key) const;
   const Drain* drain_of(const Entry& entry) const;
   const Signal* pending_request() const;
-  // The first candidate in the queue, once it has been promoted. Foreign ones need no promotion.
+  // The first candidate in the queue, if it has been promoted or is a client such as etcdctl.
   const Place* acting_leader() const;
   // The entry of the candidate's running process. A process in the queue is preferred.
   const Entry* entry_of(std::string_view candidate) const;
-  // The entry of the running process that owns a queue key, even a key that a pause has kept.
+  // The Entry of the running process that owns `queue_key`, even if it is a paused leader's key.
   const Entry* holder_of(std::string_view queue_key) const;
-  // The signal with which an operator has chosen this entry's candidate as the successor.
+  // The operator's hand-over request that invites the candidate with `entry_key` to lead, if any.
   const Signal* invitation_for(std::string_view entry_key) const;
-  // `name` is a candidate's VALUE. If no candidate has that value, `name` may be VALUE@HOST, or a
-  // host that has exactly one candidate. This tells apart candidates that share a value.
+  // Parses a candidate's name from the command line. `name` is normally a candidate's VALUE. If no
+  // candidate has that value, it can be VALUE@HOST, or a host that has exactly one candidate. This
+  // distinguishes candidates that share a value.
   CandidateName resolve(const std::string& name) const;
   // Adds to `known` what this snapshot shows but nobody may have recorded yet: that a term has
   // ended, that a leader has been promoted, and the leader's position.

@@ -17,7 +17,7 @@ namespace {
 
 using session::FieldCodec;
 
-// The stored words, in the order of TermEnd.
+// The stored string for each TermEnd, in the order of the enum.
 constexpr std::array<std::string_view, 11> kTermEndWords{
     "",        "hand-over", "preempted", "quit",       "unhealthy", "promotion-failed",
     "cut-off", "lost",      "withdrawn", "re-elected", "unknown"};
@@ -53,13 +53,14 @@ std::string term_prefix(std::size_t index) {
   return (index < 10 ? "term.0" : "term.") + std::to_string(index) + ".";
 }
 
-// Each field changes in only one direction, so candidates that know different things converge.
+// Merges `known` into `term`. Each field only moves one way, so all candidates' copies converge.
 void add_knowledge(Term& term, const Term& known) {
   term.promoted = term.promoted || known.promoted;
   term.demoted = term.demoted || known.demoted;
   term.is_disputed = term.is_disputed || known.is_disputed;
   term.had_more_holders = term.had_more_holders || known.had_more_holders;
-  // Positions from before a service restarted its numbering cannot be compared with later ones.
+  // Take the higher position, unless only one copy knows that the service has restarted its
+  // position numbering. Then take that copy's position, because the two cannot be compared.
   if (term.new_history.empty() == known.new_history.empty()) {
     term.position = std::max(term.position, known.position);
   } else if (term.new_history.empty()) {
@@ -185,7 +186,8 @@ bool Memory::merge(const Memory& known) {
     has_common = true;
     if (terms.size() >= kTermsMax) first_new = i;
   }
-  // Only the timestamps tell a very old backup from a wiped store in which others have led since.
+  // If the lists share no term, only timestamps distinguish a very old backup (our terms come last)
+  // from a wiped store in which others have led since (our terms come first).
   const bool is_old_backup = went_back && !has_common && !terms.empty() &&
                              known.terms.size() >= kTermsMax &&
                              terms.back().began_ms < known.terms.front().began_ms;
@@ -228,7 +230,7 @@ bool Memory::is_stored_as(const Memory& stored) const {
                     term.is_disputed);
   };
   const auto is_same = [&](const Term& one, const Term& other) {
-    // A higher stored position counts as equal, or release 0.3 would write it back for ever.
+    // Accept a higher stored position, because release 0.3 would otherwise keep writing it back.
     return facts(one) == facts(other) && (!one.has_ended() || one.position <= other.position);
   };
   return serial == stored.serial && pause == stored.pause &&

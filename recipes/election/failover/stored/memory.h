@@ -13,18 +13,18 @@
 
 namespace conclave::election {
 
-// Identifies a term; 0 means none. The id is a digest of the leader's key and not the fence,
-// because fences start again from the beginning in a wiped store.
+// Identifies a term; 0 means none. It is a hash of the leader's key. The fencing token would not be
+// unique, because revisions restart in a wiped store.
 using TermId = std::int64_t;
 // The value of Entry::synced for a candidate that was running before the first leader was promoted.
 inline constexpr TermId kBeforeAnyTerm = 1;
 
-// `fence` matters only for other clients, which use the same key for several terms.
+// `fence` is used only for clients such as etcdctl, which reuse one key for several terms.
 TermId term_id(std::string_view key, Fence fence = {});
-// Identifies a candidate across its processes. Several candidates may share a value.
+// Returns an id that survives restarts. It includes the host, since candidates can share a value.
 std::string candidate_id(std::string_view value, std::string_view host);
 
-// Only this much of a candidate's value is stored outside the queue, for display.
+// The copies of a candidate's value that are stored for display are truncated to this length.
 inline constexpr std::size_t kLabelBytesMax = 200;
 
 // TermRecord::reason (election.h) as an enum.
@@ -40,20 +40,22 @@ enum class TermEnd : std::uint8_t {
   withdrawn,
   re_elected,
   unrecorded,
-  other,  // a word that this release does not know; Term::reason keeps it
+  other,  // a reason that a later release has stored; Term::reason keeps the string
 };
 
 struct Term : TermRecord {
   TermId id = 0;
-  std::string candidate{};  // empty: the leader does not record its own terms
-  // The leader's position when it was elected. Set only with a maximum lag, and without --force.
+  std::string candidate{};  // the leader's candidate_id(); empty if it does not store its terms
+  // The leader's replication position when it was elected. Empty if max_lag is not configured, or
+  // if an operator chose the leader with --force.
   std::optional<std::int64_t> chosen_at{};
-  // The leader was elected while the store had lost earlier terms, and was too far behind them.
+  // True if this leader was elected in a wiped or restored store, and turned out to lag too far
+  // behind a leader whose term the store had lost.
   bool is_disputed = false;
-  // An operator has removed a replica with --forget, so counting the remaining replicas cannot
-  // prove that this term acknowledged no writes (rules/holders.h).
+  // True if --forget has removed a replica of this term. The term may then have acknowledged
+  // writes, even if fewer than --copies replicas remain (rules/holders.h).
   bool had_more_holders = false;
-  std::string new_history{};  // set if the service restarted its position numbers in this term
+  std::string new_history{};  // set if the service's position numbering restarted in this term
 
   bool has_ended() const { return ended_ms != 0; }
   TermEnd why_ended() const;
@@ -63,24 +65,26 @@ struct Term : TermRecord {
 struct Pause {
   std::int64_t since_ms = 0;
   std::string key{};  // the leader's queue key, once the leader has confirmed the pause
-  LeaseId lease = 0;  // the lease that keeps `key` during the pause; 0: the store has lost it
+  LeaseId lease = 0;  // the lease that keeps `key` alive meanwhile; 0 if the store has lost it
   bool resuming = false;
-  bool spares_restore = false;  // resumed without --force, so restored data must not be overwritten
+  // True if --resume ran without --force. A backup restored on the leader must then not be
+  // overwritten.
+  bool spares_restore = false;
 
   Pause with_resuming(bool value) const { return {since_ms, key, lease, value}; }
   friend bool operator==(const Pause&, const Pause&) = default;
 };
 
-// The history and the pause of an election. They share one key without a lease, so a single
-// comparison of its revision protects a write against any concurrent change.
+// An election's past terms, and whether an operator has paused failover. Both are stored in one key
+// without a lease, so that one revision check protects a write against any concurrent change.
 struct Memory {
   static constexpr std::size_t kTermsMax = 20;
 
-  std::int64_t serial = 0;    // counts writes; a lower number reveals a restored or wiped store
+  std::int64_t serial = 0;    // counts writes, so it drops if the store is restored or wiped
   std::vector<Term> terms{};  // the oldest first
   std::optional<Pause> pause{};
 
-  // The write increments `serial`.
+  // Returns a Put that stores this object with `serial` incremented.
   Put put(const std::string& key) const;
   // A malformed value decodes as an empty Memory.
   static Memory decode(std::string_view value);
@@ -104,23 +108,24 @@ struct Memory {
     return !term.demoted && !term.candidate.empty() && last_of(term.candidate) == &term;
   }
 
-  // Adds what the caller knew before this read. Returns true if the store was restored or wiped.
+  // Merges the caller's older copy into this newly read one. Returns true if the store turns out to
+  // have been restored or wiped.
   bool merge(const Memory& known);
   // Moves `term`, which must be an element of `terms`, to the end.
   void make_latest(const Term& term);
-  // Drops old terms, except those that the choice of a leader or an unfinished demotion needs.
+  // Drops old terms, except those needed to choose the next leader or to finish a demotion.
   void trim();
-  // Whether `stored` is up to date. The position of a running term is ignored, because it changes
-  // all the time and the leader stores it in its own record.
+  // Whether `stored` is up to date. The position in a running term is ignored, because it changes
+  // constantly and the leader stores it separately, below Keys::records.
   bool is_stored_as(const Memory& stored) const;
 
  private:
   const Term* last_with_position() const;
 };
 
-// The maximum lag of a candidate that has --copies without --max-lag.
+// The max_lag (no limit) of a candidate that has --copies without --max-lag.
 inline constexpr std::int64_t kAnyLag = std::numeric_limits<std::int64_t>::max();
-// The limit of --copies. The cluster remembers at most this many absent candidates.
+// The highest allowed --copies, because the store keeps at most this many stopped candidates.
 inline constexpr std::int64_t kCopiesMax = 50;
 
 // How far `position` is below `leader_position`. The result is never negative and cannot overflow.

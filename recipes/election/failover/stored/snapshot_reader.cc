@@ -73,9 +73,9 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
   return {};
 }
 
-// If the store was wiped between the read of the queue and that of the entries, our candidates have
-// no entries. They would look like etcdctl, and be followed before their promotion. So if one of
-// our keys lacks its entry, the queue is read again to rule out a wipe.
+// Combines the two reads. If a Conclave queue key has no Entry, the queue is read again, because
+// the store may have been wiped between the reads. Such a candidate would be mistaken for etcdctl,
+// and the others would follow it before it is promoted.
 void SnapshotReader::join(Instant now, const std::vector<KeyValue>& own_kvs) {
   const GetResult& queue = queue_.value();
   Snapshot snapshot = Snapshot::of(keys_, queue.revision, queue.kvs, own_kvs);

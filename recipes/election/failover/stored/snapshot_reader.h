@@ -21,8 +21,8 @@ namespace conclave::election {
 // exception is a new position, which depends on no other key and changes too often to read
 // everything each time. The reads use no transaction, which a full etcd would refuse.
 //
-// A PrefixFollower cannot serve here. The queue and the entries have different prefixes, a user may
-// have no right to the keys between them, and a decision needs both at the same revision.
+// PrefixFollower is not used, because a decision needs two prefixes (the queue and the entries) at
+// the same revision, and the user may lack permission to read the keys between them.
 //
 // The owner must forward all answers to SendGet, the notices of the watches with ids below
 // kWatches, and on_timer().
@@ -31,7 +31,7 @@ class SnapshotReader {
   using Action = std::variant<machine::SendGet, machine::StartWatch, machine::StopWatch>;
   static constexpr std::size_t kWatches = 3;
 
-  // Which changes trigger a new read. Each value includes the values before it.
+  // Which changes trigger a new read. Each level includes the levels before it.
   enum class Interest : std::uint8_t { none, signals, queue, entries };
 
   explicit SnapshotReader(const std::string& name) : name_(name), keys_(name) {}
@@ -40,7 +40,7 @@ class SnapshotReader {
   void want(Instant now, Interest interest);
   // Discards the snapshot, and starts a new read.
   void refresh(Instant now);
-  // For a user who may read only the queue. Every candidate then appears without an entry.
+  // Call this if the user has permission to read only the queue. No candidate then has an Entry.
   void do_without_entries() { with_entries_ = false; }
 
   // Both return an error if the store has refused the request. The reader retries in any case.
