@@ -193,7 +193,6 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
       .process = HolderInfo::of_this_process({}),
       .rank = options.priority,
       .preempts = options.preempt,
-      .lifetime = election::Lifetime::given_session,
       .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
       .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by)}};
   auto campaign = std::make_shared<election::Campaign>(session_, std::move(config));

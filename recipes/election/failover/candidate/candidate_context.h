@@ -40,7 +40,8 @@ enum class Lifetime : std::uint8_t {
   many_terms,     // the candidate also campaigns again after each term
 };
 
-// What a candidate does if the store refuses a request before it has ever joined the queue.
+// What a candidate does if the store refuses a request before it has ever joined the queue. A
+// candidate that opens its own sessions always retries if the store is only full.
 enum class OnRefusal : std::uint8_t {
   // If permission to write the Entry is denied, campaign without it. Exit on any other refusal.
   omit_entry,
@@ -54,7 +55,8 @@ enum class FollowMode : std::uint8_t {
   hook,      // the service is in sync only once its --on-follower hook has succeeded
 };
 
-// Which orders (role.h) the service understands, and how it runs.
+// Which orders (role.h) the service understands, and how it runs. The orders and
+// FollowMode::hook need CandidateConfig::is_remembered.
 struct ServiceConfig {
   FollowMode follow_mode = FollowMode::none;
   bool cleans_up = false;           // the service understands Order::Kind::clean_up

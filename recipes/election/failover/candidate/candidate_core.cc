@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/election/failover/leftovers.h"
 #include "conclave/session/turn/turn_machine.h"
 
@@ -12,7 +13,13 @@ namespace {
 constexpr Duration kLeavingTimeout = std::chrono::seconds(1);
 
 CandidateConfig with_link(CandidateConfig config, const FailsafeLink* link, Duration margin) {
+  CONCLAVE_CHECK(config.opens_sessions(), "a candidate without a session has to open its own");
   if (link != nullptr) config.failsafe = FailsafeConfig{link->address(), link->seed(), margin};
+  return config;
+}
+
+CandidateConfig on_given_session(CandidateConfig config) {
+  config.lifetime = Lifetime::given_session;
   return config;
 }
 
@@ -39,7 +46,7 @@ CandidateCore::CandidateCore(Store& store, CandidateConfig config, session::Sess
 
 CandidateCore::CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config)
     : Driver(session->store()),
-      machine_(std::move(config)),
+      machine_(on_given_session(std::move(config))),
       random_(0),
       session_(std::move(session)) {}
 

@@ -38,7 +38,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   // it. Passing a `link` turns on failsafe mode, which needs CandidateConfig::is_remembered.
   CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                 std::uint64_t seed, std::unique_ptr<FailsafeLink> link = nullptr);
-  // Uses the caller's session. The lifetime in `config` must be Lifetime::given_session.
+  // Uses the caller's session. The lifetime in `config` is ignored.
   CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config);
 
   void post(std::function<void(CandidateCore&)> call);

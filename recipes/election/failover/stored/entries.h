@@ -36,7 +36,7 @@ namespace conclave::election {
 // the leader's term. The next leader deletes them.
 //
 // <id> is the upper half of the nonce in each queue key of the candidate. So one entry covers all
-// queue keys of a session, and none of those keys is ever without an entry.
+// queue keys of a session, and none of those keys is ever mistaken for that of another client.
 //
 // A *foreign* candidate, such as etcdctl, has a key in the queue but no entry. It does not support
 // priorities and hand-overs, so it is never displaced.
@@ -88,10 +88,10 @@ struct Entry {
   // Features that candidates of earlier releases lack.
   struct Features {
     bool pauses = true;                  // supported since release 0.3
-    bool pacing = false;                 // since 0.5: understands Follower::keeps_up
+    bool pacing = false;                 // since 0.5, with rank_changes: see Follower::keeps_up
     bool promises_across_terms = false;  // since 0.5: failsafe promises survive a re-election
   };
-  // Whether `position` is up to date.
+  // Whether `position` is up to date. An outdated position and its rank are only for display.
   struct Reading {
     bool is_missing = false;   // the latest position query failed, or none has been made yet
     bool is_outdated = false;  // a hook may have changed the data since the query began
@@ -157,7 +157,7 @@ struct Entry {
   std::string wait_text{};  // why the first candidate in the queue does not lead yet; for display
   std::int64_t copies = 0;
   // With --copies: the candidate ids of the leaders that the service may be replicating from,
-  // oldest first.
+  // oldest first. A leader names itself.
   std::vector<std::string> upstreams{};
 
   // Snapshot::of() sets these four fields. They are not part of the stored value.
