@@ -25,7 +25,6 @@ class EventBatch {
 
   explicit EventBatch(const etcdserverpb::WatchResponse& response);
 
-  std::int64_t first_revision() const { return first_revision_; }
   std::int64_t last_revision() const { return last_revision_; }
   std::uint64_t bytes() const { return whole_->size(); }
 

@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/serving.h"

@@ -12,7 +12,6 @@
 
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/spec.h"
-#include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/console/reading/status.h"
