@@ -70,13 +70,6 @@ std::string help_text() {
   return text.str();
 }
 
-std::vector<std::string> texts(const std::vector<Url>& urls) {
-  std::vector<std::string> result;
-  result.reserve(urls.size());
-  for (const Url& url : urls) result.push_back(url.text());
-  return result;
-}
-
 // URLs that this server listens on, if any are given.
 std::vector<Url> listen_urls(FlagReader& values, const TextFlag& flag) {
   if (values.get(flag).empty()) return {};
@@ -200,7 +193,7 @@ void read_listening(FlagReader& values, Config& config) {
   }
   read_client_tls(values, config, https_flag);
   if (values.given(kAdvertiseClientUrls)) {
-    config.node.client_urls = texts(values.urls(kAdvertiseClientUrls, parse_client_urls));
+    config.node.client_urls = url_texts(values.urls(kAdvertiseClientUrls, parse_client_urls));
   } else {
     config.advertises_listen_urls = true;
     for (const Url& url : config.front.listen_urls) {
@@ -279,7 +272,7 @@ void read_initial_cluster(FlagReader& values, Config& config) {
   const auto named = parse_named_urls(values.get(kInitialCluster));
   if (!named) return values.fail_bootstrap(kInitialCluster, named.error().message);
   std::vector<NodeOptions::InitialMember> members;
-  for (const NamedUrls& each : *named) members.push_back({each.name, texts(each.urls)});
+  for (const NamedUrls& each : *named) members.push_back({each.name, url_texts(each.urls)});
   const auto self = std::ranges::find(members, config.node.name, &NodeOptions::InitialMember::name);
   if (self == members.end()) {
     values.fail_bootstrap(kInitialCluster, "does not name this member, --name=" + config.node.name);
@@ -314,7 +307,7 @@ void read_checks(FlagReader& values, Config& config) {
 void read_cluster(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   const std::vector<Url> listen = values.urls(kListenPeerUrls);
-  node.peer_urls = texts(values.urls(kInitialAdvertisePeerUrls));
+  node.peer_urls = url_texts(values.urls(kInitialAdvertisePeerUrls));
   node.cluster_token = values.get(kInitialClusterToken);
   node.joins = values.one_of<bool>(kInitialClusterState, {{"new", false}, {"existing", true}});
   node.force_new_cluster = values.get(kForceNewCluster);
@@ -337,7 +330,7 @@ void read_cluster(FlagReader& values, Config& config) {
     if (values.given(one) && !values.given(other))
       values.fail_flag(one, std::string("needs --") + other.name);
   }
-  node.listen_peer_urls = texts(listen);
+  node.listen_peer_urls = url_texts(listen);
   node.listens_only_for_others = !values.given(kListenPeerUrls);
   for (const Url& url : listen) {
     if (!is_bindable_host(url.host)) {

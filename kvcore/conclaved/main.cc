@@ -10,7 +10,6 @@
 #include <mutex>
 #include <string_view>
 
-#include <netdb.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -109,9 +108,7 @@ void raise_open_file_limit() {
 }
 
 std::string url_list(const std::vector<Url>& urls) {
-  std::string text;
-  for (const Url& url : urls) text += (text.empty() ? "" : ",") + url.text();
-  return text;
+  return joined(url_texts(urls), ",");
 }
 
 Result<void> make_certificate(const std::string& directory, const std::vector<std::string>& urls,
@@ -245,14 +242,10 @@ std::vector<std::string> own_addresses() {
   std::vector<std::string> found;
   const auto all = interface_addresses();
   if (!all) return found;
-  for (const auto& [address, is_up, is_on_loopback] : *all) {
+  for (const InterfaceAddress& own : *all) {
     // kube-proxy keeps the addresses of services, which lead elsewhere, on one that is down.
-    if (!is_up) continue;
-    char text[NI_MAXHOST];
-    if (::getnameinfo(address.get(), address.size, text, sizeof(text), nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-      found.emplace_back(text);
-    }
+    if (!own.is_up) continue;
+    if (const std::string ip = own.address.ip(); !ip.empty()) found.push_back(ip);
   }
   return found;
 }

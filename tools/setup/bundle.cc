@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstdlib>
 
 #include "conclave/base/bytes.h"
@@ -22,13 +21,6 @@ constexpr std::string_view kBundleFormat = "conclave bundle 1 ";
 constexpr std::array<std::string_view, 3> kKindNames{"member", "client", "administrator"};
 constexpr int kPortsOfMember = 3;
 
-bool has_only(const std::string& text, std::string_view marks) {
-  return std::ranges::all_of(text, [marks](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           marks.find(c) != std::string_view::npos;
-  });
-}
-
 // A file that was copied from a terminal has blanks around its lines.
 std::string with_trimmed_lines(std::string_view text) {
   std::string lines;
@@ -45,8 +37,8 @@ std::string heading_of(std::string_view fields) {
 
 Result<void> check_name(const std::string& name) {
   constexpr std::size_t kCommonNameBytesMax = 64;
-  if (!name.empty() && name.size() <= kCommonNameBytesMax && has_only(name.substr(0, 1), "") &&
-      has_only(name, ".-_"))
+  if (!name.empty() && name.size() <= kCommonNameBytesMax &&
+      is_alphanumeric_or(name.substr(0, 1), "") && is_alphanumeric_or(name, ".-_"))
     return {};
   return invalid("\"" + printable(name) +
                  "\" is no name for a machine: use up to 64 letters, digits, dots, dashes and "
@@ -61,7 +53,7 @@ Result<Member> Member::parse(const std::string& text) {
   if (equals == std::string::npos) return wrong;
   Member member{text.substr(0, equals), text.substr(equals + 1)};
   if (Result<void> good = check_name(member.name); !good) return good.error();
-  if (!has_only(member.host, ".-_:[]")) return wrong;
+  if (!is_alphanumeric_or(member.host, ".-_:[]")) return wrong;
   if (std::ranges::count(member.host, ':') == 1 || member.host.find("]:") != std::string::npos) {
     const Result<Url> url = parse_url("https://" + member.host);
     if (!url || url->port == 0 || url->port > UINT16_MAX - kPortsOfMember) return wrong;
@@ -70,8 +62,8 @@ Result<Member> Member::parse(const std::string& text) {
   }
   const Result<std::string> host = registry::checked_host(member.host);
   if (!host || is_wildcard_host(*host)) return wrong;
-  const bool looks_numeric =
-      host->find_first_not_of("0123456789.") == std::string::npos || !has_only(*host, ".-_");
+  const bool looks_numeric = host->find_first_not_of("0123456789.") == std::string::npos ||
+                             !is_alphanumeric_or(*host, ".-_");
   if (looks_numeric && !is_bindable_host(*host)) return wrong;
   member.host = *host;
   return member;

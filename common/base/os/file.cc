@@ -121,6 +121,13 @@ Result<std::string> read_file(const fs::path& path) {
   }
 }
 
+Result<std::optional<std::string>> read_file_if_present(const fs::path& path) {
+  Result<std::string> bytes = read_file(path);
+  if (bytes) return std::optional(std::move(*bytes));
+  if (bytes.error().code == Errc::not_found) return std::optional<std::string>();
+  return bytes.error();
+}
+
 Result<void> write_synced(const fs::path& path, std::string_view bytes) {
   const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
   if (file < 0) return cannot_write(path, errno);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -10,6 +11,8 @@ namespace conclave {
 
 // Errors: not_found: there is no such file; io, with the path.
 Result<std::string> read_file(const std::filesystem::path& path);
+// The same, but a missing file is nullopt instead of an error.
+Result<std::optional<std::string>> read_file_if_present(const std::filesystem::path& path);
 
 // For files that are replaced as a whole: first write a new one beside the old one, then rename it.
 

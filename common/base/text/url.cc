@@ -94,6 +94,13 @@ Result<std::vector<Url>> parse_client_urls(std::string_view text) {
   return parse_list(text, parse_client_url);
 }
 
+std::vector<std::string> url_texts(const std::vector<Url>& urls) {
+  std::vector<std::string> texts;
+  texts.reserve(urls.size());
+  for (const Url& url : urls) texts.push_back(url.text());
+  return texts;
+}
+
 bool is_bindable_host(const std::string& host) {
   in6_addr address{};
   return host == "localhost" || inet_pton(AF_INET, host.c_str(), &address) == 1 ||

@@ -35,6 +35,8 @@ Result<Url> parse_client_url(std::string_view text);
 Result<std::vector<Url>> parse_urls(std::string_view text);
 Result<std::vector<Url>> parse_client_urls(std::string_view text);
 
+std::vector<std::string> url_texts(const std::vector<Url>& urls);
+
 // True for "localhost" and for IP addresses: hosts that a server can bind to without a resolver.
 bool is_bindable_host(const std::string& host);
 

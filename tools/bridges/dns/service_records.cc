@@ -1,7 +1,6 @@
 #include "conclave/dns/service_records.h"
 
 #include <algorithm>
-#include <cctype>
 #include <set>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include "conclave/base/crc32c.h"
 #include "conclave/base/random.h"
 #include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/other_forms.h"
 
@@ -63,11 +63,8 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
 // A tag such as "v1.2" is also a name of several labels. Tags that hold a gateway's rules are not.
 bool is_dotted_tag(const std::string& tag) {
   constexpr std::size_t kBytesMax = 63;
-  const auto is_plain = [](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_';
-  };
   return tag.find('.') != std::string::npos && tag.size() <= kBytesMax &&
-         std::ranges::all_of(tag, is_plain);
+         is_alphanumeric_or(tag, ".-_");
 }
 
 // The tag "v1.2" gives "v1-2" and "v1.2", and also ".2" for has_tag_below().

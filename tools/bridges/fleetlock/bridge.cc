@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cctype>
 #include <cstdint>
 #include <functional>
 #include <iterator>
@@ -14,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/text.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/machine/actions.h"
 #include "conclave/rollout/entries.h"
@@ -307,9 +307,7 @@ class Bridge {
 }  // namespace
 
 bool is_group(std::string_view name) {
-  return !name.empty() && std::ranges::all_of(name, [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '-';
-  });
+  return !name.empty() && is_alphanumeric_or(name, ".-");
 }
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {

@@ -109,14 +109,6 @@ bool is_folder(const fs::directory_entry& entry) {
   return !entry.is_symlink() && entry.is_directory();
 }
 
-// nullopt: there is no such file.
-Result<std::optional<std::string>> contents(const fs::path& path) {
-  Result<std::string> text = read_file(path);
-  if (text) return std::optional(std::move(*text));
-  if (text.error().code == Errc::not_found) return std::optional<std::string>();
-  return text.error();
-}
-
 Result<void> append_synced(const fs::path& path, const std::string& text) {
   const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "ae"), std::fclose);
   if (file && std::fwrite(text.data(), 1, text.size(), file.get()) == text.size() &&
@@ -163,7 +155,7 @@ class DirectoryTarget final : public MirrorTarget {
   }
 
   Result<void> check(bool counts) override {
-    const auto text = contents(root_ / kState);
+    const auto text = read_file_if_present(root_ / kState);
     if (!text) return text.error();
     if (*text != stored_) return Error{Errc::mismatch, root_.string() + " has lost the copy"};
     return catching(root_, [&]() -> Result<void> {
@@ -209,7 +201,7 @@ class DirectoryTarget final : public MirrorTarget {
       return Error{Errc::refused, "another mirror writes to " + root_.string()};
     }
     name_bytes_max_ = ::pathconf(root_.c_str(), _PC_NAME_MAX);
-    const auto text = contents(root_ / kState);
+    const auto text = read_file_if_present(root_ / kState);
     if (!text) return text.error();
     const auto is_foreign = [](const fs::path& path) { return path.filename() != kNew; };
     if (!*text && !was_open_ && std::any_of(fs::directory_iterator(root_), {}, is_foreign)) {
@@ -226,7 +218,7 @@ class DirectoryTarget final : public MirrorTarget {
       state = {};
     }
     state.origin = origin;
-    const auto names = contents(root_ / kNames);
+    const auto names = read_file_if_present(root_ / kNames);
     if (!names) return names.error();
     // If the list is gone, this process still knows what it has written.
     if (*names) records_ = decode_records(names->value_or(""));

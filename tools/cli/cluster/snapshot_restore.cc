@@ -91,13 +91,6 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
          hex(summary.checksum) + "\n";
 }
 
-std::vector<std::string> texts(const std::vector<Url>& urls) {
-  std::vector<std::string> result;
-  result.reserve(urls.size());
-  for (const Url& url : urls) result.push_back(url.text());
-  return result;
-}
-
 Error wrong_flag(FlagId flag, const std::string& what) {
   return usage_error(dashed(flag) + ": " + what);
 }
@@ -111,15 +104,15 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
   options.cluster_token = arguments.get(kInitialClusterTokenFlag);
   const auto urls = parse_urls(arguments.get(kInitialPeerUrlsFlag));
   if (!urls) return wrong_flag(kInitialPeerUrlsFlag, urls.error().message);
-  options.peer_urls = texts(*urls);
+  options.peer_urls = url_texts(*urls);
   const auto named = parse_named_urls(arguments.get(kInitialClusterFlag));
   if (!named) return wrong_flag(kInitialClusterFlag, named.error().message);
   bool names_this_one = named->empty();
   for (const NamedUrls& each : *named) {
-    options.initial_cluster.push_back({each.name, texts(each.urls)});
-    if (each.name == options.name && are_same_addresses(texts(each.urls), options.peer_urls)) {
+    options.initial_cluster.push_back({each.name, url_texts(each.urls)});
+    if (each.name == options.name && are_same_addresses(url_texts(each.urls), options.peer_urls)) {
       names_this_one = true;
-      options.peer_urls = texts(each.urls);  // the ids are computed from this spelling
+      options.peer_urls = url_texts(each.urls);  // the ids are computed from this spelling
     }
   }
   if (!names_this_one) {

@@ -1,7 +1,6 @@
 #include "conclave/runner/health/probe.h"
 
 #include <algorithm>
-#include <cctype>
 #include <mutex>
 
 #include <netdb.h>
@@ -26,9 +25,7 @@ Error wrong_target(std::string message) {
 }
 
 bool is_word_with(std::string_view text, std::string_view signs) {
-  return !text.empty() && std::ranges::all_of(text, [signs](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || signs.find(c) != signs.npos;
-  });
+  return !text.empty() && is_alphanumeric_or(text, signs);
 }
 
 // Encodes what a request line cannot carry, as browsers do.

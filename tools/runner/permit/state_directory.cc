@@ -105,10 +105,7 @@ Result<std::vector<std::string>> StateDirectory::list() const {
 }
 
 Result<std::optional<std::string>> StateDirectory::read(const std::string& name) const {
-  Result<std::string> bytes = read_file(path_of(name));
-  if (bytes) return std::optional(*std::move(bytes));
-  if (bytes.error().code == Errc::not_found) return std::optional<std::string>();
-  return bytes.error();
+  return read_file_if_present(path_of(name));
 }
 
 Result<void> StateDirectory::write(const std::string& name, std::string_view bytes) {

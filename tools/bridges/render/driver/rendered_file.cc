@@ -155,10 +155,7 @@ class RenderedFile final : public OutputFile {
     if (!temp_folder_.empty() && !is_private_folder(temp_folder_)) {
       if (Result<void> made = make_temp_folder(); !made) return made.error();
     }
-    Result<std::string> text = read_file(place_.path);
-    if (text) return std::optional(std::move(*text));
-    if (text.error().code == Errc::not_found) return std::optional<std::string>();
-    return text.error();
+    return read_file_if_present(place_.path);
   }
 
   std::string read_record() override {
