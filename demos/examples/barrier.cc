@@ -16,7 +16,7 @@ constexpr std::size_t kGroupSize = 3;
 // Returns whether this participant may pass. It is safe to repeat this after any failure.
 Result<bool> try_to_pass(Client& client, const Session& session) {
   // If this process dies, its key expires with the lease, and no longer counts.
-  const std::string mine = kPrefix + std::to_string(session.lease());
+  const std::string mine = kPrefix + hex(static_cast<std::uint64_t>(session.lease()));
   const Put join{.key = mine, .value = "waiting", .lease = session.lease()};
   auto joined = client.txn().when(absent(mine)).then(join).commit();
   if (!joined) return joined.error();
@@ -27,11 +27,11 @@ Result<bool> try_to_pass(Client& client, const Session& session) {
   if (!all) return all.error();
 
   // One transaction lets the oldest waiters pass, unless one of them has gone or passed meanwhile.
-  // Each finds the result in its own key, however late it looks.
+  // Each finds the result in its own key, at any time while its session lives.
   Txn open;
   for (const KeyValue& kv : all->kvs) {
     if (kv.key == mine && kv.value == "passed") return true;
-    if (kv.value == "passed" || open.success.size() == kGroupSize) continue;
+    if (kv.value != "waiting" || open.success.size() == kGroupSize) continue;
     open.compares.push_back(modified_at(kv.key, kv.mod_revision));
     open.success.emplace_back(Put{.key = kv.key, .value = "passed", .ignore_lease = true});
   }
