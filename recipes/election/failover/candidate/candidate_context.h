@@ -55,16 +55,16 @@ enum class FollowMode : std::uint8_t {
   hook,      // the service is in sync only once its --on-follower hook has succeeded
 };
 
-// Which orders (role.h) the service understands, and how it runs. The orders and
-// FollowMode::hook need CandidateConfig::is_remembered.
+// What the service can do. All features except FollowMode::informed and `has_command` need the
+// election's history to be stored (CandidateConfig::is_remembered).
 struct ServiceConfig {
   FollowMode follow_mode = FollowMode::none;
-  bool cleans_up = false;           // the service understands Order::Kind::clean_up
-  bool insists_on_clean_up = true;  // false if the hook may fail on an already demoted service
-  bool has_guardian = false;        // the service understands Order::Kind::guard
-  bool may_pause = false;           // the service understands Order::Kind::pause
-  bool has_prepare_hook = false;    // the service understands Order::Kind::prepare
-  bool has_command = false;         // the leader runs a COMMAND, which gets the fencing token
+  bool cleans_up = false;           // we may demote a service that was left promoted
+  bool insists_on_clean_up = true;  // false if demoting an already demoted service may fail
+  bool has_guardian = false;        // a watchdog demotes the service if this process dies
+  bool may_pause = false;           // the service can stay promoted while failover is paused
+  bool has_prepare_hook = false;    // the service prepares each hand-over, and may refuse it
+  bool has_command = false;         // the leader runs a child process with the fencing token
 };
 
 struct InitialState {
@@ -91,7 +91,7 @@ struct CandidateConfig {
   Rank rank = 0;
   bool rank_changes = false;  // if set, the candidate campaigns only after the first set_rank()
   bool preempts = false;
-  Duration patience = std::chrono::seconds(2);  // see Preemption
+  Duration patience = std::chrono::seconds(2);  // how long a changing rank must beat the leader's
   Lifetime lifetime = Lifetime::one_term;
   OnRefusal on_refusal = OnRefusal::omit_entry;
   InitialState initial{};
@@ -104,19 +104,19 @@ struct CandidateConfig {
   Announcement as_leader{};
   Announcement as_follower{};
 
-  // If true, the candidate's Entry and terms are also stored without a lease (memory.h). All fields
-  // below require this. With `rank_changes`, the rank is then a replication position, and the
-  // service must answer ReadPosition.
+  // If true, the candidate's status and its terms as leader are also stored without a lease, so
+  // they survive a restart. All fields below require this. If `rank_changes` is set too, the rank
+  // is a replication position, which the service must report on request (ReadPosition).
   bool is_remembered = false;
-  // Returns true if no other process of this candidate runs on this host with `pid`. It must not
-  // block. If unset, a dead process's service is demoted only once that process's key is gone or
-  // `is_gone` returns true.
+  // Returns true if `pid` is not a running process of this candidate on this host. It must not
+  // block. After a crash, this lets the new process demote the service at once. If unset, that
+  // waits until the old process's key is gone, or `is_gone` confirms its exit.
   std::function<bool(std::int64_t pid)> is_absent_here{};
   bool never_leads = false;
-  std::optional<FailsafeConfig> failsafe{};  // set by CandidateCore
-  std::optional<std::int64_t> max_lag{};     // if set, the rank must be a position that only grows
-  // The service acknowledges a write only when this many candidates have it, or 0 if unknown. This
-  // needs `max_lag` (kAnyLag will do) and a service that understands Order::Kind::detach.
+  std::optional<FailsafeConfig> failsafe{};
+  std::optional<std::int64_t> max_lag{};  // if set, the rank must be a position that only grows
+  // How many candidates must have a write before the service acknowledges it, or 0 if unknown. This
+  // needs `max_lag`, which may be unlimited, and a service that can be told to stop replicating.
   std::int64_t copies = 0;
   // `runs_on` identifies this host. `is_gone` returns true if an earlier process of this candidate
   // has certainly exited, and must not block. If it is unset, that process's lease has to expire.
@@ -218,7 +218,7 @@ struct CandidateContext {
   const std::string candidate;
   SnapshotReader reader;
   std::vector<CandidateAction> actions;
-  Instant timer = Instant::max();  // the earliest wake_at() of the last advance()
+  Instant timer = Instant::max();  // when the state machine must next run
   std::uint64_t last_request = 0;  // the id of the latest transaction sent
   std::string last_warning;  // suppresses repeated warnings until the candidate joins the queue
   bool was_queued = false;

@@ -44,11 +44,11 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void post(std::function<void(CandidateCore&)> call);
   void start(CandidateListener listener);
   void set_healthy(bool healthy);
-  // ReadPosition explains `serial`.
+  // `serial` is the number of the latest position request when the service began its query.
   void set_rank(Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
   void set_notes(ServiceNotes notes);
-  // `followed` says which Order::Kind::follow the report answers, by that order's fence, because a
-  // newer order may already be on its way. An empty fence means the latest order.
+  // A report about following carries that leader's fence in `followed`, because the service may
+  // since have been told to follow another leader. An empty fence means the latest leader.
   void on_report(Report report, Fence followed = {});
   void quit();
   // As quit(), for a service that has already stopped leading.

@@ -119,7 +119,8 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
                                                                                  : nullptr);
 
-  // With --copies, stop replicating once a term ends, so a hung leader gets no write acknowledged.
+  // With --copies, a leader needs replicas to acknowledge its writes. Stop replicating once its
+  // term ends, so that a leader that merely hangs cannot complete any more writes.
   if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
   if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
   const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
@@ -213,7 +214,7 @@ void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   }
 }
 
-// With `is_remembered`, a candidate campaigns only once it has read the past terms in this session.
+// A candidate that keeps a history of terms rereads it in each new session before it campaigns.
 bool CandidateMachine::may_campaign() const {
   return is_active() &&
          (place_.resumes() || !context_.config.is_remembered || memory_.is_current());
@@ -296,11 +297,11 @@ void CandidateMachine::end_at_deadline(Instant now) {
 std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (role_.state() == RoleState::idle) return std::nullopt;
   const bool holds = place_.state() == PlaceState::holding || leads_without_key();
-  // A candidate that left the queue after a failed demotion has not lost its key.
+  // After a failed demotion the candidate gives up its key on purpose, so do not report it as lost.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
   if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
-  // Step down if this candidate was elected in a wiped store, and it now turns out that failover
-  // was paused with another leader.
+  // Step down if we were elected in a wiped store, and the history that has since been written back
+  // shows that an operator had paused failover while another candidate led.
   const Term* paused = memory_.view().awaited_term();
   if (context_.config.is_remembered && paused != nullptr && paused->id != memory_.own_term()) {
     return StopReason::lost;
@@ -325,9 +326,10 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   // A follower keeps watching without a session, because a slow or full store may grant no lease.
   if (!session_.is_connected() && !(context_.was_queued && config.follows())) return Interest::none;
   if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
-  // A follower watches all entries, because it compares its position with the leader's.
+  // A follower watches the status of all candidates, to compare its position with the leader's.
   if (config.rank_changes && config.has_follow_hook()) return Interest::entries;
-  // A drained leader must notice when a successor becomes ready.
+  // A rollout wants this leader's host out of service. Watch the other candidates, to hand over
+  // once one can take over.
   if (is_drained_ && config.stays() && place_.has_turn()) return Interest::entries;
   if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
   if (config.follows() || config.is_remembered || memory_.view().pause) return Interest::queue;
@@ -340,12 +342,12 @@ PublishedRole CandidateMachine::published_role() const {
   if (leads && place_.state() == PlaceState::holding) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
   }
-  // A paused leader stays in the registry while it is promoted again, so that clients see no gap.
+  // On --resume the leader is promoted again. It stays in the registry, so clients see no gap.
   if (place_.takes_back() && role_.state() <= RoleState::promoting) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
   }
-  // The --on-follower hook does not run while failover is paused. So a restarted follower is
-  // registered if its stored Entry shows that it had followed the leader.
+  // The --on-follower hook does not run while failover is paused. So a restarted follower is listed
+  // in the registry if its earlier process had followed the current leader.
   const Memory& view = memory_.view();
   const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&

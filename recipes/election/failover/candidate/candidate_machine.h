@@ -88,12 +88,12 @@ class CandidateMachine {
   CandidatePlace place_{context_, session_, memory_, position_, role_};
   CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
   CandidateFailsafe failsafe_{context_, memory_, role_, place_};
-  // The verdict for the latest snapshot, if it was `stay_out`. It is not updated while the service
-  // itself cannot lead, for example because it is unhealthy.
+  // Why this candidate must stay out of the queue, as of the latest snapshot. It is not updated
+  // while the service itself cannot lead, for example because it is unhealthy.
   std::optional<Verdict> objection_;
   bool is_vacant_ = true;    // the latest snapshot had no promoted leader
-  bool is_drained_ = false;  // the latest snapshot showed this candidate's host as drained
-  std::string wait_text_;    // see Entry::wait_text
+  bool is_drained_ = false;  // a rollout wants this candidate's host out of service
+  std::string wait_text_;    // why we are first in the queue but do not lead yet
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
   bool finished_ = false;

@@ -32,8 +32,9 @@ void CandidateMemory::update(session::Moment moment) {
   if (const Rank& max_lag = context_.config.max_lag) {
     find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
   }
-  // Keep the running term last, because a short earlier term may be stored only after it has begun.
-  // The exception is an unpromoted candidate with max_lag, which must repeat its decision instead.
+  // A short earlier term may be stored after the current one has begun, so move the current term to
+  // the end of the history. With max_lag, do not move a term that awaits its promotion: its
+  // candidate was elected without knowing the other term, and must campaign again.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
   bool is_head_latest = head != nullptr && !head->has_ended() &&
                         snapshot->memory.find(head->id) == nullptr &&
@@ -54,16 +55,16 @@ void CandidateMemory::update(session::Moment moment) {
   add_reported_position();
   inherit_term(moment.wall_clock_ms);
   if (Term* own = view_.find(own_term_)) {
-    // Do not overwrite a specific reason with "lost". Memory::merge() prefers the specific reason,
-    // so the candidates would overwrite each other for ever.
+    // Do not overwrite a specific reason for the term's end with "lost". Other candidates would
+    // write the specific reason back, and the writes would alternate for ever.
     const bool is_vague = term_end_ == TermEnd::none || term_end_ == TermEnd::lost;
     if (!is_inherited_ && (!is_vague || !own->has_ended())) own->set_why_ended(term_end_);
     if (own->has_ended() && demotion_ == Demotion::done && !is_term_of_clone(*snapshot)) {
       own->demoted = true;
-      // After an outage, the term's end is noticed late, so the time of the demotion is used.
+      // After an outage, the term's end is noticed late, so date it no later than the demotion.
       own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
     }
-    // The earlier process was still alive, and has demoted the service itself.
+    // If the history shows that an earlier process has finished the demotion, do not repeat it.
     if (own->demoted && is_inherited_) waive_demotion();
   }
   view_.trim();
@@ -79,7 +80,8 @@ void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
 }
 
 void CandidateMemory::add_reported_position() {
-  // Drop the position received over UDP once failover is paused, since numbering may then restart.
+  // Forget the position that the leader sent over UDP once an operator pauses failover. The service
+  // may restart its numbering meanwhile, and the old position would look too high.
   if (view_.pause) reported_term_ = 0;
   auto term = std::ranges::find(view_.terms, reported_term_, &Term::id);
   for (; term != view_.terms.end() && term->has_ended(); ++term) {
@@ -88,8 +90,8 @@ void CandidateMemory::add_reported_position() {
   }
 }
 
-// Whether the inherited term belongs to a clone of this host. A clone has the same candidate id,
-// but must listen on a different failsafe address.
+// Whether the term that we took for an earlier process's was really led from a clone of this host.
+// A clone has the same candidate id, but listens on a different failsafe address.
 bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
   if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
   const std::optional<Roster>& roster = snapshot.roster;
@@ -110,7 +112,8 @@ void CandidateMemory::inherit_term(std::int64_t now_ms) {
   const Term* last = view_.last_of(context_.candidate);
   if (last == nullptr || last->demoted || last->id == own_term_) return;
   if (!is_first_read) {
-    // An earlier process's term can appear late, when it is written back to a wiped store.
+    // A term can first appear in a later read, when others write the history back to a wiped store.
+    // It belongs to an earlier process only if it began before our first read.
     if (last->began_ms >= first_read_ms_) return;
     demotion_ = Demotion::not_owed;
   }
@@ -187,7 +190,7 @@ void CandidateMemory::write_if_due(Instant now) {
   if (!is_own && !went_back_ &&
       !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
     return;
-  // Delay a retry at the same revision. If any candidate's write succeeds, a new snapshot follows.
+  // If the stored revision has not changed since our last write, back off before writing again.
   if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
     return;
   written_over_ = snapshot->memory_revision;
@@ -199,7 +202,8 @@ void CandidateMemory::write_if_due(Instant now) {
 }
 
 void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
-  // If the backup has brought back an old pause, delete its leader key, which has a ten-year lease.
+  // A backup taken while failover was paused brings back the old leader's key on a ten-year lease.
+  // Delete that key, or it would block the election.
   const std::optional<Pause>& restored = snapshot.memory.pause;
   if (restored && restored->lease != 0 && (!view_.pause || view_.pause->lease != restored->lease)) {
     txn.success.emplace_back(Delete{.key = restored->key});
@@ -207,8 +211,8 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
   for (const auto& [candidate, record] : records_) {
     if (txn.success.size() == kOperationsMax) break;
-    // Write back every missing or outdated Entry copy, even if its candidate seems to be running,
-    // because a restored backup can show dead processes as alive.
+    // Write back the stored status of every candidate for which it is missing or outdated. Include
+    // those that seem to be running, because a restored backup can show dead processes as alive.
     const auto stored = snapshot.records.find(candidate);
     if (stored != snapshot.records.end() && stored->second.seen == record.seen) continue;
     txn.success.emplace_back(
@@ -216,8 +220,8 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
 }
 
-// Deletes the records of stopped candidates that saw none of the stored terms, and the oldest ones
-// beyond kRecordsMax.
+// Deletes the stored status of stopped candidates that have been gone for the whole history of
+// terms. If more than kRecordsMax stopped candidates remain, the oldest are deleted too.
 void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
@@ -228,8 +232,8 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
-    // Never delete a candidate with --copies for its age, because its service may still acknowledge
-    // writes. An operator removes it with --forget.
+    // With --copies, a stopped candidate's service may still acknowledge writes, so age alone never
+    // deletes its status. An operator does that with --forget.
     const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
     bool is_surplus = i >= kRecordsMax;

@@ -23,7 +23,7 @@ class CandidateMemory {
   void update(session::Moment moment);
   void write_if_due(Instant now);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  // Forgets any unanswered write, which must not delay the repair of a store that was replaced.
+  // Stops waiting for any unanswered write, so that a restored store can be repaired at once.
   void on_session_changed();
 
   // Records the candidate's own term. Also called after --resume or a cancelled hand-over.
@@ -36,7 +36,7 @@ class CandidateMemory {
   void on_demoted();
   // The service stays promoted while failover is paused, so it must be resumed or demoted later.
   void on_paused() { demotion_ = Demotion::owed; }
-  // Makes owes_demotion() false, without marking the term as demoted.
+  // Gives up the duty to demote the service, without recording that it was demoted.
   void waive_demotion();
 
   // Records a position that a leader in failsafe mode has sent over UDP during a store outage.
@@ -81,9 +81,10 @@ class CandidateMemory {
   std::optional<Snapshot::Version> version_;   // the latest snapshot that `view_` includes
   bool has_changed_ = false;                   // `view_` has local changes since the last update()
   bool is_stored_ = true;
-  bool went_back_ = false;  // the store has less than this process knows, as after a restore
+  // The store lacks terms that this process has seen, so it was restored or wiped.
+  bool went_back_ = false;
 
-  TermId reported_term_ = 0;  // the term that on_leader_position() last reported
+  TermId reported_term_ = 0;  // the term whose leader last sent its position over UDP
   Rank reported_position_;
 
   TermId own_term_ = 0;

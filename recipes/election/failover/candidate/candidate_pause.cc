@@ -22,8 +22,7 @@ constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 std::string CandidatePause::kept_key() const {
   const Memory& view = memory_.view();
   const Term* term = view.paused_term();
-  // `disowned_term_` is excluded because its leader is a process on another host that only shares
-  // this candidate's id. The local service has been demoted.
+  // The term is not ours if its leader runs on another host and only shares our candidate id.
   const bool is_own =
       term != nullptr && term->id == memory_.own_term() && term->id != disowned_term_;
   return view.pause && is_own ? view.pause->key : "";
@@ -70,7 +69,8 @@ CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Paus
 
 bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Instant now = moment.now;
-  // Demote at once if resuming is no longer safe: the key may be back on a lease that can expire.
+  // The transaction for --resume may have moved the leader's key to this session's lease, which can
+  // expire. So demote the service at once if it can no longer be resumed as the leader.
   if (take_back_ && memory_.owes_demotion()) {
     const bool is_in_time =
         session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
@@ -92,7 +92,8 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   if (!is_taken_back) forget_failed_take_back(*snapshot);
 
   const Phase present = phase(*snapshot, *pause, is_active);
-  // If the paused term has ended, revoking its lease also removes the leader from the registry.
+  // The ten-year lease kept the leader's keys while failover was paused. If that leader's term has
+  // ended, revoke the lease, so that the registry stops listing it.
   if (present >= Phase::kept && memory_.view().paused_term()->has_ended()) revoke_long_lease(now);
   switch (present) {
     case Phase::bystander:
@@ -119,12 +120,14 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   return false;
 }
 
-// Forgets `take_back_` once Keys::memory has changed, because its transaction can then only fail.
+// The transaction that resumes failover checks the revision of the history key. Once that has
+// changed, the transaction can no longer succeed, so stop waiting for it.
 void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
   if (take_back_ && snapshot.memory_revision != take_back_->memory_revision) take_back_.reset();
 }
 
-// Demotes the paused leader because another client has been elected, to avoid having two leaders.
+// Demotes the service that stayed promoted while failover was paused, because another client has
+// been elected in a wiped store.
 void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& pause) {
   clean_up();
   if (!role_.has_stopped() || !may_send(now)) return;
@@ -169,7 +172,8 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
       config.max_lag ? position_.final_position().has_value() : position_.is_read_after_own_term();
   const bool has_data = is_read && !lacks_data;
   const bool takes_back = may_recover && role_.may_lead() && has_data;
-  // Do nothing if a backup was restored here. `--resume` sees that in our Entry, and backs out.
+  // If an operator has restored a backup on this leader, a failover would overwrite it. So do
+  // nothing. The --resume command sees the restore in our published status, and gives up.
   if (pause.spares_restore && position_.is_restored()) return false;
   if (!takes_back) {
     const bool may_be_restored = position_.has_own_history() && !is_read;
@@ -187,7 +191,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
-  // An older release may have requested a hand-over during the pause. Drop that stale request.
+  // Delete any request for a hand-over, which an older release may have made during the pause.
   txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
     take_back_ = TakeBack{session_.link().lease, snapshot.memory_revision};
@@ -228,7 +232,8 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     other_entry_ = head->entry->key;
     return clean_up_if_absent(*head->entry);
   }
-  // Leave the demotion to the other process if it is alive and has ended its term itself.
+  // If this candidate was started twice, and the other process is alive and has stepped down, that
+  // process demotes the service.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;
   const Term* last = memory_.view().last_of(context_.candidate);
   if (lives && last != nullptr && last->why_ended() != TermEnd::lost &&
@@ -238,8 +243,8 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   clean_up();
 }
 
-// Demotes the service if `holder`, the leading process, is not running on this host. One check per
-// term is enough: if that process dies later, its watchdog demotes the service.
+// Another process with our candidate id leads. If it is not running on this host, demote the local
+// service. One check per term is enough: if that process dies later, its watchdog demotes it.
 void CandidatePause::clean_up_if_absent(const Entry& holder) {
   const TermId term = memory_.own_term();
   if (std::exchange(examined_term_, term) == term) return;

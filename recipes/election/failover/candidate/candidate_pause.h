@@ -48,23 +48,23 @@ class CandidatePause {
  private:
   // This candidate's state while failover is paused. Derived from the store, it survives restarts.
   enum class Phase : std::uint8_t {
-    bystander,   // another candidate is the paused leader, or a hook is still running
-    confirming,  // the leader is moving its keys to the long lease
-    confirmed,   // the keys are on the long lease, so the leader can pause without a demotion
+    bystander,   // there is nothing to do yet, or this candidate is not the leader
+    confirming,  // the leader is moving its keys to a ten-year lease
+    confirmed,   // the keys have been moved, so the leader no longer needs its session
     kept,        // the service stays promoted, without a deadline
-    key_lost,    // the store has lost the leader's keys, and no other candidate leads
-    displaced,   // the store was wiped, and a client such as etcdctl has been elected
+    key_lost,    // the store has lost the leader's keys, which must be written again
+    displaced,   // the store was wiped, and another client, such as etcdctl, now leads
     resuming,    // an operator has run --resume
   };
   enum class LongLease : std::uint8_t { unknown, requested, granted };
   // A transaction, possibly already applied, that moves the leader's key back to a session's lease.
   struct TakeBack {
     LeaseId lease = 0;
-    std::int64_t memory_revision = 0;  // the revision that the transaction compares
-    bool has_entered = false;          // CandidatePlace::take_back() has been called
+    std::int64_t memory_revision = 0;  // the transaction fails unless the history has this revision
+    bool has_entered = false;          // the candidate has begun to track the key again
   };
 
-  // Both return true if the paused term is about to resume, so that Order::Kind::guard is needed.
+  // Both return true if failover is about to resume, so the service's watchdog needs a deadline.
   bool advance_pause(session::Moment moment, bool is_active);
   bool resume(Instant now, const Snapshot& snapshot, const Pause& pause);
   Phase phase(const Snapshot& snapshot, const Pause& pause, bool is_active) const;
@@ -77,7 +77,7 @@ class CandidatePause {
   void clean_up_if_absent(const Entry& holder);
   void revoke_long_lease(Instant now);
   void clean_up();
-  // Returns a transaction that sets Memory::pause, unless that key has changed since the snapshot.
+  // Returns a transaction that stores `pause` in the history key, unless that key has changed.
   Txn replacing(const Snapshot& snapshot, std::optional<Pause> pause) const;
   void add_leaders_keys(Txn& txn, const std::string& key, LeaseId lease) const;
   bool may_send(Instant now);
@@ -95,8 +95,8 @@ class CandidatePause {
   LongLease grant_ = LongLease::unknown;
   std::optional<TakeBack> take_back_;
   std::string other_entry_;   // the Entry key of another process of this candidate, seen leading
-  TermId examined_term_ = 0;  // the last term that clean_up_if_absent() has checked
-  TermId disowned_term_ = 0;  // another process's term, during which this one demoted the service
+  TermId examined_term_ = 0;  // the last term for which we checked whether its leader runs here
+  TermId disowned_term_ = 0;  // a term led from another host under our candidate id
   std::optional<Instant> resuming_since_;
 
   std::uint64_t request_ = 0;  // the id of the transaction in flight, or 0

@@ -37,7 +37,7 @@ bool CandidatePlace::is_asked() const {
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
-// A service that is still promoted, as on --resume, must be demoted before it can hand over.
+// A service that has stayed promoted, as on --resume, must be demoted before the successor leads.
 bool CandidatePlace::is_asked_to_pass() const {
   return is_asked() && !takes_back_ && !leads_without_key_ &&
          !(state_ == State::resuming && needs_catch_up());
@@ -112,7 +112,8 @@ void CandidatePlace::give_up_undemoted(Instant now) {
 }
 
 void CandidatePlace::set_leads_without_key(bool is_keyless) {
-  // If a leader without a key is being demoted, leave the queue so that its new key cannot win.
+  // Failsafe mode lets a leader whose key has expired stay promoted and rejoin the queue. If its
+  // demotion begins meanwhile, leave the queue, so that it is not re-elected.
   const bool has_ended = std::exchange(leads_without_key_, is_keyless) && !is_keyless;
   if (has_ended && (state_ == State::waiting || state_ == State::deciding)) leave();
 }
@@ -137,12 +138,13 @@ void CandidatePlace::enter() {
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
   turn.only_if_free = config.first_campaign.only_if_free && !has_led_;
   turn.deadline = deadline();
-  // Create the key only if our Entry exists. Delayed requests could otherwise recreate an ended
-  // session's lease and this key. Others would mistake it for etcdctl's, and follow it at once.
+  // Create the queue key only if our status key exists. Delayed requests could otherwise recreate
+  // an ended session's lease and this key alone. Other candidates would take a key without a status
+  // for etcdctl's, and follow it at once.
   turn.enters_with = session_.entry_key();
   const std::string former_key =
       std::exchange(key_, session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce));
-  // Rewrite the Entry, because a restore that removed our previous key may have removed it too.
+  // A restore may have removed our previous queue key and our status key, so rewrite the latter.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
   takes_back_ = false;
@@ -158,8 +160,8 @@ void CandidatePlace::on_paused() {
 void CandidatePlace::take_back(const std::string& key, Fence fence) {
   CONCLAVE_CHECK(state_ == State::out, "a candidate has one key in the queue at a time");
   session::TurnConfig turn = turn_of(context_.config);
-  // The lease and the nonce only reproduce the key's name. With `enters_with` set to that same key,
-  // TurnMachine adopts the existing key and never creates one.
+  // Enter the queue with the existing key. The lease and the nonce are parsed from its name so that
+  // the same name results. Requiring the key to exist ensures that it is never recreated.
   turn.lease = static_cast<LeaseId>(
       leading_integer<std::uint64_t>(key.substr(context_.keys.queue.size()), 16));
   turn.nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);
@@ -169,7 +171,7 @@ void CandidatePlace::take_back(const std::string& key, Fence fence) {
   if (ready_.key != key) ready_ = {.key = key};
   state_ = State::waiting;
   takes_back_ = true;
-  // The registry's key is back on the session's lease, so EntryWriter must maintain it again.
+  // The leader's registry key is back on this session's lease, so resume keeping it up to date.
   session_.invalidate();
   context_.actions.emplace_back(Enter{std::move(turn)});
 }
@@ -192,7 +194,7 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   state_ = State::out;
   const Error& error = turn.error();
   const bool stays = context_.config.stays();
-  // Errc::mismatch means that our Entry is gone. Errc::not_held means a hand-over deleted our key.
+  // `mismatch` means our status key is gone. `not_held` means a hand-over deleted our queue key.
   if (error.code == Errc::mismatch) session_.invalidate();
   if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
     enter_at_ = now + kPauseAfterLoss;
@@ -203,11 +205,12 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
 }
 
 bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
-  // A candidate without an entry leads as soon as it is first in the queue, as etcdctl does.
+  // A candidate that may not publish its status leads once it is first in the queue, like etcdctl.
   if (session_.is_foreign()) return begin_term(moment, {});
   if (context_.reader.snapshot() == nullptr) return false;
   const Snapshot* snapshot = snapshot_as_head();
-  // Leave if our key is not first, or if terms that we did not know have since been written back.
+  // Leave the queue if our key is not first. Also leave if the history has gained a later term
+  // while we were storing ours, because we were elected without knowing about that term.
   if (snapshot == nullptr ||
       (is_recording_ && memory_.view().terms.back().id != memory_.own_term())) {
     leave();
@@ -231,7 +234,8 @@ bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
 
 bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   const bool resumes = state_ == State::resuming;
-  // Wait if the lease is about to expire. The store has just answered, so a renewal is likely soon.
+  // Do not begin a term on a lease that is about to expire. The store is reachable, so a renewal
+  // should arrive soon.
   if (context_.is_out_of_time(moment)) {
     context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
@@ -261,8 +265,8 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   return true;
 }
 
-// A candidate that waits for a better one leaves the queue only after that reason has been stored.
-// If the store is full, the write fails and the candidate stays, because it could not rejoin.
+// A candidate that waits for a better one leaves the queue only after it has published why. If the
+// store is full, that write fails, and so it keeps a key that it could not create again.
 bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
   if (!is_wait_for_absent(verdict.reason) || context_.ending) return false;
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -302,8 +306,8 @@ void CandidatePlace::catch_up(Instant now) {
   context_.reader.refresh(now);
 }
 
-// Sends the transaction that makes the successor first. From then on, the candidate never leads
-// with its current key, because a delayed transaction could delete that key in mid-term.
+// Sends the transaction that deletes all queue keys ahead of the successor's, including ours. We
+// must never lead with our key afterwards, because the transaction could arrive during the term.
 void CandidatePlace::give(Instant now) {
   CONCLAVE_CHECK(is_giving(), "a candidate that may still lead does not give the turn away");
   if (context_.is_due_else_wake(now, give_by_)) return leave();
@@ -383,7 +387,8 @@ void CandidatePlace::on_quit(Instant now) {
 
 void CandidatePlace::refuse_request(const std::string& why) {
   const Snapshot& snapshot = *snapshot_as_head();
-  // Answer a preemption with `cancelled`, because after `refused` it would be retried at once.
+  // If another candidate made the request, answer `cancelled`. After `refused` it would ask again
+  // at once.
   using enum RequestOutcome;
   cancelled_ = {snapshot.request_revision,
                 snapshot.pending_request()->by_operator ? refused : cancelled,
@@ -433,7 +438,8 @@ void CandidatePlace::yield_to_drain(Instant now) {
   if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
   const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
   Txn txn = request_txn(context_.keys, *snapshot, *verdict.successor, request);
-  // Fail if failover has been paused, or the successor has been drained, since the snapshot.
+  // Fail if, since the snapshot, failover has been paused or a rollout has begun to take the
+  // successor's host out of service.
   txn.compares.push_back(modified_at(context_.keys.memory, snapshot->memory_revision));
   txn.compares.push_back(absent(context_.keys.drain(verdict.successor->entry.value())));
   request_ = context_.send(now, std::move(txn));
@@ -443,7 +449,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
   const Memory& view = memory_.view();
-  // Use our stored Entry rather than the local one, because Preemption compares stored priorities.
+  // Compare the priority that we have published, not the local one, with the leader's.
   const Place* own = snapshot->find(key_);
   const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
   bool may_ask = waits && has_followed_last_term(view, own->entry.value());

@@ -42,15 +42,17 @@ class CandidatePlace {
   // `may_campaign`, the candidate leaves the queue whatever the verdict is.
   bool advance(session::Moment moment, const Verdict& verdict, bool may_campaign);
   void answer_request(Instant now);
-  // Refuses the pending hand-over on behalf of the service. Call it only while is_asked().
+  // Tells the requester that the service has refused to hand over. Call it only while is_asked().
   void refuse_request(const std::string& why);
-  // Requests a hand-over if this leader's host is drained, or it has ServiceNotes::is_last_resort.
+  // Starts a hand-over if a rollout wants this leader's host out of service, or if the service was
+  // elected only because no other candidate had as much data.
   void yield_to_drain(Instant now);
   void preempt(Instant now, Preemption& preemption);
 
   // Stops tracking the key but keeps it, because failover is paused. Call only in State::holding.
   void on_paused();
-  // Resumes a paused term whose key is back on the session's lease. Call it only in State::out.
+  // On --resume, tracks the leader's key again once it is back on the session's lease. Call this
+  // only in State::out.
   void take_back(const std::string& key, Fence fence);
 
   // Call this when no former leader can still be active; see CandidateConfig::requeue_delay.
@@ -89,7 +91,7 @@ class CandidatePlace {
   Instant may_enter_at() const { return std::max(enter_at_, requeue_at_); }
   // Whether a pending request asks this candidate to hand over, and that hand-over is possible.
   bool is_asked() const;
-  // Whether is_asked() is true, and the service needs no demotion before the hand-over.
+  // Whether a hand-over is requested and possible, and the service need not be demoted first.
   bool is_asked_to_pass() const;
   const std::string& key() const { return key_; }
   std::string key_in_queue() const { return state_ == State::out ? "" : key_; }
@@ -122,10 +124,10 @@ class CandidatePlace {
   const CandidateRole& role_;
 
   State state_ = State::out;
-  std::uint32_t keys_made_ = 0;  // makes each key differ from all earlier ones
+  std::uint32_t keys_made_ = 0;  // a counter that makes each new queue key's name unique
   std::string key_;              // the latest queue key, even after it was deleted
   Fence fence_;                  // the fence of `key_`, once that key has been first in the queue
-  Signal ready_;                 // the value that the leader writes to Keys::ready
+  Signal ready_;                 // the value of the key that announces our promotion
   bool has_led_ = false;
   std::optional<StopReason> last_term_;  // why the last term ended, unless it was resumed
   Instant enter_at_{};                   // the earliest time to rejoin the queue after an error
@@ -141,7 +143,7 @@ class CandidatePlace {
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool leads_without_key_ = false;
-  bool was_last_resort_ = false;      // ServiceNotes::is_last_resort at the time of the election
+  bool was_last_resort_ = false;      // when elected, the service asked to lead only if it must
   bool is_recording_ = false;         // the candidate has won, and waits until its term is stored
   bool ends_unless_resumed_ = false;  // the candidate exits, unless its hand-over is cancelled
 

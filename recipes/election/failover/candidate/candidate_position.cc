@@ -65,7 +65,8 @@ void CandidatePosition::note_pace(Rank position) {
   readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
 }
 
-// Whether this follower may skip position updates. False whenever positions may decide who leads.
+// Whether this follower keeps up with the leader, and so may publish its position less often. This
+// is false whenever the position could decide who leads.
 bool CandidatePosition::keeps_up() const {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (readings_in_step_ < kReadingsInStepMin || !facts_.settings.must_follow || snapshot == nullptr)
@@ -99,9 +100,9 @@ void CandidatePosition::on_promoted() {
   if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
 }
 
-// Earlier leaders stay in `upstreams` until the --on-follower hook succeeds, because the service
-// replicates them until then. The hook starts only once one snapshot shows both the leader and the
-// updated list. So whoever sees the term end also sees that this service may have its writes.
+// With --copies, an election must know which services may have the last leader's writes. So each
+// candidate publishes the leaders that it may replicate. The --on-follower hook starts only once
+// one snapshot shows both the leader and the updated list. Earlier leaders stay until it succeeds.
 bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
   if (facts_.copies == 0) return true;
   const Term* term = memory_.view().find(leader.term());
@@ -111,7 +112,7 @@ bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& l
   std::erase(facts_.upstreams, upstream);
   facts_.upstreams.push_back(upstream);
   const auto record = snapshot.records.find(context_.candidate);
-  // An attempt to follow that has already begun continues, even if somebody deletes the record.
+  // If we already follow this leader, continue even if somebody has deleted our stored status.
   const std::optional<Order>& order = role_.following().order();
   if (CONCLAVE_PLANTED(follows_unrecorded)) return true;
   return (order && order->key == leader.kv.key) ||
@@ -130,7 +131,7 @@ Entry CandidatePosition::entry() const {
   }
   if (entry.reading.is_outdated) entry.reading.after_term = 0;
   if (entry.reading.is_outdated || entry.position < highest_) entry.highest_position = highest_;
-  // A demoted leader replicates nobody, so it counts as detached without running a hook.
+  // A demoted leader replicates nobody, so it need not be told to stop replicating.
   const bool is_demoted = has_no_upstream() && role_.state() == CandidateRole::State::idle &&
                           role_.reason() != Reason::demotion_fails && !memory_.owes_demotion();
   entry.follower.is_detached =
@@ -166,29 +167,30 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
   const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
   note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
   if (!context_.config.max_lag) return;
-  // A hand-over's successor stays in the queue even if it lags, because the leader waits for it.
+  // A lagging candidate must leave the queue, unless a hand-over is waiting for it to catch up.
   const bool is_final = view.vacant_after() != 0 && has_fresh_position(view, entry());
   if (is_final || was_read_behind_ || (!is_lag_checked_ && !is_successor))
     was_read_behind_ = is_behind();
   is_lag_checked_ = true;
 }
 
-// Restarts the wait for better candidates when position queries start failing, and again when they
-// recover. Without max_lag, a service that hung and missed writes could otherwise lead at once.
-// Each restart happens once per failover, so the wait always ends.
+// If the service hangs during a failover, it may have missed writes, and without max_lag nothing
+// else keeps it from leading. So the wait for a better candidate restarts when position queries
+// begin to fail, and when they recover. Each happens once per failover, so the wait always ends.
 void CandidatePosition::note_silence() {
   const TermId ended = memory_.view().vacant_after();
   if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
   if (ended == 0) return;
   if (facts_.reading.is_missing && std::exchange(silent_after_, ended) != ended)
     first_ttl_ends_.reset();
-  // If the service is unhealthy, the restarted wait begins only when its check passes again.
+  // For an unhealthy service, restart the wait now. It then begins once the health check passes.
   bool comes_back = silent_after_ == ended && (!facts_.reading.is_missing || !role_.may_lead());
   if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
 }
 
-// Notices a position that stays stale for a TTL. A query or hook can hang while the check passes.
+// Notices when a failover has waited a whole TTL for a new reading of our position. A position
+// query or a hook can hang even though the health check passes.
 void CandidatePosition::note_overdue_reading(Instant now) {
   const Memory& view = memory_.view();
   const bool is_stale = view.vacant_after() != 0 && !has_fresh_position(view, entry());
@@ -223,9 +225,9 @@ void CandidatePosition::load(const Entry& record) {
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
 }
 
-// Whether a decrease of the position means data loss. With max_lag it always does. Otherwise it
-// does only while failover is paused (nothing else would detect the loss) or after a first decrease
-// in this term, and never once the position has decreased repeatedly.
+// Whether a drop in the position counts as data loss. With max_lag it always does. Without max_lag
+// it counts while failover is paused, or if it is the first drop in this term. After repeated
+// drops, the number is assumed not to be a replication offset.
 bool CandidatePosition::is_monotonic() const {
   if (!context_.config.rank_changes) return false;
   const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
@@ -242,15 +244,16 @@ void CandidatePosition::note_terms() {
   const auto record = memory_.records().find(context_.candidate);
   if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
   const Term* last = view.last_promoted();
-  // Check our stored Entry again: after a wipe, it may have been written back since load() was due.
+  // Look up which leader we last followed on every call. After the store is wiped, other candidates
+  // may write our stored status back later than our first read.
   if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
     facts_.synced = last->id;
   }
   if (last == nullptr) facts_.synced = kBeforeAnyTerm;
   if (last != nullptr) facts_.seen = last->id;
 
-  // The rest of this function maintains `facts_.led`, the position reached as leader. It is
-  // separate from `facts_.position`, which decreases if the service loses data.
+  // The rest of this function tracks the position that this candidate reached as leader. It is kept
+  // apart from the current position, which decreases if the service loses data.
   const bool has_max_lag = context_.config.max_lag.has_value();
   const Term* own = view.find(memory_.own_term());
   if (own == nullptr || own->has_ended()) {
@@ -266,12 +269,12 @@ void CandidatePosition::note_terms() {
 
 void CandidatePosition::note_led_position(const Term& own) {
   const bool leads = role_.state() == CandidateRole::State::leading;
-  // While leading, ignore a position that was read before the promotion finished, because a
-  // promotion may discard data. A position that was read during a demotion does count.
+  // A promotion may discard data, so a leader ignores a position that was read before its promotion
+  // finished.
   if (is_outdated() && leads) return;
-  // Accept a lower position right after a promotion (also on --resume), since numbering may
-  // restart. Unless the service reports a history id, a position below the one at its election may
-  // be data loss, and is not accepted.
+  // A promotion, also on --resume, may restart the numbering of positions, so accept a drop right
+  // after one. A drop below the position at the election may be data loss instead. That counts as a
+  // restart only if the service reports an id for its replication history.
   const bool names_history = leads && !facts_.provenance.history.empty();
   const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
   bool counts_anew = std::exchange(is_just_promoted_, false) && facts_.position < before;

@@ -30,7 +30,8 @@ class CandidatePosition {
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
   void on_promoted();
-  // Adds `leader` to Entry::upstreams. Returns true once that is stored and following can begin.
+  // With --copies, adds `leader` to the published list of leaders that the service may replicate.
+  // Returns true once the store has that list, so that replication may begin.
   bool record_upstream(const Snapshot& snapshot, const Place& leader);
   // Marks the position as outdated until it is read again, because the hook may have changed data.
   void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
@@ -38,16 +39,17 @@ class CandidatePosition {
   // Call this after every input, before any of the queries below.
   void advance(Instant now, const Placement& placement);
 
-  // CandidateRole::entry(), with the fields about the service's data added.
+  // The status that this candidate publishes, including the state of its service's data.
   Entry entry() const;
   Rank position() const {
     return facts_.reading.is_missing || is_outdated() ? std::nullopt : facts_.position;
   }
   bool is_outdated() const;
-  // The position that this candidate reached as leader: the highest one read with max_lag,
-  // otherwise the latest. Empty until it has been read after the demotion or after --resume.
+  // The position that this candidate reached as leader. With max_lag it is the highest one read,
+  // and otherwise the latest. It is empty until a read after the demotion or after --resume.
   Rank final_position() const;
-  // Whether the candidate lags by more than max_lag. For a leader, that means it has lost data.
+  // Whether the service's position is more than max_lag below the last one that a leader reported.
+  // If this candidate was that leader, its service has lost data.
   bool is_behind() const;
   // The result of is_behind() when the position was last read. Between reads the leader moves on
   // while this candidate's known position does not, so is_behind() would overstate the lag.
@@ -61,8 +63,8 @@ class CandidatePosition {
   // Whether a position query has finished, even with an error, since this candidate stopped leading
   // or failover was resumed.
   bool is_read_after_own_term() const { return facts_.reading.after_term == memory_.own_term(); }
-  // Whether this paused leader lacks data, for example because its service was restarted or a
-  // follower was promoted by hand.
+  // Whether the service that stayed promoted while failover was paused now lacks data, for example
+  // because it was restarted, or because a follower was promoted by hand.
   bool lacks_data() const;
   bool has_own_history() const { return facts_.provenance.is_own; }
   bool is_restored() const;
@@ -90,36 +92,38 @@ class CandidatePosition {
   Entry facts_;  // without the fields that CandidateRole sets
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
-  bool has_loaded_ = false;  // load() has been called, or there was nothing to load
+  bool has_loaded_ = false;  // we have looked for the status that an earlier process stored
   bool was_read_behind_ = false;
-  bool is_lag_checked_ = false;  // `was_read_behind_` reflects the latest position
+  bool is_lag_checked_ = false;  // the latest position has been compared with max_lag
   std::optional<Instant> first_ttl_ends_;
-  // The ended terms for which note_silence() last saw position queries fail, and then recover.
+  // The last failovers, each named by the term that ended, in which position queries began to fail,
+  // and in which they recovered.
   TermId silent_after_ = 0;
   TermId back_after_ = 0;
   std::optional<Instant> stale_since_;  // since when a failover has been waiting for this position
   bool is_reading_overdue_ = false;
 
   Rank leaders_at_reading_;  // the leader's position when this candidate last read its own
-  // How many times in a row this follower had reached `leaders_at_reading_` by its next read.
+  // How many consecutive reads found this follower at or past the position that the leader had at
+  // the previous read.
   int readings_in_step_ = 0;
 
   bool is_just_promoted_ = false;  // true from a promotion until the position is next read
-  Rank highest_;                   // see Entry::highest_position
+  Rank highest_;                   // the peak position since the service last switched leaders
   // How the position has changed in this candidate's last term. One decrease may be data loss, but
   // a number that decreases twice is assumed not to be a replication offset.
   enum class Trend : std::uint8_t { constant, grows, has_fallen, erratic };
   Trend trend_ = Trend::constant;
 
   TermId to_read_after_ = 0;             // the position must be read again after this term's end
-  std::uint64_t needed_serial_ = 0;      // the first ReadPosition after that term's end
-  std::uint64_t after_hook_serial_ = 0;  // the first ReadPosition after the last hook
-  std::uint64_t asked_serial_ = 0;       // the latest ReadPosition
+  std::uint64_t needed_serial_ = 0;      // the number of the first position query after that end
+  std::uint64_t after_hook_serial_ = 0;  // the number of the first query after the last hook
+  std::uint64_t asked_serial_ = 0;       // the number of the latest position query
   std::uint64_t answered_serial_ = 0;
   Instant answered_at_{};
   Instant ask_again_at_{};
-  // The highest position of any follower at --resume. It is sampled before the leader reads its own
-  // position, so the leader can be lower only if that follower got data from elsewhere.
+  // The highest position of any follower at --resume. It is taken before the leader reads its own
+  // position, so replication from the leader cannot explain a follower that is ahead.
   Rank best_follower_{};
   bool was_awaited_ = false;  // a demoted leader was waiting for this candidate to catch up
 };

@@ -77,7 +77,8 @@ class CandidateRole {
   void clean_up(Fence fence);
   // Ends the term but leaves the service promoted. Call this only while leading, or after guard().
   void pause();
-  // Sends Order::Kind::guard, unless the deadline is already as late. Call this only while idle.
+  // Makes the watchdog demote the service by `valid_until`, or if this process dies. An existing
+  // deadline is only ever extended. Call this only while idle.
   void guard(const std::string& key, Fence fence, Instant valid_until);
   // Null if there is no leader to follow. `own_key` is this candidate's latest key in the queue.
   const Place* leader_to_follow(const Snapshot& snapshot, const Memory& memory,
@@ -114,13 +115,13 @@ class CandidateRole {
   bool may_lead() const;
   // A service whose promotion has failed does not campaign before this time.
   Instant may_campaign_at() const { return may_campaign_at_; }
-  // Returns `entry` with the process, the rank and reason() filled in.
+  // Returns `entry` with this process, its rank and any reason not to lead filled in.
   Entry entry(Entry entry = {}) const;
   Preemption& preemption() { return preemption_; }
 
  private:
   enum class Health : std::uint8_t { unchecked, passing, failing };
-  // The demotion of a service that was left promoted, although this process has no term.
+  // The progress of demoting a service that a crashed process or --pause has left promoted.
   enum class Leftover : std::uint8_t {
     none,
     inherited,  // an earlier process has ordered the demotion, which is still running
@@ -152,7 +153,7 @@ class CandidateRole {
   std::optional<Instant> ranks_last_until_;
   Instant may_campaign_at_{};
   Backoff promotion_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
-  std::optional<Instant> retries_until_;  // see has_stopped()
+  std::optional<Instant> retries_until_;  // after a failed demotion, we keep our key until then
   Preemption preemption_;
   Following following_;
   Preparation preparation_;

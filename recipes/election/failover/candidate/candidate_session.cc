@@ -64,8 +64,8 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   if (!config.is_gone || !is_connected()) return;
   std::vector<const Entry*> earlier = snapshot.running();
-  // Skip processes without `may_pause`, because they may have run a COMMAND instead of a service.
-  // Only the expiry of the lease proves that such a command has ended.
+  // Revoke a dead process's lease only if it managed a service, which we have demoted. It may
+  // instead have run a child command, and only the lease's expiry proves that the child has ended.
   std::erase_if(earlier, [&](const Entry* entry) {
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
            !entry->settings.may_pause;

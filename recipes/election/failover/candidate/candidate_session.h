@@ -46,13 +46,13 @@ class CandidateSession {
   const Link& link() const { return link_; }
   // Whether a session is open, and the store has answered the first write of the entry.
   bool is_connected() const { return is_open() && (!writer_ || writer_->is_answered()); }
-  // Whether the candidate may join the queue now. Its entry must be stored first.
+  // Whether the candidate may join the election's queue. It must publish its status first.
   bool may_enqueue() const { return is_open() && (!writer_ || writer_->has_entry()); }
-  // Whether the store was restored from a backup that has this session's lease. The backup may also
-  // have the candidate's keys of earlier terms, which only closing the session removes.
+  // Whether the store was restored from a backup that has this session's lease. The restore may
+  // have brought back our old queue keys on that lease, so the session must be closed.
   bool is_rolled_back() const { return phase_ == Phase::rolled_back; }
-  // Whether permission to write the Entry was denied. Others then treat this candidate like
-  // etcdctl.
+  // Whether the store has denied us permission to publish our status. Other candidates then treat
+  // us like etcdctl, which has no priority and cannot hand over.
   bool is_foreign() const { return is_foreign_; }
   // Whether the keys that announced the candidate's previous role have been deleted.
   bool is_withdrawn() const { return !writer_ || writer_->is_withdrawn(); }
@@ -77,7 +77,8 @@ class CandidateSession {
   // Each lost lease is revoked at once, and again when the cluster is reachable.
   std::vector<LeaseId> lost_leases_;
   bool has_tried_revoking_ = false;
-  // The entry that was last passed to the writer, with and without its rank and position.
+  // The status that was last published, and a copy without the rank and the position. A follower
+  // whose other fields are unchanged may delay its next write.
   std::string limited_entry_;
   std::string limited_facts_;
   Instant limited_until_{};

@@ -23,7 +23,8 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     txn.failure.emplace_back(Get{.key = entry_key_});
-    // These no-op deletions force a permission check, which etcd 3.4 skips in nested transactions.
+    // etcd 3.4 does not check permissions inside nested transactions. These deletions of unused
+    // keys make it check that we may write the registry keys.
     for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }

@@ -17,7 +17,7 @@ struct PublishedRole {
   enum class Kind : std::uint8_t { none, leader, follower };
   Kind kind = Kind::none;
   // These three fields are set only for a leader: its queue key, its fencing token, and the value
-  // for Keys::ready. `ready` is empty while the leader is being promoted again after --resume.
+  // of the key that announces its promotion. That value is empty during a promotion on --resume.
   std::string key{};
   Fence fence{};
   std::string ready{};
@@ -25,8 +25,8 @@ struct PublishedRole {
   friend bool operator==(const PublishedRole&, const PublishedRole&) = default;
 };
 
-// Writes a candidate's entry and its registry keys during one session. Every write also rewrites
-// the entry and compares the entry's revision, so a delayed write cannot undo a later one.
+// Writes a candidate's status key (its Entry) and its registry keys during one session. Each write
+// checks and advances the status key's revision, so a delayed write cannot undo a later one.
 class EntryWriter {
  public:
   EntryWriter(CandidateContext& context, std::string entry_key, LeaseId lease)
@@ -45,7 +45,7 @@ class EntryWriter {
   const std::string& entry_key() const { return entry_key_; }
   bool is_answered() const { return is_answered_; }  // true once the store has answered a write
   bool has_entry() const { return entry_revision_ != 0; }
-  // Whether the store has the role that was last given to keep(), as of revision().
+  // Whether the store has the keys for the current role, as of revision().
   bool is_published() const { return published_serial_ == wanted_serial_; }
   // Whether the keys of the previous role have been deleted, which works even in a full store.
   bool is_withdrawn() const { return withdrawn_serial_ == wanted_serial_; }
@@ -62,8 +62,8 @@ class EntryWriter {
   std::string entry_key_;
   LeaseId lease_;
   PublishedRole wanted_;
-  // `wanted_serial_` counts the changes of `wanted_`. The other three say which change was last
-  // sent, which is fully stored, and which has had its deletions applied.
+  // `wanted_serial_` numbers the changes of role. The next three say which change was last sent to
+  // the store, which was last stored, and which last had the previous role's keys deleted.
   std::uint64_t wanted_serial_ = 1;
   std::uint64_t sent_serial_ = 0;
   std::uint64_t published_serial_ = 0;

@@ -14,14 +14,14 @@ class Following {
   enum class Attempt : std::uint8_t {
     none,       // there has been no attempt, or the last attempt has succeeded
     running,    // the service retries until it succeeds, or confirms that it has stopped
-    ending,     // the attempt succeeded after withdraw(); the service has yet to confirm the stop
+    ending,     // the attempt was cancelled but succeeded; the hook may still be running
     abandoned,  // the attempt has ended without success
   };
 
   // Whether the service may still be replicating a leader. This matters only with --copies.
   enum class Link : std::uint8_t { attached, detaching, detached };
 
-  // These three methods return whether the order has to be sent to the service.
+  // These three methods return true if the service has to be told about the change.
   bool begin(const Order& follow);
   bool withdraw();
   // `ended` is the fence of the term that has ended. on_detached() must be given the same fence.

@@ -24,22 +24,23 @@ enum class StopReason : std::uint8_t {
 
 struct Order {
   enum class Kind : std::uint8_t {
-    lead,    // promote; sent again only after Report::demoted or `pause`, or with `continues`
+    // Promote the service. This is repeated only after a demotion or `pause`, or with `continues`.
+    lead,
     stop,    // demote; sent again if the reason becomes more urgent
-    follow,  // follow the given leader; replaces any earlier order to follow
-    // Nobody leads, or the election is paused. The service stops any attempt to follow, and answers
-    // with Report::waiting.
+    follow,  // replicate the leader named below, instead of any earlier one
+    // Nobody leads, or an operator has paused failover. The service stops trying to follow a
+    // leader, and confirms that with Report::waiting.
     wait,
-    // Demote although no `lead` came before, because an earlier process or a pause has left the
-    // service promoted. The order has that term's fence but no key. The service reports as it does
-    // after `stop`. See also `insists`.
+    // Demote a service that an earlier process or --pause has left promoted, although this process
+    // has no term. `fence` is that of the old term, and `key` is empty. The service answers as it
+    // does after `stop`, unless `insists` lets it give up.
     clean_up,
     // An operator has paused failover. The service stays promoted, and its watchdog (the guardian)
     // drops its deadline. The next order is `guard`, `lead` or `clean_up`.
     pause,
-    // Failover is about to resume. From now on, the watchdog (guardian) demotes the service,
-    // without a report, if the candidate dies or `valid_until` comes near. The order is repeated
-    // with later times, until `lead`, `clean_up` or `pause`.
+    // Failover is about to resume. From now on, the watchdog demotes the service if this process
+    // dies or `valid_until` comes near, and does not report that. This message is repeated with
+    // later deadlines, until `lead`, `clean_up` or `pause` is sent.
     guard,
     // Stop any attempt to follow, and then stop replicating the former leader. A later `follow`,
     // `lead`, `clean_up` or `guard` cancels this order, which then gets no answer.
@@ -71,13 +72,15 @@ enum class Report : std::uint8_t {
   out_of_time,
   work_ended,       // the leader's command has exited, which also ends the candidacy
   demotion_failed,  // the service retries the demotion
-  demoted,          // sent once for each `clean_up`, and for each `lead` without a `pause`
+  // The demotion has succeeded. This is sent once after each `clean_up`, and once after each `lead`
+  // unless `pause` has left the service promoted.
+  demoted,
   followed,
   following_failed,  // the service tries again to follow
   // Answers Order::Kind::pause. A service that was already demoting itself sends `demoted` instead.
   paused,
-  guarded,            // answers Order::Kind::guard
-  demotion_given_up,  // replaces `demoted`; see Order::insists
+  guarded,            // the watchdog has accepted its deadline
+  demotion_given_up,  // sent instead of `demoted` if `clean_up` keeps failing and may give up
   waiting,            // answers each Order::Kind::wait, once the --on-follower hook has stopped
   detached,
   detach_failed,  // the service tries again to detach
@@ -107,8 +110,8 @@ struct Provenance {
   // An id for the replication history that the position belongs to. Positions from different
   // histories cannot be compared. Empty if the service does not report one.
   std::string history{};
-  // True if the service wrote its data itself, and would not lose it in a restart. If the position
-  // then decreases, an operator must have restored a backup.
+  // True if the service has written its data itself, not replicated it, and would keep it across a
+  // restart. A drop in its position then means that an operator has restored a backup.
   bool is_own = false;
 };
 

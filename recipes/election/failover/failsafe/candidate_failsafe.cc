@@ -29,7 +29,8 @@ void CandidateFailsafe::advance(session::Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     keeper_->observe(*snapshot, memory_.view());
   }
-  // A former leader tells the others to stop waiting only once its own service is demoted.
+  // Other candidates may wait for us to confirm that the last leader has stopped. We may have been
+  // that leader, so confirm it only once our own service is demoted.
   const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
   const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
   released_roster_ = is_due ? roster : 0;
@@ -44,7 +45,8 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
     return;
   }
   if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
-  // Start over if a candidate of release 0.4 has joined, since it needs a new secret for each term.
+  // Release 0.4 expects a new message secret in each term, but ours has survived a re-election. If
+  // a candidate of that release has joined, start over with a new secret and peer list.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();
@@ -112,7 +114,8 @@ void CandidateFailsafe::drop_promises() {
 // Writes the peer list once the term is stored, so that its readers can see when the term ends.
 void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& snapshot) {
   if (is_overdue_ || !memory_.is_stored()) return;
-  // Retry on a timer and ignore the response: any successful write triggers a new snapshot.
+  // The response is ignored, because a successful write shows up in the next snapshot. While the
+  // stored revision stays the same, retry on a timer.
   if (snapshot.roster_revision == written_over_ &&
       !context_.is_due_else_wake(moment.now, write_at_)) {
     return;

@@ -32,7 +32,7 @@ class CandidateFailsafe {
   session::Moment with_promises(session::Moment moment) const;
   // Whether this leader's peers have promised not to lead until after its lease expires.
   bool needs_no_lease() const { return is_leading() && promised_until_ > renewed_until_; }
-  // Whether the leader's key has expired, but failsafe mode keeps the service promoted.
+  // Whether the leader's key has expired, but it still leads because all peers promised not to.
   bool leads_without_key() const { return leads_without_key_ && is_leading(); }
   Clearance clearance(Instant now) const;
   void add_to(Entry& entry) const;
@@ -62,10 +62,10 @@ class CandidateFailsafe {
 
   std::optional<PromiseSeeker> seeker_;  // set while the service leads
   std::uint64_t promotions_ = 0;
-  Instant renewed_until_{};   // the latest end of the lease's validity seen in this term
+  Instant renewed_until_{};   // the lease is known to be valid until this time
   Instant promised_until_{};  // the peers have promised not to lead until this time
   bool is_overdue_ = false;
-  bool rests_on_promises_ = false;  // the log has said that only failsafe mode keeps us leading
+  bool rests_on_promises_ = false;  // we have logged that we lead without a renewed lease
   bool leads_without_key_ = false;
   Rank position_;
   Instant asked_at_{};

@@ -37,7 +37,7 @@ struct FailsafeMessage {
 };
 
 struct Datagram {
-  std::string to;  // Peer::address
+  std::string to;  // the recipient's numeric HOST:PORT
   std::string bytes;
 };
 

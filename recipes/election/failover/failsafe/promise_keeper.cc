@@ -17,7 +17,8 @@ bool has_stopped_leading(const Memory& memory, TermId id) {
          });
 }
 
-// Terms are stored before their Roster, so a term that is missing from `memory` ended long ago.
+// A leader stores its term before its peer list, and only old terms are dropped from the history.
+// So if a peer list names a term that the history lacks, that term ended long ago.
 bool may_still_lead(const Memory& memory, TermId id) {
   return memory.find(id) != nullptr && !has_stopped_leading(memory, id);
 }
@@ -121,7 +122,8 @@ Instant PromiseKeeper::release_at() const {
   return std::max(promised_until_, predecessor_promised_until());
 }
 
-// Assume that the previous process gave or received a promise not to lead just before the restart.
+// A restart loses all promises not to lead. So assume that the previous process gave or received
+// one just before this process started.
 Instant PromiseKeeper::predecessor_promised_until() const {
   if (CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
   if (!roster_) return {};

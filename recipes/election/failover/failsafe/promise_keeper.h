@@ -17,10 +17,10 @@ struct Clearance {
   enum class Kind : std::uint8_t {
     clear,     // the last leader cannot be leading
     promised,  // this candidate may have promised the leader not to lead before `until`
-    // This candidate is not on the leader's peer list. It waits until a listed candidate confirms
-    // that the leader must have stopped.
+    // This candidate is not among those that the leader asks to promise not to lead. It waits until
+    // one of those confirms that the leader must have stopped.
     awaits_release,
-    unlisted,  // no peer of the leader is running; only an operator can tell that it is down
+    unlisted,  // no candidate can confirm that the leader has stopped; an operator must
   };
   Kind kind = Kind::clear;
   Instant until = Instant::max();
@@ -37,11 +37,11 @@ class PromiseKeeper {
   // Returns the reply, or nullopt unless `bytes` is a new request from the leader to this process.
   std::optional<Datagram> answer(Instant now, std::string_view bytes, bool reaches_cluster);
 
-  // If the bytes are the leader's report of its position, returns the term and the position.
+  // Decodes a message with the leader's term and replication position. Other bytes give nullopt.
   std::optional<std::pair<TermId, std::int64_t>> position_in(std::string_view bytes) const;
   Clearance clearance(Instant now, const Snapshot& snapshot, const Memory& memory) const;
-  // Returns the Roster::id() to publish in Entry::Failsafe::released_roster from release_at() on,
-  // or 0. It tells others that our promises not to lead have expired and will not be renewed.
+  // Returns the id of the last leader's peer list, or 0. Publishing that id from release_at() on
+  // tells the other candidates that our promises not to lead have expired for good.
   std::int64_t roster_to_release(const Memory& memory) const;
   Instant release_at() const;
 
@@ -52,11 +52,11 @@ class PromiseKeeper {
   Peer self_;
   Instant started_at_;
   std::optional<Roster> roster_;  // from the latest snapshot
-  // The id of the last Roster for which this candidate has seen that the leader's key is gone.
+  // The id of the last peer list whose leader we have seen lose its key.
   std::int64_t ended_roster_ = 0;
   TermId lost_term_ = 0;  // a term that may still be running, whose Roster the store has lost
   std::string asking_secret_;
-  Instant last_asked_at_{};  // the last request signed with `asking_secret_`, on the leader's clock
+  Instant last_asked_at_{};  // when the leader sent its latest request, on its own clock
   TermId promised_term_ = 0;
   std::string promised_secret_;
   Instant promised_until_{};

@@ -79,8 +79,8 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   }
 }
 
-// Keeps a peer listed while its promise not to lead lasts, even if it has no Entry. After an outage
-// it needs a moment to rewrite its Entry, and a second outage could begin meanwhile.
+// Keeps a peer on the list while its promise not to lead lasts, even if its status key is gone.
+// After an outage the peer needs a moment to rewrite that key, and a second outage could begin.
 void PromiseSeeker::keep_promising_peers(Instant now) {
   if (!is_recorded_) return;
   for (const Peer& peer : stored_.value().peers) {
@@ -92,7 +92,7 @@ void PromiseSeeker::keep_promising_peers(Instant now) {
   std::ranges::stable_sort(wanted_.peers, {}, &Peer::address);
 }
 
-// Forgets pending writes of the peer list, which cannot succeed now that the old key is gone.
+// Writes of the peer list require the leader's old key, so any still in flight will now fail.
 void PromiseSeeker::on_re_elected(TermId term) {
   wanted_.term = term;
   ++wanted_.re_elections;

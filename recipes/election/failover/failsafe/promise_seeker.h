@@ -32,7 +32,8 @@ class PromiseSeeker {
   // Ignores bytes that are not a peer's answer. Do not call this after the leader's deadline.
   void on_answer(Instant now, std::string_view bytes);
 
-  // Whether all candidates support promises not to lead that survive this leader's re-election.
+  // Whether the peers' promises not to lead stay valid after this leader's re-election. That is
+  // false if any candidate runs release 0.4 or older.
   bool may_outlast_term() const { return may_outlast_term_; }
   bool has_outlasted_term() const { return wanted_.re_elections != 0; }
   void on_re_elected(TermId term);
@@ -60,7 +61,7 @@ class PromiseSeeker {
   std::optional<Roster> stored_;
   std::int64_t stored_revision_ = -1;
   bool is_recorded_ = false;        // the stored peer list is ours, and is not empty
-  bool may_record_nobody_ = false;  // a write of an empty peer list may still be in flight
+  bool may_record_nobody_ = false;  // we may have an unanswered write of a list with no peers
   // The peers in the stored list, and in any list whose write may still succeed, keyed by
   // Peer::run.
   std::map<std::int64_t, Contact> contacts_;

@@ -13,7 +13,7 @@ namespace conclave::election {
 
 // One process of a candidate that uses failsafe mode.
 struct Peer {
-  std::string candidate{};  // see candidate_id()
+  std::string candidate{};  // the candidate's identity, which survives restarts
   std::string address{};    // numeric HOST:PORT
   std::int64_t run = 0;     // differs for each process
 
@@ -47,7 +47,7 @@ struct Roster {
 
   // The id is never 0, and stays the same when the peers change.
   std::int64_t id() const;
-  // Whether `candidate`, in any of its processes, is the leader or a peer.
+  // Whether `candidate` is the leader or a peer, even if it has restarted since this was written.
   bool lists(const Peer& candidate) const;
 
   std::string encode() const;
