@@ -34,7 +34,8 @@ namespace {
 constexpr Duration kLeavingTime = std::chrono::seconds(3);
 constexpr Duration kClockPoll = std::chrono::milliseconds(50);
 
-// Wraps `callback` to run with `mask`, so that its child processes do not inherit blocked signals.
+// Wraps `callback` to run with the signal mask `mask`. Our threads block all signals, and a child
+// process that the callback starts would otherwise inherit that.
 template <class Returned, class... Arguments>
 void run_under_mask(std::function<Returned(Arguments...)>& callback, const sigset_t& mask) {
   if (!callback) return;
@@ -56,7 +57,8 @@ CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
   return options;
 }
 
-// Answers orders after the callback thread has ended, so that the core does not wait for ever.
+// Once the callback thread has ended, this replies in its place to requests such as a demotion.
+// Otherwise the election's state machine (`core`) would wait for the reply for ever.
 void answer_without_thread(CandidateCore& core, const Order& order) {
   std::optional<Report> report;
   if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
@@ -69,7 +71,8 @@ void answer_without_thread(CandidateCore& core, const Order& order) {
 
 }  // namespace
 
-// Carries out a CandidateCore's orders (candidate/role.h) by running the user's callbacks.
+// Runs the user's callbacks on its own thread, whenever the election's state machine
+// (CandidateCore) asks to promote the service, to demote it, or to make it follow a leader.
 class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
  public:
   CandidateThread(std::shared_ptr<CandidateCore> core, CandidateOptions options)
@@ -160,8 +163,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return candidate;
   }
 
-  // Waits for the core to finish. Returns false if the executor is blocked, or if `patience` has
-  // passed and no demotion is due.
+  // Waits for the election's state machine to shut down. Returns false if its event loop is
+  // blocked, or if `patience` has passed and the service does not need to be demoted.
   bool wait_for_core(Duration patience) {
     const Executor& executor = core_->executor();
     const Instant began = executor.now();
@@ -177,7 +180,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return true;
   }
 
-  // Stops the callbacks without waiting for the core, if the Client is blocked or being destroyed.
+  // Stops the callbacks at once, for when the Client's event loop is blocked or being destroyed.
   void end_without_core() {
     std::unique_lock lock(mutex_);
     auto sources = stop_sources_;
@@ -195,8 +198,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     std::optional<Leader> leader;
     if (order.kind == Kind::follow) {
       leader = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
-      // Do not interrupt an attempt to follow this same leader: it may itself have restarted the
-      // service.
+      // If the `follow` callback is already at work for this leader, let it finish. It may have
+      // caused this repeated request itself, by restarting the service.
       const std::lock_guard lock(mutex_);
       if (followed_ == leader) return;
     }
@@ -204,7 +207,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         order.kind == Kind::follow || order.kind == Kind::lead || order.kind == Kind::clean_up;
     if (ends_detaching) std::exchange(detaching_, {}).request_stop();
     std::exchange(following_, {}).request_stop();
-    // Replace the stop token only if it has fired, so that a term resumed after --resume keeps it.
+    // Replace on_leader's stop token only if it has fired. It stays valid across a failover pause.
     if (order.kind == Kind::lead && over_.stop_requested()) over_ = {};
     if (order.kind == Kind::stop || order.kind == Kind::clean_up) over_.request_stop();
     update([&] {
@@ -331,8 +334,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     if (!has_given_up_demotion_) report(end);
   }
 
-  // The core normally orders the demotion in time. If its executor is blocked, this thread ends the
-  // term.
+  // Normally the event loop asks for the demotion before the lease expires. If that loop is
+  // blocked, this thread notices the deadline and ends the term itself.
   void wait_for_end_of_term(std::unique_lock<std::mutex>& lock) {
     const Executor& executor = core_->executor();
     const Duration stop_margin = Timeout(options_.session.ttl).length() / 5;
@@ -353,7 +356,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     }
   }
 
-  // The core deletes the leader's key, so the handles must not resign when they are destroyed.
+  // Drops the Leadership handles without resigning, since `core_` deletes the leader's key itself.
   void forget_terms() {
     for (Leadership& term : terms_) term.let_go();
     terms_.clear();
@@ -379,30 +382,31 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::stop_source over_;
   std::stop_source following_;
   std::stop_source detaching_;
-  // Used only by the callback thread. Terms from before a pause are kept, as the user may refer to
-  // them.
+  // The handles passed to on_leader, which the user may keep using until on_demote has returned.
+  // Only the callback thread uses this list.
   std::list<Leadership> terms_;
-  bool has_given_up_demotion_ = false;  // the core cannot report this if the Client is gone
+  bool has_given_up_demotion_ = false;  // on_demote was still failing when the candidate closed
   std::atomic<bool> has_left_core_ = false;
   std::mutex closing_;
   std::thread thread_;
 
   mutable std::mutex mutex_;  // guards all members below
   std::condition_variable changed_;
-  std::shared_ptr<session::Claim> turn_;  // set from the order to lead until the demotion
+  // The claim on the leadership. Non-null from just before the promotion until the term has ended.
+  std::shared_ptr<session::Claim> turn_;
   std::stop_source term_over_;
-  std::array<std::stop_source, 3> stop_sources_;  // copies of `over_`, `following_`, `detaching_`
+  std::array<std::stop_source, 3> stop_sources_;  // lets any thread cancel the running callback
   bool promoted_ = false;
   bool stops_ = false;
   bool pauses_ = false;
-  bool continues_ = false;  // `turn_` is a new term for a service that is already promoted
+  bool continues_ = false;  // the service was re-elected while it was still promoted
   Instant promised_until_{};
   bool cleans_up_ = false;
   int unanswered_waits_ = 0;
   std::optional<Leader> leader_;    // the leader that the thread has yet to follow
   std::optional<Leader> followed_;  // the leader for which `follow` has not succeeded yet
   std::stop_token following_token_;
-  std::optional<DetachOrder> detach_order_;  // an order that the thread has yet to begin
+  std::optional<DetachOrder> detach_order_;  // a pending call of the `detach` callback
   std::uint64_t position_serial_ = 0;
   std::optional<Error> trouble_;
   std::optional<Finished> finished_;

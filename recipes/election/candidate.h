@@ -15,7 +15,8 @@ namespace conclave {
 
 struct CandidateOptions {
   SessionOptions session{};
-  // `priority` and `preempt` work as in StandOptions (election.h).
+  // The highest priority leads next. With `preempt`, this candidate also asks a leader with a lower
+  // priority to resign, unless an operator has chosen that leader.
   std::int64_t priority = 0;
   bool preempt = false;
   // Only a healthy candidate campaigns; see Candidate::set_healthy().
@@ -120,19 +121,19 @@ class Candidate {
   // An unhealthy leader steps down, and an unhealthy follower leaves the queue until it recovers. A
   // follower that has recovered is told again which leader to follow.
   void set_healthy(bool healthy);
-  // Changes the priority. With `preempt`, a changed priority must exceed the leader's for 2 s
-  // before it preempts, and changing priorities displace at most two leaders in a row.
+  // Changes the priority. With `preempt`, a new priority must exceed the leader's for 2 s before
+  // this candidate takes over. To stop flapping, such takeovers end after two in a row.
   void set_priority(std::int64_t priority);
 
   // True from the success of on_leader until the term must end.
   bool leads() const;
 
   // Demotes the service if it leads, leaves the queue and closes the session. Blocks until the
-  // callbacks have returned, and waits a few seconds at most for the cluster. Errors: refused:
-  // on_demote has failed, and is not called again. unknown_outcome: close() was called from a
-  // callback or a handler, where it cannot wait. The candidate then closes in the background, and
-  // on_demote may run after the Candidate is destroyed. unknown_outcome is also returned after 3 s
-  // if the client's loop thread is blocked; the service has been demoted by then.
+  // callbacks have returned, and waits a few seconds at most for the cluster. Errors:
+  //   refused: on_demote has failed, and is not called again.
+  //   unknown_outcome: close() was called from a callback or a handler, where it cannot wait. The
+  //     candidate closes in the background, and on_demote may run after the Candidate is destroyed.
+  //   unknown_outcome, after 3 s: the client's loop thread is blocked, but the service is demoted.
   Result<void> close();
 
  private:

@@ -146,8 +146,8 @@ void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& sta
   }
 }
 
-// Counts the leader and the candidates that replicate it now. Right after a promotion, no candidate
-// replicates the leader yet, even if some could take over.
+// Counts the leader and the healthy replicas that are in sync with it. A replica that is still
+// switching to a new leader is left out, even if it could take over.
 std::int64_t count_current_copies(const ElectionStatus& status) {
   return std::ssize(running_with(status, [&status](const CandidateStatus& one) {
     return is_acting(status, one) || (one.in_sync && !one.follow_runs && !one.follow_fails &&
@@ -159,7 +159,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
   const std::string flag = "--copies " + std::to_string(status.copies);
   const CandidateList others = running_with(status, [&](const CandidateStatus& one) {
-    // Skip a paused leader whose process is restarting: its key has no Entry, so no settings.
+    // Skip a leader whose process restarts while failover is paused: its settings are unknown.
     const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
     return one.copies != status.copies && !is_kept;
   });
@@ -208,7 +208,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   add_hook_findings(out, status);
   if (!status.max_lag) return;
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
-    // Skip a paused leader, because its key has no Entry while its process is restarting.
+    // Skip the leader while failover is paused: if its process is down, its settings are unknown.
     const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
     return !one.max_lag && !one.never_leads && !is_kept;
   });

@@ -25,8 +25,8 @@ struct ElectionRecord {
 
 summary::Summary summarize(ElectionRecord election);
 
-// Whether an election should be shown. An election that was shut down is hidden, unless it has a
-// maximum lag or --copies: then new candidates would wait for the absent candidates' data.
+// Whether an election should be shown. One whose candidates have all stopped is hidden, unless it
+// uses --max-lag or --copies, because new candidates would then wait for the stopped ones' data.
 bool is_in_use(const ElectionStatus& status);
 // Whether a healthy candidate is kept from leading, by its maximum lag or to wait for a better one.
 bool is_held(const CandidateStatus& candidate);

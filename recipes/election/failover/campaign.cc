@@ -45,7 +45,7 @@ Result<PauseChange> run_pause(Store& store, PauseConfig config, const PauseOptio
 
 }  // namespace
 
-// Runs one candidate on the caller's session, until the end of its first term.
+// Implements Election::stand(): campaigns on the caller's session, and leads for one term at most.
 class Campaign {
  public:
   Campaign(const std::shared_ptr<session::SessionCore>& session, CandidateConfig config)
@@ -68,7 +68,7 @@ class Campaign {
 
  private:
   using Turn = std::shared_ptr<session::Claim>;
-  // What the core sends to the waiting thread. A string is the candidate's new key in the queue.
+  // Tells the waiting thread that we lead, have a new queue key, or have stopped campaigning.
   using News = std::variant<Turn, std::string, Finished>;
 
   void start();

@@ -50,8 +50,9 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   }
   if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
   status.copies = entry.copies;
-  // Report lost data only with --copies or while failover is paused. In other cases a decreasing
-  // position is either allowed, or is already shown as lag.
+  // A service whose replication position has fallen is reported as having lost data only with
+  // --copies or while failover is paused. Otherwise the fall is either allowed, or is already shown
+  // as lag.
   status.has_lost_data = entry.has_lost_data() && (entry.copies != 0 || memory.pause);
   status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(memory, entry);
@@ -189,7 +190,7 @@ struct ElectionRead {
   election::Snapshot snapshot;
   election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
 
-  // False if no candidate stores its terms. The history is then left empty, even if somebody leads.
+  // False if no candidate saves past terms in the store. Not even the current term is listed then.
   bool has_history() const { return snapshot.memory_revision != 0 || !snapshot.records.empty(); }
 };
 
@@ -230,8 +231,8 @@ Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_l
   }
 }
 
-// With --copies, checks that --forget loses no acknowledged write. Also notes in `memory` that the
-// term had more replicas than will remain listed.
+// With --copies, fails if the stopped candidate that --forget removes may still be needed for an
+// acknowledged write. Also marks its term, so that later elections know that a replica is missing.
 Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
                             election::Memory& memory) {
   const election::Snapshot& snapshot = read.snapshot;
@@ -283,8 +284,8 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   if (is_idle && count == std::ssize(snapshot.records)) {
     for (const std::string& key : keys.lasting()) txn.success.emplace_back(Delete{.key = key});
   } else {
-    // Write Keys::memory too, since the deleted key may be the only copy of the last leader's
-    // position.
+    // Save the term history too, because the key that we delete may hold the only copy of the last
+    // leader's replication position.
     txn.success.emplace_back(memory.put(keys.memory));
   }
   const Result<TxnResult> done = session::commit(store, std::move(txn));

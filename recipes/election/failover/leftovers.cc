@@ -41,7 +41,6 @@ void expire_leftovers(Store& store, const std::string& name, std::function<void(
   const Instant deadline = store.executor().now() + kLeftoversTimeout;
   const auto on_read = [&store, keys, deadline, done = std::move(done)](Result<GetResult> read) {
     if (!read || !is_disposable(Snapshot::of(keys, read->revision, {}, read->kvs))) return done();
-    // Keep only the keys without a lease that are below Keys::records or in Keys::lasting().
     std::erase_if(read->kvs, [&](const KeyValue& kv) {
       return kv.lease != 0 ||
              !(kv.key.starts_with(keys.records) || std::ranges::count(keys.lasting(), kv.key) != 0);

@@ -12,7 +12,7 @@ struct PlantedBugs {
   bool ignores_priority = false;
   // A candidate that was chosen as successor gives way again.
   bool passes_given_turn = false;
-  // A candidate leads although its unanswered hand-over transaction may still delete its key.
+  // A candidate leads although its timed-out transaction to give way may still delete its key.
   bool leads_after_unanswered_pass = false;
   // A hand-over also deletes the keys of clients such as etcdctl.
   bool displaces_foreigners = false;
@@ -38,28 +38,27 @@ struct PlantedBugs {
   bool unlisted_leads = false;
   // In failsafe mode, a candidate announces too early that its promise not to lead has expired.
   bool releases_early = false;
-  // After a wipe, a candidate forgets that the leader had stored a list of failsafe peers.
+  // After the store is wiped, a candidate forgets that the leader was in failsafe mode.
   bool forgets_lost_roster = false;
   // In failsafe mode, a follower grants a replayed request for a promise not to lead.
   bool answers_old_question = false;
   // The HMAC of a message is not checked.
   bool trusts_any_message = false;
-  // The leader extends its deadline before all peers have promised not to lead.
+  // In failsafe mode, the leader outlasts its lease before all peers have promised not to lead.
   bool one_promise_suffices = false;
-  // In failsafe mode, the leader times a peer's promise not to lead from the reply, not the
-  // request.
+  // In failsafe mode, a peer's promise not to lead is timed from its reply, not from the request.
   bool promise_from_receipt = false;
   // The leader ignores that an unanswered write of its list of peers may have succeeded.
   bool asks_stored_roster_only = false;
-  // In failsafe mode, the leader changes its peer list while only the old peers keep it leading.
+  // In failsafe mode, a leader that outlasts its lease adds a peer that has not agreed to wait.
   bool lists_beyond_lease = false;
   // Failsafe mode stays on although a candidate was started without --failsafe.
   bool overlooks_missing_flag = false;
   // Followers do not wait for the leader's promotion.
   bool follows_unpromoted = false;
-  // The leader is put in the registry before its promotion has succeeded.
+  // The leader is published for service discovery before its promotion has succeeded.
   bool announces_unpromoted = false;
-  // The demotion begins while the leader is still in the registry.
+  // The demotion begins while the leader is still published for service discovery.
   bool demotes_announced = false;
   // A candidate campaigns before the demotion that its previous process began has finished.
   bool ignores_inherited_demotion = false;
@@ -77,11 +76,11 @@ struct PlantedBugs {
   bool waits_for_nobody = false;
   // A candidate leads however far it is behind.
   bool ignores_max_lag = false;
-  // With a maximum lag, the next leader is chosen by positions read before the term ended.
+  // With --max-lag, the next leader is chosen by replication positions read before the term ended.
   bool chooses_by_old_positions = false;
-  // A position counts although it was read before or during the candidate's last hook.
+  // A replication position is trusted although a hook may have changed the data since it was read.
   bool trusts_position_before_hook = false;
-  // A paused leader is promoted again although a follower has data that the leader lacks.
+  // When paused failover resumes, the leader keeps leading although a follower has more data.
   bool resumes_behind_follower = false;
   // With a maximum lag, a hand-over does not wait for the successor to catch up.
   bool hands_over_at_once = false;
@@ -99,9 +98,9 @@ struct PlantedBugs {
   bool forgets_predecessors_term = false;
   // A candidate is promoted while an operator has paused failover.
   bool promotes_in_pause = false;
-  // --resume succeeds without --force although the paused leader's candidate is not running.
+  // Paused failover resumes without --force although the leader's `elect` process is not running.
   bool resumes_without_leader = false;
-  // On --resume, the leader's key goes back on its session's lease before the watchdog is armed.
+  // When paused failover resumes, the leader's key can expire before a watchdog is set to demote.
   bool resumes_unguarded = false;
   // The maximum lag also blocks a candidate that an operator has chosen with --force.
   bool ignores_force = false;
@@ -115,30 +114,32 @@ struct PlantedBugs {
   bool keeps_all_records = false;
   // Of two equal candidates, the one whose --on-follower hook is still running may be chosen.
   bool ignores_running_follow_hook = false;
-  // A leader whose host is drained does not hand over.
+  // A leader does not hand over when a rollout wants its host out of service.
   bool leader_ignores_drain = false;
-  // A drained leader hands over to a candidate that is not in sync, or has no known position.
+  // To free its host for a rollout, a leader hands over to a replica that may be out of sync.
   bool drain_picks_anybody = false;
-  // A drained leader retries a failed hand-over, and so keeps stopping its service.
+  // To free its host for a rollout, a leader retries a failed hand-over, demoting itself each time.
   bool drain_retries_hand_over = false;
-  // A drained leader hands over although an operator has just chosen it.
+  // A leader hands over to free its host for a rollout, although an operator has just chosen it.
   bool drain_overrules_operator = false;
-  // A drained candidate is as good a successor as any other.
+  // The choice of a successor ignores that a rollout is taking a candidate's host out of service.
   bool ranks_ignore_drain = false;
   // With a maximum lag, a failover does not wait for a replica that fails to read its position.
   bool passes_over_unread = false;
   // With a maximum lag, a failover does not wait for a replica that is ahead but unhealthy.
   bool passes_over_unhealthy = false;
-  // Without a maximum lag, a candidate that cannot read its position waits for no better one.
+  // Without --max-lag, a candidate with an unreadable replication position does not wait for a
+  // better one.
   bool unread_leads_at_once = false;
-  // Without a maximum lag, a service that was frozen leads without waiting for a better one.
+  // Without --max-lag, a service that recovers from a hang does not wait for a better candidate.
   bool thawed_leads_at_once = false;
-  // Without a maximum lag, a service is promoted although it has stopped answering position
+  // Without --max-lag, a service is promoted although it has stopped answering replication position
   // queries.
   bool promotes_frozen = false;
-  // A service without a position leads although better candidates are just starting.
+  // A service without a replication position leads although better candidates are just starting.
   bool silent_overtakes_starting = false;
-  // With a maximum lag, a candidate blocks the queue for as long as reading its position hangs.
+  // With --max-lag, a candidate blocks the queue for as long as reading its replication position
+  // hangs.
   bool hung_reading_keeps_turn = false;
   // With --copies=N, a candidate leads although N replicas may have writes that it lacks.
   bool needs_one_report_less = false;
@@ -146,23 +147,21 @@ struct PlantedBugs {
   bool reports_attached = false;
   // With --copies, a candidate follows a leader before it has stored that it does.
   bool follows_unrecorded = false;
-  // A candidate drops its former leader from Entry::upstreams before it has switched to the new
-  // one.
+  // A replica stops listing the old leader as its source before it has switched to the new one.
   bool forgets_former_upstream = false;
   // With --copies, a replica's position is trusted although the replica has lost data.
   bool counts_lost_copy = false;
-  // With --copies, only the last term is examined, even if it cannot have acknowledged a write.
+  // With --copies, only the last term's replicas are checked, even if too few to confirm writes.
   bool last_term_always_decides = false;
-  // With --copies, a leader whose promotion was not stored is assumed to have acknowledged no
-  // write.
+  // With --copies, a leader is assumed to have accepted no writes if its promotion was not stored.
   bool ignores_unnoticed_promotion = false;
-  // Without a maximum lag, a paused leader is promoted again although it has lost its data.
+  // Without --max-lag, a leader that lost its data while failover was paused leads on resuming.
   bool resumes_emptied_leader = false;
   // --resume succeeds although the only candidate that still has the data cannot lead.
   bool resumes_without_data = false;
-  // A leader whose position numbering restarts after --resume keeps its old, higher position.
+  // A promotion resets the service's replication offset, but the old, higher offset stays stored.
   bool keeps_position_over_promotion = false;
-  // The lease of a lost session is not revoked again when the cluster is back.
+  // A candidate that failed to revoke its old lease in an outage does not try again afterwards.
   bool waits_for_own_lease = false;
   // After an outage, a candidate delays its campaign although no former leader can be active.
   bool waits_although_all_report = false;
@@ -176,11 +175,12 @@ struct PlantedBugs {
   bool overtakes_loading = false;
   // The leader deletes its key as soon as one attempt to demote has failed.
   bool leaves_at_first_failure = false;
-  // A candidate records its own demotion for another leader with the same value and host name.
+  // A demoted candidate marks as demoted the leader on a cloned host that has the same name.
   bool demotes_for_clone = false;
   // In failsafe mode, a promise not to lead ends when the same leader is re-elected.
   bool promise_ends_with_term = false;
-  // In failsafe mode, lag is measured from the leader's last stored position, not its latest.
+  // In failsafe mode, lag is measured from the leader's last stored replication position, not its
+  // latest.
   bool trusts_stored_position = false;
 };
 

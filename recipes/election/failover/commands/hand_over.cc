@@ -10,7 +10,7 @@
 namespace conclave::election {
 namespace {
 
-// How long a hand-over waits for the new position of a candidate whose hook has just ended.
+// A hook can change a candidate's data. A hand-over waits this long for its new replication offset.
 constexpr Duration kReadingTimeout = std::chrono::seconds(2);
 
 bool is_about_to_be_read(const Place& place) {
@@ -142,7 +142,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
 
 const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   if (!config_.steps_down) return successor_in(snapshot, config_.successor);
-  // A drained leader may already have chosen its successor, and that choice is kept.
+  // If the leader is already handing over because a rollout needs its host, keep its successor.
   const Signal* pending = snapshot.pending_request();
   const Place* best = pending != nullptr && pending->for_drain != 0
                           ? snapshot.find(pending->to)
@@ -151,7 +151,8 @@ const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   return best;
 }
 
-// Warns if the successor's machine is drained. Returns the value for Signal::despite_drain.
+// Warns if a rollout is taking the successor's host out of service. Returns the revision at which
+// the rollout announced that, or 0 if it has not.
 std::int64_t HandOverMachine::overrule_drain(const Snapshot& snapshot, const Entry& successor) {
   const Drain* drain = snapshot.drain_of(successor);
   if (drain == nullptr) return 0;
@@ -280,7 +281,8 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
     return;
   }
   if (!is_stored_ && (!is_ours || snapshot.request_revision == earlier_request_)) {
-    // The request is not stored. It can still arrive as long as the request key is unchanged.
+    // Our request is not in the store. A delayed write may still be applied, unless the key has
+    // changed since we sent it.
     if (snapshot.request_revision != earlier_request_) may_be_stored_ = false;
     return ask(now, snapshot);
   }
@@ -293,7 +295,8 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   end(Error{Errc::refused, "the hand-over is cancelled: " + why_cancelled(snapshot, is_ours)});
 }
 
-// A leader that cannot write its answer, as in a full store, deletes the request instead.
+// `has_request` is false if our request has vanished. A leader deletes the request when it cannot
+// write a refusal into it, as in a full store.
 std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_request) const {
   const Place& leader = snapshot.queue.front();
   const Signal request = has_request ? snapshot.request.value() : Signal{};

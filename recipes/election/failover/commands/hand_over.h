@@ -18,7 +18,7 @@ struct HandOverConfig {
   // Set to the leader's key if the leader itself asks. The operation then ends once the request is
   // stored.
   std::string own_key{};
-  std::string drained_host{};  // see HandOverOptions
+  std::string drained_host{};  // the host that a rollout wants the leadership to leave
 };
 
 struct HandOverWarning {
@@ -31,7 +31,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
  public:
   explicit HandOverMachine(HandOverConfig config);
 
-  // Called only on a stop request, because this class enforces HandOverConfig::deadline itself.
+  // Called only when the caller cancels. A passed deadline is handled by time_out() instead.
   void give_up(Clocks clocks, bool cancelled);
 
  private:
@@ -50,11 +50,11 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
 
   HandOverConfig config_;
   bool is_stored_ = false;
-  std::int64_t earlier_request_ = 0;  // the revision of Keys::request before our write
+  std::int64_t earlier_request_ = 0;  // the request key's mod revision before our write
   std::optional<Leader> former_;
   Memory memory_;
   std::string successor_key_;
-  std::string invited_;  // the entry key of a successor that was not in the queue
+  std::string invited_;  // the status key of a successor that we asked to join the queue
   bool has_warned_ = false;
   bool has_warned_of_drain_ = false;
   bool successor_had_turn_ = false;

@@ -63,8 +63,8 @@ class OperatorMachine {
     reader_.refresh(clocks.now);
     advance(clocks);
   }
-  // A failed revocation is ignored. The operator may lack permission for the registry key on the
-  // paused leader's lease, and the next leader overwrites that key anyway.
+  // Ignores a failure to revoke the lease that kept the leader's keys while failover was paused.
+  // The operator may lack permission for its service discovery key, which is overwritten anyway.
   void on_revoke(Clocks clocks, const Result<void>&) {
     is_sending_ = false;
     advance(clocks);
@@ -90,7 +90,7 @@ class OperatorMachine {
   // Called when the deadline has passed, or the first read has not been answered in time.
   virtual void time_out() = 0;
 
-  // Sends `txn`, adding the condition that Keys::memory has not changed since the snapshot.
+  // Sends `txn`, to be applied only if the stored terms and pause state are still as in `snapshot`.
   void send(Instant now, const Snapshot& snapshot, Txn txn) {
     txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
     send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});

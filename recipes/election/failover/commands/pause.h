@@ -15,13 +15,13 @@ struct PauseConfig {
   Instant deadline = Instant::max();
 };
 
-// The operator's side of pausing or resuming an election. It checks that the change is possible,
-// stores it, and watches the election until the leader has acted on it (candidate_pause.h).
+// Runs an operator's command to pause or resume automatic failover. It checks that the change is
+// possible, stores it, and watches the election until the leader has acted on it.
 class PauseMachine final : public OperatorMachine<PauseChange> {
  public:
   explicit PauseMachine(PauseConfig config);
 
-  // Called only on a stop request, because this class enforces PauseConfig::deadline itself.
+  // Called only when the caller cancels. A passed deadline is handled by time_out() instead.
   void give_up(Clocks clocks, bool cancelled);
 
  private:

@@ -77,8 +77,8 @@ MachineIdentity MachineIdentity::of(const std::string& machine_id, const std::st
     if (link.is_card) cards.insert(link.address);
     if (!link.is_derived) own.insert(link.address);
   }
-  // Ignore virtual interfaces if there is a physical card, because they come and go. Also ignore
-  // them if there is no /etc/machine-id, as in most containers that do not boot a whole system.
+  // Virtual interfaces come and go, so they identify the machine only if it has no physical card
+  // and has an /etc/machine-id. Most containers lack that file, and so get no addresses at all.
   if (!cards.empty() || machine_id.empty()) own = cards;
   return {.machine = digest_text(machine_id + joined(cards, "")),
           .boot = digest_text(boot),

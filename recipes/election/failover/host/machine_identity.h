@@ -6,7 +6,6 @@
 
 namespace conclave::election {
 
-// A network link with an Ethernet address.
 struct NetworkLink {
   std::string address{};  // six bytes
   bool is_card = false;   // a physical network card, which a container does not have
@@ -20,7 +19,7 @@ struct MachineIdentity {
   // A digest of /etc/machine-id and of the network cards' addresses, because copies of a virtual
   // machine often share that file.
   std::string machine{};
-  // A digest of the boot id and the network namespace, within which a RunningMark is visible.
+  // A digest of the kernel's boot id and of the network namespace.
   std::string boot{};
   // A digest of hardware addresses that are unique to one running system. If there are none, this
   // is empty, and the machine is not recognized after a reboot.
@@ -31,7 +30,7 @@ struct MachineIdentity {
   static MachineIdentity of_this_process();
   // Returns "" if the system does not provide enough information.
   std::string encode() const;
-  // Whether `encoded` identifies this host, where a missing RunningMark proves that a process died.
+  // Whether `encoded`, which another process got from encode(), identifies this same machine.
   bool covers(std::string_view encoded) const;
 };
 

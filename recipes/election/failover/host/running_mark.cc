@@ -14,7 +14,7 @@
 namespace conclave::election {
 namespace {
 
-// Containers that share a network namespace can have equal pids, so a slot number is added.
+// Processes in different containers can have the same pid, so socket names also have a slot number.
 constexpr int kRunningMarkSlots = 8;
 
 UniqueFd take_mark_slot(const std::string& candidate, std::int64_t pid, int slot) {
@@ -36,8 +36,8 @@ UniqueFd local_socket(const std::string& purpose, const std::string& identity,
   return socket;
 }
 
-// The socket's name omits the user and the endpoints on purpose. Mistaking another candidate for
-// this one is safe, but overlooking a running leader is not.
+// The socket's name omits the user and the cluster's endpoints, so that a restart with other
+// settings still finds the old process. A false match only makes us wait for a lease to expire.
 RunningMark::RunningMark(const std::string& election, const std::string& value)
     : candidate_(election + '\n' + value) {
   for (; slot_ < kRunningMarkSlots; ++slot_) {
@@ -56,8 +56,8 @@ bool RunningMark::is_absent(std::int64_t pid) const {
 
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark) {
   const MachineIdentity here = MachineIdentity::of_this_process();
-  // Publish `runs_on` only if the socket is bound. Otherwise another process on this host would
-  // think that this one had died, and end its term.
+  // Publish this machine's identity only if our socket is bound. Otherwise another process on this
+  // machine would find no socket, conclude that we had died, and end our term.
   if (mark->is_visible()) config.runs_on = here.encode();
   config.is_gone = [mark = std::move(mark), here](const std::string& runs_on, std::int64_t pid) {
     return here.covers(runs_on) && mark->is_absent(pid);

@@ -18,15 +18,15 @@ struct CandidateConfig;
 UniqueFd local_socket(const std::string& purpose, const std::string& identity,
                       int (*call)(int, const sockaddr*, socklen_t));
 
-// A bound socket that shows other processes in this network namespace that this process of a
-// candidate is running.
+// Shows that a candidate's process is alive, by keeping a Unix socket bound whose name has its pid.
+// Only processes in the same network namespace can see it.
 class RunningMark {
  public:
   RunningMark(const std::string& election, const std::string& value);
 
   // False if the system has refused the socket, so that others would overlook this process.
   bool is_visible() const { return socket_.valid(); }
-  // Whether no other process of this candidate is running with `pid`. Returns false if in doubt.
+  // Whether the process `pid`, an earlier run of this candidate, has exited. False if in doubt.
   bool is_absent(std::int64_t pid) const;
 
  private:
@@ -35,8 +35,8 @@ class RunningMark {
   UniqueFd socket_;
 };
 
-// Sets `runs_on` and `is_gone`, so that a restarted candidate need not wait for its previous
-// process's lease to expire. `config` keeps the mark alive.
+// Lets a restarted candidate check that its previous process on this machine has exited, so that it
+// need not wait for that process's lease to expire. `config` keeps `mark` alive.
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark);
 
 }  // namespace conclave::election

@@ -9,8 +9,8 @@
 namespace conclave::election {
 namespace {
 
-// If the service of `entry` has lost data, returns the in-sync candidate with the highest position.
-// Returns null if nothing was lost, or if no other candidate has more data.
+// If the service of `entry` has lost data, returns the other in-sync candidate that has the most
+// data. Returns null if nothing was lost, or if no other candidate has more.
 const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
                                  const Entry& entry) {
   if (!entry.has_lost_data()) return nullptr;
@@ -56,7 +56,8 @@ bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, 
   if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
   if (keeper_of_lost_data(memory, records, leader.entry) != nullptr) return true;
   if (CONCLAVE_PLANTED(resumes_behind_follower)) return false;
-  // Without max_lag, a number that has never changed may be a fixed priority, so do not compare it.
+  // The number that a service reports is either a replication position or a fixed priority. It
+  // measures data only if --max-lag is set, or if it has been seen to change.
   const bool is_position = leader.has_max_lag || leader.position_moves;
   return is_position && leader.position < leader.best_follower;
 }
@@ -100,7 +101,8 @@ void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {
     return term.promoted && term.position && !is_stored(term);
   });
   if (lost == terms.rend()) return;
-  // If the stored list is full, its oldest terms were trimmed rather than lost.
+  // The store keeps only the newest terms. If its list is full, older terms were dropped on
+  // purpose, and their absence is no sign of a restore.
   if (stored.terms.size() >= Memory::kTermsMax && std::none_of(lost, terms.rend(), is_stored))
     return;
   bool is_behind = false;

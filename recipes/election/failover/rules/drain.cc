@@ -105,7 +105,7 @@ DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snaps
   const auto own = snapshot.drains.find(candidate);
   if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
   if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, memory);
-  // Until another leader has been promoted, the drained candidate may still become the leader.
+  // The candidate does not lead now, but it still might until an ongoing leader change has ended.
   const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
   if (is_open && !memory.pause) return {DrainKind::wait, "a hand-over is under way"};
   return {};

@@ -7,32 +7,32 @@
 
 namespace conclave::election {
 
-// What a leader does when a rollout has drained its host. The leader and the rollout both call
-// decide_drain(), so they agree on whether a hand-over is to be expected.
+// What a leader does when a rollout wants its host out of service (drains it). The leader and the
+// rollout both call decide_drain(), so they agree on whether a hand-over is to be expected.
 struct DrainVerdict {
   enum class Kind : std::uint8_t {
-    none,       // the first candidate in the queue is not drained
-    hand_over,  // the leader hands over to `successor`
-    wait,       // a hand-over or a promotion is under way, or a successor is getting ready
-    stay,       // the leader keeps leading
-    failed,     // the hand-over has failed, and is not retried during this drain
+    none,  // no rollout wants the leader's host out of service
+    hand_over,
+    wait,  // the leader is already changing, or a replica will soon be able to take over
+    stay,
+    failed,  // the hand-over has failed, and is not retried until the host is drained anew
   };
   Kind kind = Kind::none;
-  std::string why{};  // for display
+  std::string why{};
   const Place* successor = nullptr;
 };
 
 DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
-// Tells a rollout whether to keep waiting for the drained `candidate` (a key of Snapshot::drains)
-// to give up the leadership. Kind::none means that the wait is over.
+// Tells a rollout, which wants to take the host of `candidate` out of service, whether to keep
+// waiting for that candidate to give up the leadership. Kind::none means that the wait is over.
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
                              const Memory& memory);
 
-// Returns a replacement for a leader that has ServiceNotes::is_last_resort set, or null. The leader
-// tries this hand-over only once, and never if an operator has chosen that leader.
+// If the leader's service has reported that it should lead only as a last resort, returns a
+// candidate to replace it, or null. This is tried once, and never if an operator chose the leader.
 const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory);
 
-// The Drain of the first candidate in the queue, or null if its host is not drained.
+// Non-null if a rollout wants the host of the first candidate in the queue out of service.
 const Drain* drain_of_head(const Snapshot& snapshot);
 
 }  // namespace conclave::election

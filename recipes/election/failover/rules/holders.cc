@@ -38,20 +38,19 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     leaders_.insert(term.candidate);
     promoted_leaders_.insert(term.candidate);
     terms_of_history_.insert(term.id);
-    // Stop at a leader chosen with --force: the operator has accepted the loss of earlier writes.
+    // Ignore the terms before a leader chosen with --force: the operator has accepted their loss.
     const bool was_forced = !term.chosen_at;
     const bool may_have_acknowledged =
         term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
     if (CONCLAVE_PLANTED(last_term_always_decides)) break;
-    // Also stop if position numbering restarted in this term, as older positions are not
-    // comparable.
+    // Also ignore the terms before a reset of replication offsets, as theirs cannot be compared.
     if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
   }
   if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
 }
 
-// Adds the leader's directly preceding terms to `terms_of_history_`, unless it lost data in
-// between. Its replicas keep replicating across a re-election, even if their candidates are down.
+// If the same leader won several terms in a row and lost no data, a replica that synced in any of
+// them is still in sync. It keeps replicating, even if its `elect` process missed the re-election.
 void Holders::add_earlier_terms_of_same_leader() {
   const Term* later = deciding_;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -63,8 +62,7 @@ void Holders::add_earlier_terms_of_same_leader() {
   }
 }
 
-// Counts `leaders` and their replicas. A candidate that followed in one of `terms` counts too, even
-// if it has since switched to another leader whose promotion was never stored.
+// Counts `leaders` and the candidates that replicate them now, or that did so in one of `terms`.
 std::int64_t Holders::count_holders_of(const std::set<std::string>& leaders,
                                        const std::set<TermId>& terms) const {
   return std::ranges::count_if(records_, [&](const auto& record) {
@@ -82,8 +80,8 @@ bool Holders::shares_history(const Entry& entry) const {
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
-// A position read after an earlier term still counts if no leader has been promoted since, and this
-// candidate has not been elected.
+// A candidate must report its replication position after the last term has ended. A term whose
+// winner was never promoted needs no new report, except from that winner.
 bool Holders::has_reported(const Entry& entry) const {
   if (!entry.follower.is_detached) return false;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -96,11 +94,12 @@ bool Holders::has_reported(const Entry& entry) const {
 bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   if (!has_reported(holder)) return true;
   const bool is_comparable = shares_history(holder);
-  // A replica whose position is unreadable may have more data. The exception is one that has never
-  // had a position or followed a leader, because it is still making its initial copy.
+  // A replica whose replication position is unreadable may have more data. The exception is one
+  // that has never had a position or followed a leader, because it is still making its initial
+  // copy.
   if (holder.reading.is_missing) return holder.position || is_comparable;
-  // A leader whose promotion was never stored may still have accepted writes. If `holder`
-  // replicated it and has advanced, `own` may lack those writes, however high its position is.
+  // A winner may have accepted writes and died before it could store that it was promoted. If
+  // `holder` replicated it and has advanced, `own` may lack those writes, whatever its position.
   for (const Term* term : unnoticed_) {
     const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
     if (!is_party && is_holder_of({term->candidate}, holder) && holder.position > term->chosen_at) {
@@ -109,8 +108,8 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   }
   // The former leader has every write that it acknowledged, unless it has lost data itself.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
-  // If the replica's data has diverged from the last leader's, the positions are not comparable. It
-  // can then have acknowledged writes only if it led or followed in deciding_term().
+  // If this replica's data has diverged from the last leader's, its position says nothing. Assume
+  // that it has writes we lack if it took part in the last term that may have acknowledged any.
   if (is_of_other_history(*memory_.last_promoted(), holder)) {
     return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
   }
@@ -126,7 +125,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
 std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
   std::vector<std::string> doubts;
   if (deciding_ == nullptr) return doubts;
-  // A leader such as etcdctl has no record, and never reports its position.
+  // A leader that used another client, such as etcdctl, reports no position, so it may be ahead.
   if (promoted_leaders_.contains("")) doubts.push_back(deciding_->leader);
   for (const auto& [candidate, record] : records_) {
     const Entry& holder = candidate == own.candidate ? own : record;
@@ -143,7 +142,7 @@ bool Holders::is_current(const Entry* running) const {
 bool Holders::has_successor(const Snapshot& snapshot) const {
   const Term* last = memory_.last_promoted();
   if (last == nullptr) return false;
-  std::int64_t silent = 1;  // the failed leader, plus the replicas that could not report a position
+  std::int64_t silent = 1;  // the leader, plus replicas whose data could not be compared
   bool can_lead = false;
   for (const auto& [candidate, record] : records_) {
     if (candidate == last->candidate || !includes(record)) continue;

@@ -11,7 +11,7 @@
 
 namespace conclave::election {
 
-// In Entry::upstreams, this means that the service may be replicating any leader.
+// Stored in place of a leader's id when it is unknown which leader a service is replicating.
 inline constexpr std::string_view kAnyUpstream = "?";
 
 // Works out which candidates may have acknowledged writes, for a service that acknowledges a write
@@ -31,11 +31,10 @@ class Holders {
   // The last term that may have acknowledged a write. Null if no leader has been promoted yet.
   const Term* deciding_term() const { return deciding_; }
   bool includes(const Entry& entry) const;
-  // Whether the candidate has led, or has synced with a leader, since deciding_term() began. It
-  // then has the writes of all earlier terms, so its position is comparable with other replicas'.
+  // Whether the candidate has led, or synced with a leader, in or after the last term that may have
+  // acknowledged a write. Only then can its replication position be compared with the others'.
   bool shares_history(const Entry& entry) const;
-  // Whether the candidate has stopped replicating the last leader, and then tried to read its
-  // position.
+  // Whether the candidate has stopped replicating the old leader, then tried to read its position.
   bool has_reported(const Entry& entry) const;
   // Returns the names (for display) of the candidates that may have an acknowledged write that
   // `own` lacks.
@@ -43,8 +42,7 @@ class Holders {
 
   // Whether another candidate could take over if the current leader failed now.
   bool has_successor(const Snapshot& snapshot) const;
-  // How many running candidates have all the data that `absent` had. Call this only if there is a
-  // leader.
+  // How many running candidates have all the data of the stopped one, `absent`. Needs a leader.
   std::int64_t count_replacements(const Snapshot& snapshot, const Entry& absent) const;
 
  private:
@@ -61,8 +59,8 @@ class Holders {
   std::set<std::string> leaders_;           // the leaders of `deciding_` and of all later terms
   std::set<std::string> promoted_leaders_;  // those of `leaders_` whose promotion is recorded
   std::set<TermId> terms_of_history_;
-  // Terms after `deciding_` whose promotion was never stored, but that had enough replicas to
-  // acknowledge writes.
+  // Recent terms whose winner never stored that it was promoted. It may have been promoted all the
+  // same, and it had enough replicas to acknowledge writes.
   std::vector<const Term*> unnoticed_;
 };
 

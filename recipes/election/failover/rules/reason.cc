@@ -13,8 +13,8 @@ struct Wording {
   std::string_view sentence;  // if this ends with a space, another candidate's name is appended
 };
 
-// Do not change the sentences above `not_first`: release 0.3 identifies reasons by their text. Do
-// not put a position in a sentence, or every change of the position would cause a write.
+// Do not change the sentences above `not_first`: release 0.3 identifies reasons by their text. The
+// sentences are stored, so one that included a replication offset would cause constant writes.
 constexpr Wording kWordings[] = {
     {Reason::none, "", ""},
     {Reason::demotion_fails, "demotion-fails", "its demotion fails"},

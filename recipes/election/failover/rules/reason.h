@@ -30,8 +30,8 @@ enum class Reason : std::uint8_t {
   behind,
   detaching,
   may_lack_writes,
-  // The last leader may still be leading in failsafe mode, and none of its peers is running to
-  // confirm that it has stopped. `--force` overrides this reason too.
+  // In failsafe mode, a leader can outlast its lease. None of the peers that it relies on for that
+  // is running to confirm that it has stopped. `--force` overrides this reason too.
   not_on_roster,
 
   // The candidate has just started, and waits in case a better candidate comes back. A hand-over
@@ -39,7 +39,7 @@ enum class Reason : std::uint8_t {
   better_absent,
   store_may_be_wiped,
 
-  // The candidate is in the queue, and waits.
+  // The candidate is in the election's queue, but must wait before it leads.
   not_first,
   own_position_stale,
   position_awaited,

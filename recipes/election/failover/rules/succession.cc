@@ -31,7 +31,7 @@ Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& suc
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   for (const Place& place : snapshot.queue) {
     const bool is_last = place.kv.key == key;
-    // The successor itself is never an obstacle: its key is not deleted, so it can even be etcdctl.
+    // Only the keys ahead of the successor are deleted, so the successor itself may be any client.
     if (is_last && &place != snapshot.head()) break;
     if (!is_native(place)) return &place;
     if (is_last) break;
@@ -41,7 +41,7 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
 
 bool is_of_other_history(const Term& term, const Entry& entry) {
   if (CONCLAVE_PLANTED(ignores_histories)) return false;
-  // For the leader itself, use its own Entry, which is updated before the stored term is.
+  // A leader publishes a new history id in its own status first, so prefer that to the term's copy.
   const std::string& leaders = entry.led.term == term.id ? entry.led.history : term.new_history;
   const std::string& own = entry.provenance.history;
   return !leaders.empty() && !own.empty() && own != leaders;
@@ -51,12 +51,12 @@ bool has_followed_last_term(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
   if (last != nullptr && is_of_other_history(*last, entry)) return false;
   if (!entry.settings.must_follow || last == nullptr || entry.synced == last->id) return true;
-  // If the leader was re-elected without a demotion, following it in its earlier term counts too.
+  // A replica that synced with this leader stays in sync if it is re-elected without demotion.
   for (const Term* term = last; term != memory.terms.data(); --term) {
     if (term[-1].why_ended() != TermEnd::re_elected || term[-1].candidate != last->candidate) break;
     if (entry.synced == term[-1].id) return true;
   }
-  // The last leader itself counts. Earlier releases store no candidate id, so match value and host.
+  // The last leader is in sync with itself. Old releases store no id, so match its value and host.
   return last->candidate.empty()
              ? last->leader == entry.process.label && last->host == entry.process.host
              : last->candidate == entry.candidate;
@@ -84,8 +84,8 @@ Ranking Ranking::of(const Memory& memory, const Entry& entry) {
   Rank rank = entry.current_rank();
   if (rank && entry.follower.keeps_up && memory.vacant_after() == 0)
     rank = likely_position(memory, entry);
-  // A drained candidate with a fixed priority ranks last. One that is ranked by its replication
-  // position keeps its rank, because it may have the most data.
+  // If a rollout is taking the candidate's host out of service, a fixed priority drops to the
+  // lowest. A replication position is kept, because that candidate may have the most data.
   if (is_drained && rank && !entry.settings.rank_changes)
     rank = std::numeric_limits<std::int64_t>::min();
   Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,

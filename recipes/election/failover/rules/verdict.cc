@@ -20,7 +20,8 @@ using Stage = Situation::Stage;
 
 // Without max_lag, the first candidate in the queue waits this long for a possibly better one.
 constexpr Duration kEnteringTimeout = std::chrono::seconds(1);
-// Positions are usually read once a second, so a service with no answer for this long may be hung.
+// Replication positions are usually read once a second, so a service with no answer for this long
+// may be hung.
 constexpr Duration kSuspiciousSilence = std::chrono::seconds(3);
 
 Verdict stay_out(Reason reason, const Entry* other = nullptr) {
@@ -77,11 +78,12 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (at.own.copies != 0 && at.snapshot->acting_leader() == nullptr) {
     holders.emplace(at.memory, at.records, at.own.copies);
   }
-  // With --copies, a candidate need not have followed a leader that acknowledged no writes.
+  // With --copies, it is enough to have synced with the last leader that could acknowledge writes.
   if (holders ? !holders->shares_history(at.own) : !is_in_sync(at.memory, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
-  // Leave the queue if the position cannot be read, so as not to block the candidates behind.
+  // Leave the queue if the replication position cannot be read, so as not to block the candidates
+  // behind.
   bool hangs = at.is_reading_overdue;
   if (CONCLAVE_PLANTED(hung_reading_keeps_turn)) hangs = false;
   if (at.own.reading.is_missing || hangs) return stay_out(Reason::no_position);
@@ -90,7 +92,7 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
 }
 
 // Returns a previously seen candidate that may be better than this one, but is not running, is
-// unhealthy or has no position. Returns null if there is none.
+// unhealthy or has no replication position. Returns null if there is none.
 const Entry* better_absentee(const Situation& at) {
   if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
   const bool positions_move = at.own.max_lag || at.position_moves;
@@ -102,8 +104,8 @@ const Entry* better_absentee(const Situation& at) {
     const bool has_led = is_last_leader(at.memory, record);
     Ranking ranking{is_in_sync(at.memory, record), likely_position(at.memory, record)};
     if (running != nullptr && running->is_fit() && !running->reading.is_missing) {
-      // A running candidate counts as absent until it is in the queue and has stopped waiting for
-      // others, because it cannot be made leader before then.
+      // Also wait for a running candidate that is not in the queue yet, or is itself waiting for
+      // others, because the leadership cannot be passed to it before then.
       const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       ranking.rank = running->rank;
@@ -111,7 +113,7 @@ const Entry* better_absentee(const Situation& at) {
       // A crashed leader may have accepted more writes after it last stored its position.
       return &record;
     }
-    // A hook has run since the stored position was read, so the real position may be higher.
+    // A hook may have changed this candidate's data, so it may be ahead of its stored position.
     if (record.reading.is_outdated && ranking.in_sync && (positions_move || !has_led))
       return &record;
     if (ranking <= highest) continue;
@@ -136,9 +138,9 @@ bool is_choice_under_way(const Situation& at) {
   });
 }
 
-// If the service still reports no position after its first TTL, it would be a poor leader. So the
-// candidate stays out for up to one more TTL, if other candidates have just started and a better
-// one may soon be ready.
+// A service that still cannot report its replication position one TTL after starting would be a
+// poor leader. So it stays out of the election for up to one more TTL, if other candidates have
+// just started and a better one may soon be able to lead.
 std::optional<Verdict> objection_while_silent(const Situation& at) {
   const Instant until = at.vacant_since + 2 * at.ttl;
   if (!at.own.reading.is_missing || at.memory.vacant_after() == 0 || at.now >= until)
@@ -159,7 +161,7 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
 std::optional<Verdict> objection_after_return(const Situation& at) {
   if (is_choice_under_way(at)) return std::nullopt;
   if (!at.own.in_first_ttl) return objection_while_silent(at);
-  // With --copies, objection_by_copies() has already shown that no acknowledged write is missing.
+  // With --copies, we already know that we have every acknowledged write, so we need not wait.
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
   if (CONCLAVE_PLANTED(trusts_empty_store)) return std::nullopt;
@@ -173,14 +175,14 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
 
 std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.own.reason != Reason::none) return stay_out(at.own.reason);
-  // A leader that resumes its term needs no new election, so only lost data can stop it.
+  // After a failover pause or a cancelled hand-over, the leader continues unless it lacks data.
   if (at.stage == Stage::resuming) {
     const bool lacks_data = at.is_behind || (at.own.copies != 0 && at.own.has_lost_data());
     return lacks_data ? std::optional(stay_out(Reason::behind)) : std::nullopt;
   }
   if (at.is_kept_by_pause) return stay_out(Reason::paused);
-  // A resuming leader skips this check: its service is already promoted, and refusing cannot undo
-  // that.
+  // Do not promote a service whose demotion hook cannot start. A leader that continues its term is
+  // exempt, because its service is already promoted.
   if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
   bool never_leads = at.own.settings.never_leads;
@@ -196,8 +198,8 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
 
 // 2. Should the first candidate in the queue wait?
 
-// Returns a queued candidate, possibly this one, whose position must be read again because a hook
-// has just run. Candidates that are out of sync are ignored, unless all of them are.
+// Returns a queued candidate, possibly this one, that cannot be ranked yet because a hook may just
+// have changed its data. Candidates that are out of sync are ignored, unless all of them are.
 const Entry* rival_with_outdated_position(const Situation& at) {
   std::vector<const Entry*> rivals{&at.own};
   for (std::size_t i = 1; i < at.snapshot->queue.size(); ++i) {
@@ -211,27 +213,28 @@ const Entry* rival_with_outdated_position(const Situation& at) {
   return rivals.size() > 1 && outdated != rivals.end() ? *outdated : nullptr;
 }
 
-// Whether `other` has yet to read its position after the last term, and that position matters.
+// Whether we must wait for `other` to publish how much data it had when the last term ended.
 bool owes_position(const Situation& at, const Entry& other) {
   if (CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
   if (!at.own.max_lag || !other.max_lag) return false;
   const TermId ended = at.memory.vacant_after();
   if (ended == 0 || other.reading.after_term == ended) return false;
-  // Wait for the last leader even if it is not campaigning, as lag is measured from its position.
+  // Wait even for an old leader that cannot lead again, since its final position defines our lag.
   return is_last_leader(at.memory, other) || (other.is_fit() && is_in_sync(at.memory, other));
 }
 
 // Whether `other` is a better candidate that is about to join the queue.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
-  // With --copies, `other` may only be waiting for position reports that we have already seen.
+  // With --copies, `other` may be waiting for replicas' replication positions that we have already
+  // seen. It will then join as soon as it sees them too.
   const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data();
   return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
 }
 
-// With max_lag, waits for a running replica that has not reported its position, or is ahead but
-// unhealthy: it may be the only one with the latest writes. --copies has its own check for this.
+// With --max-lag, returns a reason to wait if `other` may be the only one with the latest writes:
+// it has not reported its position, or is ahead but unhealthy. --copies has its own check for this.
 Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   const TermId ended = at.memory.vacant_after();
   if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
@@ -240,8 +243,8 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
     return Reason::none;
   }
   if (is_last_leader(at.memory, other)) {
-    // Wait for the failed leader only if an in-sync replica is not running. Otherwise the leader's
-    // synchronous writes are on a running replica.
+    // If all in-sync replicas are running, one of them has every synchronously replicated write. So
+    // wait for the failed leader to recover only if such a replica is down.
     const bool misses_replica = std::ranges::any_of(at.records, [&](const auto& record) {
       return at.snapshot->entry_of(record.first) == nullptr && is_in_sync(at.memory, record.second);
     });
@@ -256,7 +259,7 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
 }
 
 Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queued) {
-  // `other` knows a term that the store has lost, and is about to write that term back.
+  // `other` has seen a term that the store has lost in a wipe or restore, and will write it back.
   if (at.own.max_lag && other.seen != 0 && at.memory.find(other.seen) == nullptr) {
     return Reason::history_awaited;
   }
@@ -265,8 +268,8 @@ Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queue
   return Reason::none;
 }
 
-// If the service has not answered a position query for a while, wait for one more answer, so that a
-// hung service is not promoted. With max_lag, has_fresh_position() already ensures this.
+// If the service has not answered a replication position query for a while, wait for one more
+// answer, so that a hung service is not promoted. With --max-lag, a new answer is required anyway.
 std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
   if (at.own.max_lag || at.own.reading.after_term == at.memory.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
@@ -279,8 +282,8 @@ std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
 std::optional<Verdict> reason_to_wait(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   const std::optional<Signal>& given = snapshot.given;
-  // There is nothing to wait for if this candidate stores no position (it lacks `is_remembered`),
-  // or if an operator has chosen it with --force.
+  // The waits below serve to compare data. Skip them if this candidate stores no replication
+  // position, or if an operator has chosen it with --force.
   if (at.own.candidate.empty() || (given && given->force)) return std::nullopt;
   if (given && given->has_caught_up && !at.own.reading.is_outdated) return std::nullopt;
   if (!has_fresh_position(at.memory, at.own)) return wait_for(Reason::own_position_stale);
@@ -307,7 +310,8 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   return std::nullopt;
 }
 
-// In failsafe mode, waits until the last leader must have stopped. It can lead without its key.
+// In failsafe mode, the old leader keeps leading after its lease has expired, as long as its peers
+// promise not to lead. So wait until those promises have run out.
 std::optional<Verdict> wait_for_promises(const Situation& at) {
   if (at.clearance.kind == Clearance::Kind::promised) {
     return wait_for(Reason::promised, nullptr, at.clearance.until);
@@ -368,9 +372,9 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
 
 // 3. Should the first candidate in the queue give way to another?
 
-// Returns the candidate to give way to. A candidate that was itself chosen as successor does not
-// give way, or changing priorities could pass the leadership around for ever. The exception is an
-// out-of-sync successor, which release 0.2 can choose because it compares only priorities.
+// A candidate that was itself chosen as successor does not give way, or changing priorities could
+// pass the leadership around for ever. The exception is an out-of-sync successor, which release 0.2
+// can choose because it compares only priorities.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);

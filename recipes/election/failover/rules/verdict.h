@@ -30,7 +30,6 @@ struct Verdict {
   friend bool operator==(const Verdict&, const Verdict&) = default;
 };
 
-// All inputs of decide().
 struct Situation {
   enum class Stage : std::uint8_t {
     campaigning,  // the candidate is not first in the queue, or already leads
@@ -50,10 +49,10 @@ struct Situation {
   std::string queue_key{};  // empty if the candidate is not in the queue
   TermId own_term = 0;
   bool is_kept_by_pause = false;
-  bool is_asked_to_pass = false;    // a hand-over is requested, and needs no demotion first
+  bool is_asked_to_pass = false;    // we are asked to hand over, and need no demotion first
   bool is_behind = false;           // the candidate exceeds its maximum lag
-  bool is_reading_overdue = false;  // a failover has waited a whole TTL for our position
-  bool position_moves = false;      // the service has reported two different positions
+  bool is_reading_overdue = false;  // a failover has waited a TTL for our replication position
+  bool position_moves = false;      // the service's replication position has been seen to change
   Clearance clearance{};
   // The previous verdict, if it was `stay_out`. decide() repeats it while `snapshot` is null.
   std::optional<Verdict> last_objection{};
@@ -68,13 +67,11 @@ struct Situation {
 // Decides who leads next, from one candidate's point of view. It does no I/O. See ../README.md.
 Verdict decide(const Situation& at);
 
-// The functions below are parts of decide() that the candidate also calls directly.
-
-// Whether the candidate with `queue_key` must stay out of the queue because an operator has paused
-// failover. As long as another candidate leads, followers stay in the queue.
+// Whether the candidate with `queue_key` must leave the queue, so that it is not promoted while an
+// operator has paused failover. Followers may stay in the queue as long as another candidate leads.
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory, const std::string& queue_key);
-// Whether the position was read after the last hook finished and, if nobody leads, after the last
-// term ended. Always true if max_lag is not configured.
+// Whether the candidate's replication position is recent enough to elect it: read after its last
+// hook ended and, if nobody leads, after the last term ended. Always true without --max-lag.
 bool has_fresh_position(const Memory& memory, const Entry& entry);
 // Whether the candidate should keep waiting, because a possibly better one is loading its data.
 bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own);

@@ -26,8 +26,8 @@ std::optional<Signal> signal_about(const Snapshot& snapshot, const KeyValue& kv)
   return std::nullopt;
 }
 
-// Returns the Entry of the process that owns the queue key `kv`. If that process was killed and
-// restarted while failover was paused, two entries match until the old one expires.
+// Returns the status of the process that owns the queue key `kv`. A leader's key outlives its
+// process while failover is paused, so after a restart both the old and the new process may match.
 const Entry* entry_for(const Keys& keys, const KeyValue& kv,
                        const std::map<std::string, Entry>& entries) {
   const std::string of_its_lease = keys.entries + hex(static_cast<std::uint64_t>(kv.lease)) + "-";
@@ -53,7 +53,8 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
     snapshot.invitation = request;
   }
-  // Derive `given` from the request if it is missing: the old leader died, or the store was full.
+  // The successor is now first, but the key that tells it that it was chosen is missing, because
+  // the old leader died or the store was full. The request has the same information.
   if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
 }
 
@@ -206,7 +207,8 @@ void Signal::set_outcome(RequestOutcome outcome) {
 }
 
 Signal Signal::given() const {
-  // `by_operator` would forbid the old leader to preempt later, so it is cleared for a drain.
+  // A leader that an operator chose is never preempted. A rollout's choice must not get that
+  // protection, or the old leader could not take over again after its upgrade.
   return {.key = to,
           .by_operator = by_operator && for_drain == 0,
           .round = round,
@@ -280,7 +282,7 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
   for (const KeyValue& kv : own_kvs) {
     if (kv.key == keys.ready) snapshot.ready = signal_about(snapshot, kv);
     if (kv.key == keys.given) snapshot.given = signal_about(snapshot, kv);
-    // take_request() needs `given`, which is already set because the keys are sorted.
+    // Keys arrive sorted, so `snapshot.given` is already set when take_request() looks at it.
     if (kv.key == keys.request) take_request(snapshot, kv);
     if (kv.key == keys.roster) {
       snapshot.roster = Roster::decode(kv.value);
@@ -315,7 +317,7 @@ bool Snapshot::take_reading(const KeyValue& kv) {
   Entry updated = *entry;
   take_numbers(updated);
   if (updated.encode() != kv.value) return false;
-  // Update the copy in `records` too, since the candidate writes both keys in one transaction.
+  // The same transaction also wrote a copy of the status without a lease. Update that copy too.
   if (!entry->candidate.empty()) {
     const auto record = records.find(entry->candidate);
     if (record == records.end() || record->second.revision != entry->revision) return false;
@@ -409,14 +411,14 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     if (leader->entry) term.host = leader->entry->process.host;
     if (leader->entry) term.candidate = leader->entry->candidate;
   }
-  // If the store has lost the key of a paused leader, make that leader's term the latest again,
-  // even if another candidate has led in the meantime. The leader will recreate the key.
+  // If the store lost the leader's key while failover was paused, that leader is still promoted and
+  // will recreate the key. So its term counts as the latest, even if another has led meanwhile.
   if (const Term* paused = known.awaited_term(); paused != nullptr && queue.empty()) {
     known.make_latest(*paused);
   }
   const Term* awaited = known.awaited_term();
   for (Term& term : known.terms) {
-    // Restoring a backup can bring back the key of an earlier term, which must not revive the term.
+    // Only the newest term can be running, even if a restore brings back an older leader's key.
     const bool runs = &term == awaited || (term.id == head && &term == &known.terms.back());
     if (runs && term.has_ended()) {
       term.ended_ms = 0;

@@ -22,18 +22,18 @@ namespace conclave::election {
 // This file defines the keys that an election stores besides its queue (session/turn/turn_key.h).
 // Values have one "name=value" per line. In <name>, the characters / + % are written %2f %2b %25.
 //
-//   +elect/<name>/c/<lease>-<id>   Entry: a running candidate, on its lease
+//   +elect/<name>/c/<lease>-<id>   Entry: the status of a running candidate, on its lease
 //   +elect/<name>/s/ready          Signal: the leader has been promoted, on its lease
 //   +elect/<name>/s/request        Signal: the leader is asked to hand over
 //   +elect/<name>/s/given          Signal: the first candidate has given way to a successor
-//   +elect/<name>/s/memory         Memory: the last terms and the pause, without a lease
-//   +elect/<name>/s/drain/<candidate>   Drain: a rollout has drained the machine, without a lease
-//   +elect/<name>/s/roster         Roster: the leader's peers in failsafe mode, without a lease
-//   +elect/<name>/m/<candidate>    a candidate's *record*: its last Entry, without a lease
+//   +elect/<name>/s/memory         Memory: past terms, and whether failover is paused; no lease
+//   +elect/<name>/s/drain/<candidate>   Drain: a rollout wants the host out of service; no lease
+//   +elect/<name>/s/roster         Roster: the leader's peers in failsafe mode; no lease
+//   +elect/<name>/m/<candidate>    a *record*: the candidate's last Entry; no lease
 //
 // `request` and `given` have no lease, because attaching a key to another client's lease requires
-// permission for all keys of that lease. Both name the leader's key, so they have no effect after
-// the leader's term. The next leader deletes them.
+// permission for all keys of that lease. Each names a queue key (the leader's and the successor's,
+// respectively), and lapses with that key's term. The next leader deletes them.
 //
 // <id> is the upper half of the nonce in each queue key of the candidate. So one entry covers all
 // queue keys of a session, and none of those keys is ever mistaken for that of another client.
@@ -47,12 +47,11 @@ struct Keys {
   explicit Keys(std::string_view name);
 
   std::string entry(LeaseId lease, std::uint32_t id) const;
-  // Returns the key of the Entry for `queue_key`, or "" for the key of a client such as etcdctl.
+  // Returns the status key of the candidate that owns `queue_key`, or "" for a client like etcdctl.
   std::string entry_of(std::string_view queue_key) const;
-  // The key that marks the candidate's host as drained. It depends only on the value and the host.
+  // The key that a rollout writes when it wants the candidate's host out of service.
   std::string drain(const Entry& entry) const;
-  // The keys that remain after all candidates have exited, except those below `records` and
-  // `drains`.
+  // The election-wide keys that have no lease, and so remain after all candidates have exited.
   std::vector<std::string> lasting() const { return {memory, request, given, roster}; }
 
   std::string queue;
@@ -74,13 +73,13 @@ std::optional<std::string> election_of(std::string_view key);
 // A priority. nullopt ranks below every number: the priority is unknown, or a promotion has failed.
 using Rank = std::optional<std::int64_t>;
 
-// What a candidate publishes about itself; KEYS.md lists the stored names. The fields from
-// `candidate` on are set only if CandidateConfig::is_remembered is true.
+// The status that a candidate publishes; KEYS.md lists the stored names. The fields from
+// `candidate` on are set only if it keeps state across restarts, as a candidate with hooks does.
 struct Entry {
   struct Settings {
     bool rank_changes = false;
     bool preempts = false;
-    bool yields_to_drain = false;  // as leader, the candidate hands over if its host is drained
+    bool yields_to_drain = false;  // as leader, it hands over when a rollout needs its host
     bool must_follow = false;  // the candidate has an --on-follower hook, so it can be out of sync
     bool may_pause = false;
     bool never_leads = false;
@@ -88,10 +87,10 @@ struct Entry {
   // Features that candidates of earlier releases lack.
   struct Features {
     bool pauses = true;                  // supported since release 0.3
-    bool pacing = false;                 // since 0.5, with rank_changes: see Follower::keeps_up
-    bool promises_across_terms = false;  // since 0.5: failsafe promises survive a re-election
+    bool pacing = false;                 // since 0.5: followers may publish positions less often
+    bool promises_across_terms = false;  // since 0.5: a promise not to lead survives a re-election
   };
-  // Whether `position` is up to date. An outdated position and its rank are only for display.
+  // Whether the replication position is up to date. An outdated one is used only for display.
   struct Reading {
     bool is_missing = false;   // the latest position query failed, or none has been made yet
     bool is_outdated = false;  // a hook may have changed the data since the query began
@@ -102,7 +101,8 @@ struct Entry {
   enum class FollowHook : std::uint8_t { idle, running, retrying, failed };
   struct Follower {
     FollowHook hook = FollowHook::idle;
-    // The follower is keeping up with the leader, so it publishes its position only every 20 s.
+    // The follower is keeping up with the leader, so it publishes its replication position only
+    // every 20 s.
     bool keeps_up = false;
     bool is_detached = false;  // with --copies: the service has stopped replicating
   };
@@ -110,20 +110,21 @@ struct Entry {
   struct LedTerm {
     TermId term = 0;
     Rank position{};
-    bool is_renumbered = false;  // a promotion reset the position, so ignore earlier positions
-    std::string history{};       // the Provenance::history that began with that reset
-    TermId final_term = 0;       // `position` was read right after the demotion in this term
+    bool is_renumbered = false;  // the promotion reset the service's replication offsets
+    std::string history{};       // the service's id for the offsets that count from that reset
+    TermId final_term = 0;       // the term whose demotion was over when `position` was read
   };
+  // The state of a leader whose service stays promoted while an operator has paused failover.
   struct PausedTerm {
-    std::string kept_key{};     // the paused leader's queue key, possibly from an earlier session
-    bool is_confirmed = false;  // the leader has seen the pause, and will not demote its service
-    bool is_restored = false;   // an operator has restored older data on the paused leader
+    std::string kept_key{};     // its key in the queue, possibly from an earlier session
+    bool is_confirmed = false;  // it has seen the pause, and will not demote its service
+    bool is_restored = false;   // an operator has restored a backup on its service meanwhile
   };
   struct Failsafe {
     std::string address{};  // empty if the candidate does not use failsafe mode
     std::int64_t run = 0;
-    // The Roster::id() of a former leader for which this candidate's promises not to lead have
-    // expired.
+    // Identifies a former leader's list of peers. Setting it announces that this candidate's
+    // promises to that leader not to lead have expired.
     std::int64_t released_roster = 0;
     bool leads_without_key = false;  // the leader's key has expired, but it keeps leading
   };
@@ -134,13 +135,14 @@ struct Entry {
   Features supports{};
   Reason reason = Reason::none;  // why the candidate is not campaigning
   std::string reason_text{};
-  ServiceNotes notes{};  // `refusal` and `cannot_demote` are not stored
+  // The service's warnings, errors and hints. Its `refusal` and `cannot_demote` are not stored.
+  ServiceNotes notes{};
 
-  std::string candidate{};  // see candidate_id()
+  std::string candidate{};  // a digest of the value and the host, which survives restarts
   std::optional<std::int64_t> max_lag{};
   Rank position{};  // the last replication position that was read successfully
-  // The peak of `position` since the service last switched leaders or was promoted. Empty unless
-  // `position` is lower or outdated.
+  // The highest position since the service last switched leaders or was promoted. It reveals lost
+  // data, and is set only if `position` has fallen below it or is outdated.
   Rank highest_position{};
   Provenance provenance{};
   Reading reading{};
@@ -153,7 +155,7 @@ struct Entry {
   TermId seen = 0;                // the latest term whose promotion the candidate has seen
   TermId synced = 0;              // the latest term whose leader the candidate has followed
   TermId failed = 0;              // the latest term whose leader the candidate has failed to follow
-  std::string runs_on{};          // see CandidateConfig::runs_on
+  std::string runs_on{};          // the encoded MachineIdentity of the candidate's host
   std::string wait_text{};  // why the first candidate in the queue does not lead yet; for display
   std::int64_t copies = 0;
   // With --copies: the candidate ids of the leaders that the service may be replicating from,
@@ -204,36 +206,38 @@ enum class RequestOutcome : std::uint8_t {
   other,      // an outcome that a later release has stored
 };
 
-// The value of the keys `ready`, `request` and `given`.
+// A stored message that asks for a hand-over, tells the successor that it was chosen, or announces
+// that the leader has been promoted.
 struct Signal {
-  std::string key{};  // the leader's queue key; in `given`, the successor's
-  std::string to{};   // in a request, the successor's queue key
+  // The leader's queue key. In the message that tells the successor, it is the successor's key.
+  std::string key{};
+  std::string to{};  // in a request, the successor's queue key
   bool by_operator = false;
-  std::int64_t round = 0;  // the number of preemptions in a row that involved a changing priority
+  std::int64_t round = 0;  // counts preemptions in a row by changing priorities, to stop flapping
   std::string outcome_word{};
   std::int64_t since_ms = 0;
-  // The successor's Entry key. If the successor is not in the queue, this invites it to join.
+  // The successor's status key. If the successor is not in the queue, this invites it to join.
   std::string entry{};
   bool force = false;          // the successor is allowed to lead even if it exceeds max_lag
   bool has_caught_up = false;  // the successor has reached the leader's final position
   std::string refusal{};       // why the leader's service has refused the hand-over
-  // If the leader made this request because its host is drained: that Drain::revision.
+  // Set if the leader hands over because a rollout needs its host: the revision of that demand.
   std::int64_t for_drain = 0;
-  // If an operator chose a successor although its host is drained: that Drain::revision.
+  // Set if an operator chose a successor whose host a rollout needs: the revision of that demand.
   std::int64_t despite_drain = 0;
 
   RequestOutcome outcome() const;
   void set_outcome(RequestOutcome outcome);
-  // Turns a request into the value of the key `given`, which the successor reads.
+  // Turns a hand-over request into the message that tells the successor that it was chosen.
   Signal given() const;
   void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<Signal> decode(std::string_view value);
 };
 
-// Marks a candidate's host as drained by a rollout. rollout/drains.h writes the key.
+// A rollout writes this key (see rollout/drains.h) to take a candidate's host out of service.
 struct Drain {
-  std::string host{};         // the argument of `rollout run --drain-host`
+  std::string host{};         // as named in `rollout run --drain-host`
   std::int64_t revision = 0;  // the key's create revision
 };
 
@@ -250,39 +254,42 @@ struct Place {
   }
 };
 
-// An election's keys at one revision. Only priorities and positions may be from later revisions.
+// An election's keys at one revision. Only priorities and replication positions may be from later
+// revisions.
 struct Snapshot {
   std::int64_t revision = 0;
   std::int64_t readings_revision = 0;  // the revision of the newest rank or position
   std::vector<Place> queue{};          // the first candidate leads
   std::vector<Entry> ineligible{};     // candidates that are not in the queue
-  // These three fields are set only if the stored key refers to the first candidate in the queue.
+  // The stored messages of a promotion and a hand-over. Each is left empty unless it refers to the
+  // candidate that is now first in the queue.
   std::optional<Signal> ready{};
   std::optional<Signal> given{};
   std::optional<Signal> request{};
-  std::int64_t request_revision = 0;  // the mod revision of Keys::request, or 0 if it is absent
-  // A pending request that invites a successor into the queue. It is set even while nobody leads.
+  std::int64_t request_revision = 0;  // the request key's mod revision, or 0 if it is absent
+  // A pending hand-over request whose successor may have to join the queue first. Unlike `request`,
+  // this is set even while nobody leads.
   std::optional<Signal> invitation{};
-  Memory memory{};                         // as stored; observe() brings it up to date
-  std::int64_t memory_revision = 0;        // 0 if Keys::memory does not exist
-  std::map<std::string, Entry> records{};  // keyed by Entry::candidate
-  std::map<std::string, Drain> drains{};   // keyed by candidate id
+  Memory memory{};                         // past terms as stored; observe() adds the latest events
+  std::int64_t memory_revision = 0;        // 0 if the key does not exist
+  std::map<std::string, Entry> records{};  // each candidate's last status, even if it has stopped
+  std::map<std::string, Drain> drains{};   // the candidates whose hosts a rollout needs, by id
   std::optional<Roster> roster{};
-  std::int64_t roster_revision = 0;  // 0 if Keys::roster does not exist
+  std::int64_t roster_revision = 0;  // 0 if the key does not exist
 
   // `queue_kvs` must hold the keys below "<name>/", sorted by create revision. `own_kvs` must hold
-  // the keys below Keys::root.
+  // the keys below "+elect/<name>/".
   static Snapshot of(const Keys& keys, std::int64_t revision,
                      const std::vector<KeyValue>& queue_kvs, const std::vector<KeyValue>& own_kvs);
 
-  // Applies an update of an Entry key in place, if only its priority or positions have changed.
-  // Otherwise returns false, and the caller must read the election again.
+  // Applies a changed status key of a candidate, if only its priority or replication positions have
+  // changed. Otherwise returns false, and the caller must read the election again.
   bool take_reading(const KeyValue& kv);
 
   using Version = std::pair<std::int64_t, std::int64_t>;
   Version version() const { return {revision, readings_revision}; }
   bool is_head(std::string_view key) const { return !queue.empty() && queue.front().kv.key == key; }
-  // The entries of all running candidates, those in the queue first.
+  // The status of every running candidate, those in the queue first.
   std::vector<const Entry*> running() const;
   // The functions below that return a pointer return null if there is no match.
   const Place* head() const { return queue.empty() ? nullptr : &queue.front(); }
@@ -295,18 +302,18 @@ struct Snapshot {
   const Signal* pending_request() const;
   // The first candidate in the queue, if it has been promoted or is a client such as etcdctl.
   const Place* acting_leader() const;
-  // The entry of the candidate's running process. A process in the queue is preferred.
+  // The status of the candidate's running process. A process in the queue is preferred.
   const Entry* entry_of(std::string_view candidate) const;
-  // The Entry of the running process that owns `queue_key`, even if it is a paused leader's key.
+  // The status of the process that owns `queue_key`, or that adopted it while failover was paused.
   const Entry* holder_of(std::string_view queue_key) const;
   // The operator's hand-over request that invites the candidate with `entry_key` to lead, if any.
   const Signal* invitation_for(std::string_view entry_key) const;
-  // Parses a candidate's name from the command line. `name` is normally a candidate's VALUE. If no
-  // candidate has that value, it can be VALUE@HOST, or a host that has exactly one candidate. This
-  // distinguishes candidates that share a value.
+  // Parses a candidate's name from the command line. That is normally the value it campaigns with.
+  // To tell apart candidates that share a value, `name` can also be VALUE@HOST, or a host that has
+  // exactly one candidate.
   CandidateName resolve(const std::string& name) const;
   // Adds to `known` what this snapshot shows but nobody may have recorded yet: that a term has
-  // ended, that a leader has been promoted, and the leader's position.
+  // ended, that a leader has been promoted, and the leader's replication position.
   Memory observe(Memory known, std::int64_t now_ms) const;
 };
 

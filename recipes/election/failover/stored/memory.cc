@@ -59,8 +59,8 @@ void add_knowledge(Term& term, const Term& known) {
   term.demoted = term.demoted || known.demoted;
   term.is_disputed = term.is_disputed || known.is_disputed;
   term.had_more_holders = term.had_more_holders || known.had_more_holders;
-  // Take the higher position, unless only one copy knows that the service has restarted its
-  // position numbering. Then take that copy's position, because the two cannot be compared.
+  // Take the higher replication position. But if only one copy knows that the service reset its
+  // offsets in this term, take that copy's position, because the other predates the reset.
   if (term.new_history.empty() == known.new_history.empty()) {
     term.position = std::max(term.position, known.position);
   } else if (term.new_history.empty()) {
@@ -178,7 +178,7 @@ bool Memory::merge(const Memory& known) {
     serial = known.serial;
     pause = known.pause;
   }
-  // If the stored list is full, it lacks older terms because they were trimmed. Do not re-add them.
+  // The store keeps only the newest terms. If its list is full, do not re-add older ones.
   std::size_t first_new = 0;
   bool has_common = false;
   for (std::size_t i = 0; i < known.terms.size(); ++i) {
@@ -186,8 +186,9 @@ bool Memory::merge(const Memory& known) {
     has_common = true;
     if (terms.size() >= kTermsMax) first_new = i;
   }
-  // If the lists share no term, only timestamps distinguish a very old backup (our terms come last)
-  // from a wiped store in which others have led since (our terms come first).
+  // If the store has none of the terms that we remember, there are two cases. It was restored from
+  // a very old backup, so our terms are newer. Or it was wiped and others have led since, so ours
+  // are older. Only the timestamps can tell which.
   const bool is_old_backup = went_back && !has_common && !terms.empty() &&
                              known.terms.size() >= kTermsMax &&
                              terms.back().began_ms < known.terms.front().began_ms;
@@ -230,7 +231,8 @@ bool Memory::is_stored_as(const Memory& stored) const {
                     term.is_disputed);
   };
   const auto is_same = [&](const Term& one, const Term& other) {
-    // Accept a higher stored position, because release 0.3 would otherwise keep writing it back.
+    // Accept a stored replication position above ours. If we lowered it, a candidate of release 0.3
+    // would raise it again, and the two would overwrite each other for ever.
     return facts(one) == facts(other) && (!one.has_ended() || one.position <= other.position);
   };
   return serial == stored.serial && pause == stored.pause &&

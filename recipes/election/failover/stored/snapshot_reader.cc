@@ -48,7 +48,7 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
     reading_ = false;
     retry_at_ = now + backoff_.next();
     const Error& error = answer.error();
-    // If a compaction or a restore has removed the first read's revision, both reads are repeated.
+    // A compaction or a restore can remove the revision that we read at. The retry picks a new one.
     if (machine::is_transient(error.code) || machine::is_revision_gone(error)) return {};
     return error;
   }
@@ -73,9 +73,9 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
   return {};
 }
 
-// Combines the two reads. If a Conclave queue key has no Entry, the queue is read again, because
-// the store may have been wiped between the reads. Such a candidate would be mistaken for etcdctl,
-// and the others would follow it before it is promoted.
+// Combines the queue with the candidates' status keys. If one of our candidates has no status key,
+// the store may have been wiped between the two reads, so the queue is read again. Otherwise that
+// candidate would pass for a plain client like etcdctl, and be followed before it is promoted.
 void SnapshotReader::join(Instant now, const std::vector<KeyValue>& own_kvs) {
   const GetResult& queue = queue_.value();
   Snapshot snapshot = Snapshot::of(keys_, queue.revision, queue.kvs, own_kvs);

@@ -18,8 +18,8 @@ namespace conclave::election {
 
 // Reads all keys of an election at one revision, and again whenever a watch reports a change.
 // Events are not applied directly, because several watches deliver them in no common order. The
-// exception is a new position, which depends on no other key and changes too often to read
-// everything each time. The reads use no transaction, which a full etcd would refuse.
+// exception is a new replication position, which depends on no other key and changes too often to
+// read everything each time. The reads use no transaction, which a full etcd would refuse.
 //
 // PrefixFollower is not used, because a decision needs two prefixes (the queue and the entries) at
 // the same revision, and the user may lack permission to read the keys between them.
@@ -38,9 +38,8 @@ class SnapshotReader {
 
   // Raising the interest discards the snapshot, and reads a new one.
   void want(Instant now, Interest interest);
-  // Discards the snapshot, and starts a new read.
   void refresh(Instant now);
-  // Call this if the user has permission to read only the queue. No candidate then has an Entry.
+  // Call this if the user may read only the queue. The candidates' status keys are then left out.
   void do_without_entries() { with_entries_ = false; }
 
   // Both return an error if the store has refused the request. The reader retries in any case.
@@ -75,7 +74,7 @@ class SnapshotReader {
   std::uint64_t request_ = 0;
   bool reading_ = false;
   std::optional<GetResult> queue_;       // the queue, while the other keys are being read
-  std::optional<Snapshot> unconfirmed_;  // a snapshot that waits for the queue's second read
+  std::optional<Snapshot> unconfirmed_;  // held back until a second read shows the same queue
   std::int64_t watched_revision_ = 0;    // the latest revision that a watch has reported
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
