@@ -97,7 +97,8 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
-  // Treat a restore as an outage. A host without a lease may have been idle and seen no error.
+  // If the store was restored from a backup, give upgrading hosts time to recreate their lost
+  // permits, as after an outage. This host may have been idle during the restore and seen no error.
   if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
   if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
       !CONCLAVE_PLANTED(waiter_goes_first)) {
@@ -183,8 +184,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   queue_up(clocks, reading);
 }
 
-// Returns the refusal to the caller. The exception is an upgraded host whose second health check is
-// pending: that host waits until the check is due, or records the check's result.
+// Returns the refusal to the caller, unless the host has upgraded and must still pass a second
+// health check. Such a host waits until the check is due, or stores the check's result.
 void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
@@ -207,8 +208,8 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
-// Derives the host's zone and queue priority from the plan. Returns false if the caller has to read
-// again, because the latest read used another zone or priority, or lacked the keep_up services.
+// Derives the host's zone and queue priority from the plan. Returns false if the store must be read
+// again, because either has changed, or because the instances of the protected services are needed.
 bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
@@ -228,9 +229,9 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   return false;
 }
 
-// Writes a key below Keys::notes, so that Rollout::status() can show this host even if it is in no
-// queue. This is needed while the host waits for a maintenance window, and on the first request of
-// a host in the plan's host list. Returns false if there is nothing to write.
+// Writes a key that makes the rollout's status show this host even if it is in no queue. This is
+// needed while the host waits for a maintenance window, and on the first request of a host that the
+// plan names. Returns false if there is nothing to write.
 bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
@@ -264,8 +265,8 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  // Move to the back of the queue if keep_up refuses this host and no host is upgrading. No running
-  // upgrade will bring instances back, and keep_up may admit a host that is behind this one.
+  // Move to the back of the queue if upgrading this host would leave too few instances up, and no
+  // running upgrade will bring any back. A host behind this one may be able to upgrade.
   if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
       std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
@@ -296,7 +297,8 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
   if (done_refusal_)
     refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
-  // Report an unchanged refusal again for a new version, because `start` deletes each HostReport.
+  // Report the reason for waiting only when it changes, or when a new version was started. Starting
+  // a version deletes the reasons that hosts have published, so ours must be published again.
   const std::int64_t round = reading.snapshot.round();
   if (std::exchange(refused_round_, round) == round && refusal_ == refusal) return;
   refusal_ = refusal;
@@ -422,7 +424,8 @@ void AcquireMachine::apply_survey(Clocks clocks) {
 void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSurvey& survey) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
-  // Use a new token: an earlier admission may have succeeded unnoticed, and been revoked since.
+  // Give each attempt its own token. An earlier attempt whose reply was lost may have created a
+  // permit that was revoked since, and the two permits must not be confused.
   token_ = session::hex16(random_.next());
   attempt_ = {{change.admit(request_, token_, survey.lines()), snapshot.plan.value()},
               snapshot.tally_revision};
@@ -451,7 +454,7 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   if (answer || !current) return;
   had_outage_ = true;
   if (answer.error().code == Errc::not_found) drop_lease(clocks);
-  // Read again, because outages are reported to the caller only when a transaction fails.
+  // Read now, because only a failed transaction reports an outage to the caller, not a renewal.
   is_read_stale_ = true;
   if (pending_ == Request::none) read(clocks);
 }
@@ -508,8 +511,8 @@ void AcquireMachine::on_timer(Clocks clocks) {
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
-  // Evaluate a GroupSurvey that has already arrived before giving up. A dead member can make every
-  // survey take longer than a short deadline, and the host would then never be admitted.
+  // If the health of the cluster and the elections has just been read, still try for the permit.
+  // With a dead member, each such read may outlast a short timeout, and we would never upgrade.
   if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) apply_survey(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};

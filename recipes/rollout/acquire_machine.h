@@ -60,7 +60,7 @@ class AcquireMachine {
   void on_revoke(machine::Clocks clocks, const Result<void>& answer);
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
-  // Only stores `survey`. on_timer() evaluates it later.
+  // Delivers the health of the cluster and the elections. The next on_timer() call acts on it.
   void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
@@ -71,8 +71,8 @@ class AcquireMachine {
   enum class Phase : std::uint8_t {
     direct,  // The host may skip the queue if no host is waiting and no rule forbids it.
     queued,  // The host has lost a race for a permit, so it always queues.
-    // RolloutPlan::keep_up refused the host while no host was upgrading. The host moves to the back
-    // of the queue, so that it does not block hosts that keep_up would admit.
+    // Upgrading this host would leave too few instances of a service up, and no other host is
+    // upgrading. The host moves to the back of the queue, so that it does not block the others.
     yielding,
     ended,  // The result is known, but a request to revoke the lease may still be in flight.
   };
@@ -104,10 +104,10 @@ class AcquireMachine {
     QueueTicket::Place gate;
     QueueTicket::Place zone{};
     std::vector<RolloutRefusal> obstacles{};
-    std::optional<Capacity> capacity{};  // Set if the read included the services of keep_up.
+    std::optional<Capacity> capacity{};  // Set if the read included the protected services.
     // When the maintenance window next opens or closes, or 0 if not soon. See Windows::Span.
     std::int64_t window_changes_ms = 0;
-    bool follows_note = false;  // True if this read directly follows write_note().
+    bool follows_note = false;  // Prevents write_note() from writing twice in a row.
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -164,7 +164,8 @@ class AcquireMachine {
   // lost permits back.
   Instant grace_until_ = Instant::min();
 
-  std::optional<Reading> surveyed_{};  // The reading to continue with once on_survey() is called.
+  // The rollout's state, kept while the caller reads the health of the cluster and the elections.
+  std::optional<Reading> surveyed_{};
   std::optional<Result<GroupSurvey>> survey_{};
   bool is_needed_by_group_ = false;
 
@@ -178,7 +179,7 @@ class AcquireMachine {
   std::string rank_ = "0";  // The host's priority in the queues, from queue_rank().
   QueueTicket gate_{keys_.gate};
   QueueTicket zone_{keys_.zone_queue(own_zone_)};
-  std::map<std::size_t, std::string> watched_{};  // The key that each slot watches.
+  std::map<std::size_t, std::string> watched_{};  // The watched key for each watch id.
   std::vector<std::string> zone_permits_{};       // The keys of the permits in the host's zone.
 
   Instant read_at_ = Instant::max();
@@ -190,8 +191,9 @@ class AcquireMachine {
   std::vector<Action> actions_{};
 };
 
-// Implements Rollout::acquire(), or try_acquire() if `waits` is false. If `survey` is given, it is
-// called on this thread before each admission to read the cluster and the elections. It may block.
+// Implements Rollout::acquire(), or try_acquire() if `waits` is false. The optional `survey` reads
+// the health of the cluster and of the host's elections. It runs on this thread before each attempt
+// to take a permit, and may block.
 Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
                                         const RolloutRequest& request, bool waits, RolloutWait wait,
                                         const std::function<Result<GroupSurvey>()>& survey = {});

@@ -24,8 +24,8 @@ class Aliases {
   std::map<std::string, std::string> machines_;
 };
 
-// Evaluates RolloutPlan::keep_up for the instances that one read has returned. Does no I/O. An
-// instance is up if its status is `up` and its weight is above 0, after any InstanceOverride.
+// Decides whether enough instances of each protected service stay up if a machine upgrades. Does no
+// I/O. An instance is up if its status is `up` and its weight is above 0, after any override.
 class Capacity {
  public:
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
@@ -43,10 +43,10 @@ class Capacity {
   // Whether one of the services has an instance (in any status) or a drain on this machine.
   bool knows(const std::string& drain_host) const;
   // Returns the key prefix of one instance that is up on this machine. Returns "" if there is none,
-  // in which case the machine is exempt from keep_up.
+  // in which case upgrading the machine cannot cause a shortage.
   std::string instance_on(const std::string& drain_host) const;
-  // Adds compares that make the admission fail if an instance that has to stay up changes first. A
-  // transaction has room for about 50 instances. Any further instances are not compared.
+  // Adds compares that fail the transaction if an instance that must stay up has changed since the
+  // read. Only about 50 instances fit into a transaction, and the rest are not compared.
   void guard(const std::string& drain_host, std::vector<Compare>& compares) const;
 
  private:
@@ -77,28 +77,30 @@ class Capacity {
   std::string unknown_holder_;
 };
 
-// Decides when a waiting host reads the services of RolloutPlan::keep_up. The first host in the
-// queue reads them every time. Other hosts read them once and then watch one of their own
-// instances, because keep_up stops applying to a host that has no instance up.
+// Limits how often a waiting host reads the services that must keep a minimum of instances up. The
+// first host in the queue reads them every time. Other hosts read them once and then watch one of
+// their own instances, because the minimum does not block a host that has no instance up.
 class CapacityReader {
  public:
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
-  // Returns nullopt if `answer` does not contain the services that the snapshot's plan names.
+  // Parses the reply to request(). Returns nullopt if that did not read the services which the
+  // current plan protects.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
                                const RolloutRequest& request);
-  // Whether the host must read `services` before it can decide. If so, the next request() reads
-  // them. `is_stale` says that a watch has fired since the last request.
+  // Whether the host must read the instances of `services` before it can decide. If so, the next
+  // request() reads them. `is_next` says that the host is first in the queue, and `is_stale` that a
+  // watch has fired since the last request.
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
   void on_instance_changed() { wanted_ = known_; }
 
-  // The result of Capacity::instance_on() at the last read of the services, made at revision().
+  // The key prefix of an instance that was up on this host at revision(), or "" if none was.
   const std::string& own_instance() const { return own_instance_; }
   std::int64_t revision() const { return revision_; }
 
  private:
   std::vector<RolloutPlan::KeepUp> wanted_{};
   std::vector<RolloutPlan::KeepUp> requested_{};
-  std::vector<RolloutPlan::KeepUp> known_{};  // The services that `own_instance_` is based on.
+  std::vector<RolloutPlan::KeepUp> known_{};  // The services that were last read.
   std::string own_instance_{};
   std::int64_t revision_ = 0;
 };

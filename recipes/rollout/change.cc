@@ -24,7 +24,7 @@ std::vector<const Holder*> uncounted_late(const Snapshot& snapshot, std::int64_t
     if (holder.is_late(now_ms) && !holder.is_counted()) late.push_back(&holder);
   }
   if (!are_rechecks_late(snapshot, now_ms)) return late;
-  // Count only the first few late health checks, because Snapshot::request() reads no more.
+  // A snapshot normally holds only the first few pending health checks, so count no more.
   std::int64_t read = 0;
   for (const Holder& owed : snapshot.owed_rechecks) {
     if (read++ <= kRechecksNamed && !owed.overdue) late.push_back(&owed);
@@ -112,7 +112,8 @@ void Change::pass_canary(const std::string& id) {
   }
 }
 
-// Every new permit rewrites Keys::tally, so a compare of that key detects concurrent admissions.
+// Every new permit rewrites the count of started hosts, even if it is unchanged. So when two hosts
+// race for a permit, the second one fails its compare on that key.
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
   if (holder.serial > snapshot_.latest_serial) {
@@ -128,7 +129,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                      std::vector<std::string> groups) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
-  // If the host is already done, it was re-imaged. It reuses its old slot, and starts no new wave.
+  // A host that has already upgraded gets here only after it was reinstalled. Its wave has counted
+  // it once, so it must not open the next wave.
   if (snapshot_.record.state == HostState::done) {
     Record record = snapshot_.record;
     std::vector<std::string>& former = record.former_machines;
@@ -188,7 +190,8 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
 
 void Change::record(const Holder& holder, HostState state, const std::string& reason) {
   if (state == HostState::done || state == HostState::skipped) pass_canary(holder.id);
-  // A plan without a version records no success. Deleting the key works even in a full store.
+  // A plan without a version lets a host upgrade any number of times, so it stores only failures.
+  // Delete the host's previous result, which works even if the store is out of space.
   if (holder.version.empty() && (state == HostState::done || state == HostState::due)) {
     return erase(Keys::of(keys_.records, holder.id));
   }
@@ -208,12 +211,13 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
                                                             : std::vector<std::string>()});
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
-    // Restart the deadline for the second health checks, as this host's permit has blocked them.
+    // This host returns its permit without having upgraded. The other hosts could not run their
+    // second health check while it held the permit, so restart their deadline.
     start_recheck_deadline(plan);
     return;
   }
   start_soak(plan);
-  // Require no second health check from a host without a `machine`. Such a host gets its permit
+  // Require a second health check only if the request identified its machine. Other requests come
   // through a proxy such as `conclave fleetlock`, which cannot run the check.
   if (state == HostState::done && !holder.machine.empty() && wave_needs_rechecks(plan, tally_)) {
     owes_recheck_ = true;
@@ -225,7 +229,7 @@ void Change::free_permit(const Holder& holder, HostState state, const std::strin
   txn_.compares.push_back(modified_at(key, holder.mod_revision));
   erase(key);
   if (!holder.timer.empty()) {
-    // send_txn() needs the deleted timer's `prev_kv` to learn which lease to revoke.
+    // Ask for the deleted timer key back, so that its lease can be revoked afterwards.
     txn_.success.emplace_back(
         Delete{.key = Keys::of(keys_.deadline_timers, holder.id), .prev_kv = true});
   }
@@ -305,11 +309,12 @@ void Change::end_recheck(const std::string& failure) {
   CONCLAVE_CHECK(owed != snapshot_.owed_rechecks.end(), snapshot_.id);
   txn_.compares.push_back(modified_at(Keys::of(keys_.rechecks, snapshot_.id), owed->mod_revision));
   if (failure.empty()) {
-    // Fail if another host has finished meanwhile. That restarts RolloutPlan::soak, so this health
-    // check would have come too early.
+    // Fail if another host has finished meanwhile. That restarts the wait between waves, and this
+    // health check counts only if it ran after that wait.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     owes_recheck_ = false;
-    // Count a late check as a failure even if it passed, because status() already shows it as one.
+    // A check that passes after its deadline still counts as a failure, because the rollout's
+    // status has shown it as one since the deadline.
     if (!owed->overdue && are_rechecks_late(snapshot_, now_ms_)) {
       return count_recheck_failure(snapshot_.id, kLateRecheckReason);
     }
@@ -325,7 +330,8 @@ void Change::end_recheck(const std::string& failure) {
 
 void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
   const std::string reason = "the store had lost what " + permit.holder.id + " was admitted for";
-  // If allowed, store the pause in the plan, because hosts of release 0.2.0 ignore Keys::restored.
+  // The store has lost the plan too, so pause the rollout by writing the plan, if we may. Hosts of
+  // release 0.2.0 ignore the separate pause key that the other branch writes.
   if (may_write_plan && (!snapshot_.plan || round_ < permit.holder.round)) {
     StoredPlan plan = snapshot_.plan.value_or(permit.plan);
     round_ = plan.round;
@@ -346,8 +352,8 @@ void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
 void Change::record_late(const Holder& holder, const RolloutResult& result) {
   txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
   const bool good = result.kind == ResultKind::success;
-  // Pause if the store has no trace of this permit, because that means a restore from a backup. A
-  // revoked permit would have left its key below Keys::receipts, or raised Record::attempts.
+  // Pause the rollout if the store has no trace of this permit, since it was then restored from a
+  // backup. A revoked permit would have left a marker key (`receipt`) or a higher attempt count.
   if (!holder.machine.empty() && !snapshot_.receipt && snapshot_.record.attempts < holder.attempt) {
     pause_after_restore(std::max(holder.round, holder.approval),
                         "the store had lost the result of " + holder.id);

@@ -35,13 +35,13 @@ class Change {
   void reinstate(const SavedPermit& permit, bool may_write_plan = true);
   // Records a host's result although its permit is missing from the store.
   void record_late(const Holder& holder, const RolloutResult& result);
-  // Pauses the rollout until `resume`, without needing write permission for the plan. Does nothing
-  // if StoredPlan::approval() exceeds `known_approval`: an operator has started or resumed since.
+  // Pauses the rollout after a restore from a backup. This needs no write permission for the plan.
+  // Does nothing if an operator has started or resumed the rollout after the time `known_approval`.
   void pause_after_restore(std::int64_t known_approval, const std::string& reason);
   // Records the second health check of the snapshot's host. An empty `failure` means it passed.
   void end_recheck(const std::string& failure);
   void waive_recheck() { owes_recheck_ = false; }
-  // Marks the snapshot's host as unfinished again, replacing its `done` result with `record`.
+  // Replaces the host's successful result with `record`, so that it no longer counts as upgraded.
   void reopen(const Record& record);
   // Starts the permit's deadline, or removes it if `length` is 0. The caller must write `holder`.
   void start_deadline(Holder& holder, std::chrono::milliseconds length);
@@ -79,7 +79,7 @@ class Change {
   Failures failures_;
   bool rewrites_tally_ = false;
   bool admits_ = false;
-  // If set, txn() puts (true) or deletes (false) the host's key below Keys::rechecks.
+  // If set, txn() stores (true) or clears (false) that the host needs a second health check.
   std::optional<bool> owes_recheck_{};
   std::optional<RolloutEvent> event_{};
   Txn txn_{};
@@ -87,7 +87,8 @@ class Change {
 
 // Returns the failures including overdue hosts that no process has counted in the store yet.
 Failures failures_with_overdue(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
-// Returns the "failure" and "stop" events that counting those overdue hosts will cause.
+// Returns the events to report for hosts that have missed their deadline but are not yet stored as
+// failed: a "failure" for each, and a "stop" if these failures stop the rollout.
 std::vector<RolloutEvent> events_of_overdue(const Keys& keys, const Snapshot& snapshot,
                                             std::int64_t now_ms);
 

@@ -18,14 +18,14 @@ struct Drain {
   std::string host{};  // The drained machine, as registry::canonical_host() spells it.
   std::string rollout{};
   std::string id{};  // The host id under which the machine held its permit.
-  // True if the instance need not return after the upgrade. This applies if it registered after the
-  // drain began. It also applies if, when the drain began, the instance was not up but another
-  // instance of its service on the machine was.
+  // True if the upgrade need not wait for this instance to come back. Either the instance
+  // registered after the drain began, or it was not up then while another instance of its service
+  // on the machine was.
   bool is_late = false;
 
   std::string permit_key() const;
-  // Whether the upgrade that made this drain is still running. `permit` is the result of reading
-  // permit_key(), and has an empty value if that key is absent.
+  // Whether the upgrade that took this machine out of service still holds its permit and has not
+  // failed. `permit` is the result of reading permit_key(), with an empty value if it is absent.
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
 };

@@ -34,9 +34,9 @@ bool is_blank_machine_id(std::string_view checksum) {
   return crc == crc32c("") || crc == crc32c("\n") || crc == crc32c("uninitialized\n");
 }
 
-// Returns the part of a machine's name that identifies its installation. `conclave` uses names of
-// the form HOST-CRC-NUMBER. CRC is the checksum of /etc/machine-id, and survives a new host name or
-// state directory. Without a machine id, the state directory's NUMBER is used too. A name of any
+// Returns the part of a machine's name that stays the same until its operating system is
+// reinstalled. In a name of the form HOST-CRC-NUMBER, that is CRC, the checksum of /etc/machine-id.
+// If that file is blank, NUMBER is included, which identifies the state directory. A name of any
 // other form is returned whole.
 std::string_view installation_of(std::string_view machine) {
   constexpr std::size_t kShortestIdentity = 16;
@@ -47,7 +47,8 @@ std::string_view installation_of(std::string_view machine) {
   const std::string_view identity = machine.substr(before);
   const bool is_hexadecimal =
       identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
-  // Use a UUID whole, because two UUIDs generated on one computer may differ only at the beginning.
+  // A UUID also ends in two hexadecimal groups, but these may be the same in all UUIDs that one
+  // computer generates. So only the whole UUID identifies a machine.
   const bool is_uuid = last - before == 5 && machine.size() - last == 13;
   if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
   const std::string_view checksum = machine.substr(before + 1, last - before - 1);

@@ -22,8 +22,8 @@ namespace conclave::rollout {
 // The keys of a rollout, below "+rollout/<name>/". KEYS.md describes their values. Only operators
 // write `plan`, `holds`, `list` and `deleted`. A new key that hosts write must be in host_ranges().
 //
-// A *round* is one run of a version, and StoredPlan::round is its id. Values from other rounds
-// count as absent, except for permits. A permit is *pinned* if RolloutRequest::machine was set.
+// Each new version gets a new plan id, called `round`. Stored values that carry another plan's id
+// count as absent, except for permits.
 struct Keys {
   explicit Keys(std::string_view rollout);
 
@@ -40,10 +40,10 @@ struct Keys {
   // A host writes this key to pause the rollout when it detects a restore from a backup.
   std::string restored = shared + "restored";
   std::string holders = shared + "h/";  // One permit for each host id.
-  std::string timers = shared + "t/";   // The timers of machine/store_timer.h.
+  std::string timers = shared + "t/";   // Leased keys that act as timers by expiring.
   std::string deadline_timers = timers + "h/";
   std::string soak_timer = timers + "soak";
-  // This timer runs for the plan's `soak` plus its `deadline`, and limits the second health checks.
+  // Hosts must report their second health check before this timer expires.
   std::string recheck_timer = timers + "recheck";
   // Each permit that is tied to a machine has a second key here (its receipt), which only the
   // holder deletes. If the permit is gone but this key remains, the permit was revoked.
@@ -51,18 +51,18 @@ struct Keys {
   std::string records = root + "r/";  // The result of each host.
   // One key for each host that has upgraded but still has to pass its second health check.
   std::string rechecks = root + "k/";
-  // The Holder::serial of each host's latest permit. Starting a new version keeps these keys.
+  // The serial number of each host's latest permit. Starting a new version keeps these keys.
   std::string serials = root + "m/";
   // Keys that let Rollout::status() show hosts that have requested a permit but are in no queue.
   std::string notes = root + "n/";
-  // The next three prefixes hold one HostReport for each host. See host_reports.h.
+  // The next three prefixes are for display: each host's activity, postponement and last success.
   std::string reports = root + "p/";
   std::string postponements = root + "q/";
   std::string successes = root + "l/";
-  std::string warnings = root + "w/";  // The RolloutResult::warning of each host's last success.
+  std::string warnings = root + "w/";  // The warning, if any, from each host's last success.
   // One queue of waiting hosts for each zone. Each waiting host's key is attached to its lease.
   std::string zones = root + "z/";
-  std::string gate = root + "g/";   // The main queue, which a host joins after its zone's queue.
+  std::string gate = root + "g/";   // The main queue. A host joins it once it is first in its zone.
   std::string holds = root + "x/";  // The hosts that an operator has excluded with `hold`.
   std::string list = root + "y/";   // The plan's host list, split across several keys.
   // Stores the id (StoredPlan::round) of the last plan that an operator deleted. With this key, a
@@ -80,7 +80,7 @@ struct Keys {
 };
 
 struct StoredPlan {
-  RolloutPlan terms{};  // `terms.hosts` is empty, because the host list is below Keys::list.
+  RolloutPlan terms{};  // The settings, without the hosts, which are stored separately.
   // The plan's id. It is the start time in ms, raised if needed to exceed all earlier ids.
   std::int64_t round = 0;
   bool paused = false;
@@ -93,11 +93,11 @@ struct StoredPlan {
   // The id of the cluster in which the plan was started or last resumed, or 0 if that cluster has
   // no id. Release 0.2.0 drops this field whenever it writes the plan.
   std::optional<std::uint64_t> cluster{};
-  // The time of the last `resume` command, raised if needed to exceed the previous approval().
+  // The time of the last `resume` command, raised if needed to exceed any earlier start or resume.
   std::int64_t resumed_ms = 0;
 
-  // Returns a number that grows with each `start` and `resume`, and that a restore can only lower.
-  // So if it exceeds an earlier reading, an operator has started or resumed the plan since then.
+  // Returns when an operator last started or resumed the rollout. Each such command raises the
+  // value, and restoring a backup can only lower it, so a higher value proves a newer command.
   std::int64_t approval() const { return std::max(round, resumed_ms); }
 
   void describe(session::FieldCodec& codec);
@@ -111,17 +111,18 @@ struct StoredPlan {
 
 // Returns the key of the part of the host list that host `id` hashes to. `prefix` is Keys::list.
 std::string list_part_of(const std::string& prefix, std::string_view id);
-// Returns the keys and values of all parts, including empty parts, or nothing if `hosts` is empty.
+// Splits the host list into the keys and values to store, including keys that get no host. Returns
+// an empty map if `hosts` is empty.
 std::map<std::string, std::string> list_parts(const std::string& prefix,
                                               const std::vector<RolloutPlan::Host>& hosts);
 
-// Returns the zone of host `id`, which may be "", or nullopt if the host is not in `parts`. `parts`
-// is the concatenated values of one or more keys below Keys::list.
+// Looks up host `id` in `parts`, which is one or more concatenated pieces of the stored host list.
+// Returns the host's zone, which may be "", or nullopt if the host is not found.
 std::optional<std::string> listed_zone(std::string_view parts, std::string_view id);
 std::vector<RolloutPlan::Host> listed_hosts(std::string_view parts);
 
-// Counts the hosts that have started the current version. A success changes this value only if the
-// host is a canary, so other hosts can finish without making a concurrent admission fail.
+// Counts the hosts that have started to upgrade to the current version. Granting a permit fails if
+// this value changes concurrently, so a successful upgrade leaves it alone, except for a canary.
 struct Tally {
   std::int64_t begun = 0;
   std::int64_t first = 0;   // How many hosts of the first wave are upgrading or done.
@@ -155,23 +156,23 @@ struct Holder {
   std::int64_t attempt = 0;
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
-  bool fresh = false;  // True if this admission incremented Tally::begun.
+  bool fresh = false;  // Granting this permit raised the count of started hosts.
   bool first_wave = false;
   bool overdue = false;  // The deadline has passed, and was counted as a failure.
   // Why the upgrade failed midway, if it did. If this is set, the failure has been counted.
   std::string failure{};
   std::int64_t mod_revision = 0;
-  std::int64_t approval = 0;  // StoredPlan::approval() at the time of the admission.
+  std::int64_t approval = 0;  // The time of the last `start` or `resume` before this permit.
   // Increases with each permit of this host, even across versions. It is 0 if `machine` is empty.
   std::int64_t serial = 0;
   std::string drain_host{};
   std::string address{};
-  std::string timer{};         // The key of the deadline's timer. If empty, `deadline_ms` applies.
+  std::string timer{};         // The key that expires at the deadline, if there is one.
   std::int64_t timer_ms = 0;   // The duration of the deadline's timer.
   bool timer_running = false;  // Snapshot::read() computes this field, which is not stored.
-  bool is_recheck = false;     // True in Snapshot::owed_rechecks only. This field is not stored.
+  bool is_recheck = false;     // A pending health check, not a real permit. Not stored.
   std::vector<std::string> drain_aliases{};
-  std::vector<std::string> groups{};  // The host's memberships, from GroupSurvey::lines().
+  std::vector<std::string> groups{};  // The cluster and elections that the host is a member of.
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,
@@ -187,7 +188,7 @@ struct Holder {
 // (still has to upgrade), `failed`, `skipped` and `done`.
 struct Record {
   RolloutHost::State state = RolloutHost::State::due;
-  bool begun = false;  // The host is counted in Tally::begun.
+  bool begun = false;  // The host is included in the count of started hosts.
   std::int64_t attempts = 0;
   std::string zone{};
   std::string machine{};
@@ -213,7 +214,7 @@ struct Waiter {
   std::string id{};
   std::string zone{};
   std::int64_t since_ms = 0;
-  std::int64_t until_ms = 0;  // When the next maintenance window opens. Set only below Keys::notes.
+  std::int64_t until_ms = 0;  // When the next maintenance window opens. It is 0 in a queue's key.
   std::string drain_host{};
   std::vector<std::string> drain_aliases{};
 
@@ -231,7 +232,7 @@ struct Warning {
 std::string encode_news(RolloutEvent event);
 RolloutEvent decode_news(std::string_view value);
 
-// The content of RolloutPermit::saved. It suffices to rewrite a permit that the store has lost.
+// What a host saves about its permit. It suffices to recreate the permit if the store loses it.
 struct SavedPermit {
   Holder holder{};
   StoredPlan plan{};
@@ -260,32 +261,34 @@ struct Snapshot {
   std::int64_t plan_revision = 0, tally_revision = 0, failures_revision = 0, record_revision = 0;
   // Admissions also compare these raw values, because a restored store may reuse a revision.
   std::string plan_value{}, tally_value{}, failures_value{};
-  std::int64_t latest_serial = 0;  // The value of the host's key below Keys::serials.
+  std::int64_t latest_serial = 0;  // The serial number of the host's latest permit.
   std::int64_t deleted_round = 0;
   std::int64_t deleted_revision = 0;
   std::int64_t ended_revision = 0, restored_revision = 0;
-  std::int64_t soak_timer_ms = 0;  // The length of Keys::soak_timer, or 0 if it was not started.
+  std::int64_t soak_timer_ms = 0;  // The length of the wait between waves, or 0 if it has no timer.
   bool soak_timer_running = false;
-  bool noted = false;  // The host has a key below Keys::notes.
-  // The first few ids below Keys::rechecks. The host `id` is always included if it has a key there.
+  bool noted = false;  // The host has a key that shows it as waiting in the status.
+  // The first few hosts that still have to pass their second health check. If this snapshot's own
+  // host is such a host, it is always included.
   std::set<std::string> rechecks{};
-  // The same hosts as in `rechecks`. They are stored as Holders, so that the code for overdue
-  // permits can also handle overdue health checks.
+  // Hosts that have upgraded but still have to pass their second health check. They are represented
+  // like permits, so that the same code handles the missed deadlines of both.
   std::vector<Holder> owed_rechecks{};
-  // True if Keys::ended says that Keys::recheck_timer was started. Older releases never start it.
+  // Whether a deadline was started for the second health checks. Older releases never start one.
   bool has_recheck_timer = false;
   bool recheck_timer_running = false;
-  std::string list{};         // The values that were read below Keys::list, concatenated.
+  std::string list{};         // The pieces of the host list that were read, concatenated.
   std::uint64_t cluster = 0;  // The id of the cluster that answered, or 0 if unknown.
   std::string restored{};     // If a restore has paused the rollout, the reason to display.
 
   const Holder* own() const;
   std::int64_t round() const { return plan ? plan->round : 0; }
-  // Returns the last revision that changed `plan` or `failures`. See RolloutOrder::if_revision.
+  // Returns the last revision that changed the plan or the failures. An operator can make a command
+  // conditional on this value.
   std::int64_t order_revision() const { return std::max(plan_revision, failures_revision); }
 
-  // Returns the reads for a snapshot. The caller may append more reads. If a permit's `token` is
-  // given, they include that permit's key below Keys::receipts, and omit other hosts' permits.
+  // Returns the reads for a snapshot. The caller may append more reads. With a permit's `token`, it
+  // reads only what is needed to check that one permit, and omits other hosts' permits.
   static Txn request(const Keys& keys, const std::string& id, const std::string& token = "");
   // Builds a snapshot from the answer to request(). `timers` remembers the timers that this process
   // has seen so far, and `cluster` is the id of the cluster that answered. Errors: corrupt.
@@ -298,15 +301,15 @@ struct Snapshot {
 // Detects a restore from a backup, by comparing successive snapshots.
 class RestoreDetector {
  public:
-  // Whether `snapshot` shows an older state than the last one passed to lost_approval().
+  // Whether `snapshot` is older than the one seen before. Only lost_approval() remembers snapshots.
   bool has_gone_back(const Snapshot& snapshot) const;
-  // If a restore was detected and the rollout is not yet paused for it, returns the value that
-  // StoredPlan::approval() had before the restore. Otherwise returns nullopt.
+  // If the store was restored from a backup and the rollout is not yet paused for that, returns the
+  // time of the last `start` or `resume` command seen before the restore.
   std::optional<std::int64_t> lost_approval(const Snapshot& snapshot);
 
  private:
   std::int64_t revision_ = 0;
-  // The last revision that changed Keys::plan, Keys::tally or Keys::failures.
+  // The last revision that changed the plan, the count of started hosts or the count of failures.
   std::int64_t latest_change_ = 0;
   std::int64_t approval_ = 0;
   std::optional<std::int64_t> lost_approval_{};

@@ -17,8 +17,8 @@ bool is_permit_of(const Holder& permit, const Group& group, const Group::Member&
   return std::ranges::count(permit.groups, group.line_of(member)) > 0;
 }
 
-// Whether `permit` belongs to another machine of the group. A rebooting candidate may be missing
-// from `group.members`, so the elections that the permit itself lists are checked too.
+// Whether `permit` belongs to another machine of the group. A candidate leaves its election while
+// it reboots, so also check the elections that were stored in the permit when it was granted.
 bool is_permit_of_other_member(const Holder& permit, const Group& group) {
   const auto is_its = [&](const Group::Member& one) { return is_permit_of(permit, group, one); };
   const auto member = std::ranges::find_if(group.members, is_its);
@@ -63,9 +63,10 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
-// Refuses an election's leader for an hour after its script has postponed the upgrade. Otherwise a
-// script that always postpones would cause a failover on every run. The wait ends early after a
-// `start`, a `resume` or another host's result, because the script may then decide differently.
+// Refuses to upgrade an election's leader for an hour after its upgrade script has answered "not
+// now". The leader steps down before the script runs, so each futile attempt costs a failover. The
+// hour ends early if an operator starts or resumes the rollout, or another host finishes, because
+// the script may then answer differently.
 std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& snapshot,
                                               const GroupSurvey& survey, std::int64_t now_ms) {
   const std::int64_t since_ms = survey.not_now_ms;

@@ -14,7 +14,7 @@ namespace conclave::rollout {
 struct Group {
   struct Member {
     std::string name{};
-    // The names and addresses of the member's machine. Used for permits with empty Holder::groups.
+    // The machine's names and addresses, to match permits that do not name their host's groups.
     std::vector<std::string> hosts{};
     bool is_own = false;   // The member runs on the host that is requesting a permit.
     bool is_down = false;  // The member is down already, so a reboot costs the group nothing.
@@ -31,7 +31,7 @@ struct Group {
   bool is_paused = false;
 
   std::string text() const;  // Returns "the cluster" or "the election NAME".
-  // Returns the text by which a permit records that its host runs `member` (Holder::groups).
+  // Returns the text that is stored in a permit to say that its host runs `member`.
   std::string line_of(const Member& member) const { return election + "\t" + member.name; }
   // Whether the group would be too small without the host, even if all members were healthy.
   bool cannot_spare_host() const;
@@ -47,7 +47,7 @@ struct GroupSurvey {
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
 
-  // Returns the host's own memberships, in the form of Holder::groups.
+  // Returns one line of text for each membership of this host, to be stored in its permit.
   std::vector<std::string> lines() const;
 };
 

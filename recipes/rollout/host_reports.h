@@ -32,7 +32,7 @@ class HostReporter {
   void withdraw() const;
   // Reports a postponed upgrade. The time of the first postponement stays until the host succeeds.
   void report_postponed(std::string why) const;
-  // Records the time of a success. A plan without a version needs this, as it stores no successes.
+  // Stores the time of a successful upgrade. A plan without a version has no other trace of it.
   void report_success() const;
 
  private:

@@ -10,23 +10,23 @@
 #include "conclave/rollout/rollout_state.h"
 #include "conclave/store/store.h"
 
-// Reads the services of RolloutPlan::keep_up for the status, and explains a shortage of instances.
-// Admissions do not use this file; the rule itself is in capacity.h.
+// Reads the services that must keep a minimum of instances up, to explain a shortage in the status.
+// This is only for display. The minimum is enforced in capacity.h.
 namespace conclave::rollout {
 
 struct KeptServices {
   struct Service {
     RolloutPlan::KeepUp term;
-    TxnResult keys;  // The reply to Capacity::request().
+    TxnResult keys;  // The keys of the service's instances, as read from the store.
   };
   std::vector<Service> readable{};
-  // The result of read_machines(), if that was called: the machines that have an instance of any
-  // service. It is nullopt if the user may not read all services.
+  // The machines that run an instance of any service. It is empty until the caller fills it from
+  // read_machines(), and nullopt if the user may not read all services.
   std::optional<std::set<std::string>> machines{std::in_place};
 };
 
-// Both functions block, and return any read error except permission_denied. Services that the user
-// has no permission to read are left out; read_machines() then returns nullopt.
+// The next two functions block on the store. Missing read permission is not an error: the first
+// function omits that service, and the second returns nullopt.
 Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms);
 Result<std::optional<std::set<std::string>>> read_machines(Store& store);
@@ -39,7 +39,7 @@ RolloutShortage shortage_of(const KeptServices::Service& service);
 // a compaction, or at an error.
 std::vector<std::string> find_lost_instances(Store& store, const std::string& service,
                                              std::int64_t wanted);
-// Adds the vanished instances `ids` to `state.shortage` and to the message of the keep_up refusal.
+// Adds the vanished instances `ids` to the status, as causes of a service's shortage.
 void add_lost_instances(RolloutState& state, const std::vector<std::string>& ids);
 // Returns the suffix for the keep_up refusal's message, such as "; web/b is down, web/c is gone".
 std::string causes_text(const RolloutShortage& shortage);

@@ -35,8 +35,8 @@ bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t 
   if (snapshot.soak_timer_ms == soak_ms && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
     return snapshot.soak_timer_running;
   }
-  // No timer matches RolloutPlan::soak, so fall back to the wall clock. This happens with release
-  // 0.2.0, which starts no timer, and does not restart a running timer when `soak` is changed.
+  // No timer in the store has the configured length of the wait between waves, so use the wall
+  // clock. Release 0.2.0 causes this: it starts no timer, not even when the length is changed.
   const bool was_lengthened = snapshot.soak_timer_ms != 0 && snapshot.soak_timer_ms < soak_ms;
   if (was_lengthened && snapshot.soak_timer_running) return true;
   return now_ms < snapshot.ended_ms + plan.soak.count();
@@ -52,7 +52,7 @@ RolloutRefusal recheck_obstacle(const Snapshot& snapshot, const std::string& wav
   return {Reason::rechecking, std::move(text)};
 }
 
-// Whether the record is from another machine with the same id, which `machine` has replaced.
+// Whether the stored result was written by a different machine that used the same host id.
 bool is_new_machine(const Record& record, const std::string& machine) {
   if (CONCLAVE_PLANTED(new_machine_stays_done)) return false;
   return !machine.empty() && !record.machine.empty() && !is_same_machine(record.machine, machine);
@@ -62,7 +62,8 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
                                             const Windows& windows, std::int64_t now_ms) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   const Tally& tally = snapshot.tally;
-  // A host that runs again keeps its slot in the wave. In the first wave, only a success keeps it.
+  // A host that upgrades again was already counted, so a full wave does not block it. The first
+  // wave is the exception: it stops counting a host whose attempt did not succeed.
   const bool has_place =
       tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
   if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;
@@ -77,7 +78,8 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
   }
   if (is_soaking(snapshot, plan, now_ms)) {
     const std::int64_t soaked_ms = snapshot.ended_ms + plan.soak.count();
-    // `soaked_ms` is based on another machine's clock, so it may have passed while the timer runs.
+    // The end of the wait was computed from another machine's clock, so it may be in the past
+    // although the store's timer still runs. In that case, show no end time.
     if (soaked_ms <= now_ms) return RolloutRefusal{Reason::soaking, name + " still soaks"};
     return RolloutRefusal{Reason::soaking, name + " soaks until " + windows.text(soaked_ms),
                           soaked_ms};

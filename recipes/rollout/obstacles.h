@@ -26,8 +26,8 @@ std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms);
 
-// Returns the wait between waves. It is at least one second if RolloutPlan::recheck is set, because
-// the end of this timer is what triggers the hosts' second health check.
+// Returns the wait between waves. If the plan requires a second health check, the wait is at least
+// one second, because hosts run that check when the wait's timer expires.
 std::chrono::milliseconds soak_of(const RolloutPlan& plan);
 // Whether hosts of the current wave must pass a second health check (RolloutPlan::recheck) before
 // the next wave can start. The wave that covers the whole fleet needs no such check.
@@ -37,15 +37,15 @@ bool owes_recheck(const Snapshot& snapshot);
 // Whether it is time for the second health checks: the current wave is full, its hosts have
 // finished, and RolloutPlan::soak has passed. The snapshot must have a plan.
 bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms);
-// Whether are_rechecks_due() is true and the deadline for reporting those checks has passed.
+// Whether the second health checks of the current wave are due and have missed their deadline.
 bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms);
 
 // Returns the canaries that have neither succeeded nor been skipped.
 std::vector<std::string> canaries_due(const Snapshot& snapshot);
 // Returns the index, from 0, of the wave in which the latest host has started.
 std::size_t present_wave(const std::vector<std::int64_t>& sizes, const Tally& tally);
-// Returns an overdue host whose failure is not yet counted, or whose permit still has to be freed.
-// This includes hosts that are late with their second health check. Returns null if there is none.
+// Returns a host that has missed the deadline of its upgrade or second health check, and that must
+// still be counted as failed or have its permit revoked. Returns null if there is none.
 const Holder* unsettled_holder(const Snapshot& snapshot, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

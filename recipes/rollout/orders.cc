@@ -42,9 +42,9 @@ RolloutPlan in_stored_form(RolloutPlan terms) {
   return terms;
 }
 
-// Whether the store has lost the host list, and the new plan must still require one. A host that
-// writes a lost plan back cannot restore the list. Without this check, the next `set` would look
-// like a plan without a list, and would admit every host.
+// Whether the store has lost the list of allowed hosts, and the new plan must still require one.
+// After data loss, a host can write the plan back, but not the list. If the next change of settings
+// took the missing list for "no list", every host would be allowed to upgrade.
 bool awaits_lost_list(const Snapshot& snapshot, const RolloutOrder& order) {
   const bool builds_on_plan = order.kind == OrderKind::set || order.inherited;
   return builds_on_plan && !order.force && snapshot.plan && snapshot.plan->has_list &&
@@ -148,7 +148,8 @@ Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   return {};
 }
 
-// Replaces Keys::restored with a pause in the plan itself, which hosts of every release obey.
+// Hosts that detect a restore from a backup pause the rollout through a separate key, which old
+// releases ignore. Moves that pause into the plan, where every release obeys it.
 void adopt_restore(const Keys& keys, const Snapshot& snapshot, StoredPlan& plan, Change& change) {
   if (snapshot.restored_revision != 0) change.erase(keys.restored);
   if (!snapshot.restored.empty() && !std::exchange(plan.paused, true)) {
@@ -212,8 +213,8 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
 
 }  // namespace
 
-// Keeps the keys below Keys::receipts. From them a host learns that its permit was revoked, even if
-// the store was out of space and refused to write Keys::deleted.
+// Keeps the marker key of each permit (its receipt). A host that finds the marker knows that its
+// permit was revoked and not lost, even if the store was too full to record the deletion.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   Txn txn;
   txn.success = {Delete{.key = keys.root, .range_end = keys.deleted},
@@ -286,10 +287,11 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
                    plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
-  // Fail if another plan was created and deleted since the read. Its id in Keys::deleted could
-  // exceed this plan's id, and hosts would then treat this plan as deleted too.
+  // When creating a plan, fail if another plan was created and deleted since the read. Hosts treat
+  // all plan ids up to the last deleted one as deleted, and that range could include our id.
   if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
-  // Fail if the failure count has changed, since `if_revision` and the new budget depend on it.
+  // A conditional command, or one that sets the failure limit, was decided from the failure count
+  // that we read. Fail if that count has changed.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }

@@ -21,7 +21,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
                       std::int64_t now_ms);
 
 // Deletes the rollout unconditionally, even if its plan is unreadable. The last operation is the
-// only put. It records that all plans with an id (StoredPlan::round) up to `round` were deleted.
+// only put. It tells hosts that all plans with an id up to `round` were deleted on purpose.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round);
 
 }  // namespace conclave::rollout
