@@ -12,7 +12,7 @@ namespace {
 
 // Limits each list in a plan, because every host reads and evaluates the whole plan.
 constexpr std::size_t kLongestPlanList = 100;
-// Limits RolloutPlan::keep_up, because the host at the head of the queue watches each service.
+// Limits how many services a plan may protect, because the first waiting host watches each of them.
 constexpr std::size_t kMostKeptServices = 10;
 // The host list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
 constexpr std::size_t kLargestHostListBytes = 1'400'000;
@@ -37,7 +37,7 @@ Result<void> check_waves(const RolloutPlan& plan) {
   for (std::size_t i = 1; i < plan.waves.size(); ++i) {
     const Share& before = plan.waves[i - 1];
     const Share& wave = plan.waves[i];
-    // A count and a percentage may give the same size in a small fleet, so such a tie is allowed.
+    // Waves must grow, but "1" and "10%" may be the same size in a small fleet, so allow that tie.
     if (before.percent == wave.percent ? wave.value <= before.value : sizes[i] < sizes[i - 1]) {
       return bad_plan("waves must grow, since each counts the hosts in all, but " + wave.text() +
                       " follows " + before.text());

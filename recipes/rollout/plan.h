@@ -44,8 +44,8 @@ struct RolloutPlan {
   Share limit{1};          // How many hosts may upgrade at once.
   std::optional<Share> zone_limit{};  // How many hosts of one zone may upgrade at once.
   // The cumulative sizes of the waves. A wave starts when the earlier hosts have finished and
-  // `soak` has passed. The first wave must also have reached its size in successful hosts. A wave
-  // that covers the whole fleet admits every host, even if there are more than `fleet`.
+  // `soak` has passed. The second wave also waits until as many hosts have succeeded as the first
+  // wave's size. A wave that covers the whole fleet admits every host, even those beyond `fleet`.
   std::vector<Share> waves{};
   // No other host starts until these hosts have succeeded or were skipped. Without `waves`, the
   // canaries are the first wave and all other hosts are the second.
@@ -67,10 +67,10 @@ struct RolloutPlan {
   // Days on which no host may start, as "2026-12-24[..2027-01-02] [ZONE]". Without a ZONE, the
   // dates are interpreted in the time zone of each maintenance window.
   std::vector<std::string> blackouts{};
-  // A host is admitted only if this many instances of each service are up on machines other than
-  // its own and those that hold a permit. A host with no instance of a service up is exempt from
-  // that service's rule, so that it can be repaired. Every request needs a `drain_host`. Permits of
-  // other rollouts do not count, so two rollouts that run at once can leave fewer instances.
+  // The minimum number of instances of each service that must stay up. Instances on the requesting
+  // host and on upgrading hosts count as down. A host is not held back for a service of which it
+  // has no instance up, so that it can be repaired. Every request must set `drain_host`. Other
+  // rollouts are not taken into account, so two that run at once can leave fewer instances.
   std::vector<KeepUp> keep_up{};
   // If true, each host of a wave must pass a second health check, once `soak` has passed, before
   // the next wave starts. A failed check is a failure of that wave. See RolloutRequest::rechecks.
@@ -78,8 +78,9 @@ struct RolloutPlan {
   // If not empty, only these hosts are admitted, and their number replaces `fleet`. The ids and
   // zones may total 1.4 MB. The store returns the hosts sorted by id.
   std::vector<Host> hosts{};
-  // By default, `conclave rollout run` waits until the cluster and the host's elections can stay
-  // available without the host. True turns that wait off. Rollout::acquire() never does this wait.
+  // By default, `conclave rollout run` delays a host's upgrade while the cluster, or an election in
+  // which the host is a candidate, would become unavailable without the host. True turns that check
+  // off. Rollout::acquire() never makes the check.
   bool ignore_groups = false;
 
   // Returns invalid_argument with a message that names the faulty setting. The Unix time `now_ms`

@@ -9,18 +9,19 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
   return plan;
 }
 
-// A new version inherits if failures stopped the previous one. Starting it clears `stopped`, so a
-// repeat of the same command uses the stored flag `inherited` to produce the same plan again.
+// A new version copies the previous plan's safety settings if failures stopped that rollout. If the
+// same version is started twice, the first start has already cleared the failures. So the second
+// one reuses the stored decision, and produces the same plan.
 bool PlanChange::inherits_from(const RolloutTerms& stored) const {
   const std::string version = named().version;
   if (resets_ || version.empty() || stored.plan.is_standing()) return false;
   return version == stored.plan.version ? stored.inherited : stored.stopped;
 }
 
-// `set` changes only the given settings. `start` resets all others, except the maintenance windows
-// and blackouts, so that omitting those flags does not let hosts upgrade at any hour. If failures
-// stopped the previous version, `start` also keeps safety settings such as canaries and waves.
-// Otherwise the hosts that are still waiting would get the new version without that protection.
+// `rollout set` changes only the settings on its command line. `rollout start` resets all others,
+// but keeps the maintenance windows and blackouts, so that hosts do not upgrade at any hour. If
+// failures stopped the previous version, it also keeps safety settings such as canaries and waves,
+// because hosts that are still waiting would otherwise get the new version without that protection.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                                            const RolloutTerms& stored) const {
   const bool starts = kind == RolloutOrder::Kind::start;
@@ -44,7 +45,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                      std::to_string(plan.fleet) +
                      " hosts: leave --fleet out, or change the list with --hosts"};
   }
-  // RolloutPlan::check() rejects --soak in a plan without a version, with a better message.
+  // A plan without a version is let through here, because check() rejects it with a better message.
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }

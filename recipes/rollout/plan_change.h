@@ -21,7 +21,7 @@ class PlanChange {
   }
   bool empty() const { return edits_.empty(); }
 
-  // Keeps `start` from inheriting the settings of a version that failures have stopped.
+  // Stops `rollout start` from copying safety settings from the plan of a failed version.
   void reset() { resets_ = true; }
 
   // Whether `start` copies safety settings, such as canaries and waves, from the plan `stored`.

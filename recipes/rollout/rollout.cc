@@ -57,7 +57,7 @@ Result<void> run_keeper(Store& store, const std::string& name, const RolloutPerm
       [&wait](const auto& fact) { pass_note(wait, rollout::note_of(fact)); });
 }
 
-// One step of edit(). A transaction without operations means that there is nothing to do.
+// A transaction for edit() to commit. If it has no operations, there is nothing left to do.
 struct Edit {
   Txn txn{};
   bool is_last = true;  // If false, edit() reads again and makes another transaction.
@@ -85,7 +85,7 @@ Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timer
 }
 
 // Reads a snapshot and commits the transaction that `make` builds from it, retrying on conflicts.
-// `counted` receives the revision of the latest transaction that had Edit::is_last set to false.
+// `make` may first return preparatory transactions; `counted` gets the revision of the last one.
 Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
@@ -114,9 +114,9 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   return order;
 }
 
-// Executes an operator's command. Overdue hosts are recorded as failed first, so that the command
-// applies to the state that status() has shown. `is_store_full` is only for `erase`: it drops the
-// transaction's only put, which a store that is out of space would refuse.
+// Executes an operator's command. status() already shows a missed deadline as a failure, so such
+// failures are written first, and the command applies to what the operator saw. When deleting a
+// rollout, set `is_store_full` to omit the only put, which a store that is out of space refuses.
 Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
                        const RolloutOrder& order, bool is_store_full) {
   std::int64_t counted = 0;
@@ -145,7 +145,8 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
   return erased ? Result<void>() : erased.error();
 }
 
-// Removes the drains that host `id` of the rollout `name` has left on the keys below `prefix`.
+// A rollout marks a host's service instances and election candidates as out of service during its
+// upgrade. Removes the marks that rollout `name` has left for host `id` below `prefix`.
 Result<void> end_drains(Store& store, const std::string& prefix, const std::string& name,
                         const std::string& id) {
   for (std::string from = prefix;;) {
@@ -168,7 +169,7 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
   }
 }
 
-// Turns the changes of the keys below Keys::shared into the events of Rollout::watch().
+// Turns changes to a rollout's plan, permits and failures into the events of Rollout::watch().
 class EventReader {
  public:
   explicit EventReader(const Keys& keys) : keys_(keys) {}
@@ -185,8 +186,9 @@ class EventReader {
              loaded.revision}};
   }
 
-  // Returns the events of one revision. A permit that is deleted without a write to Keys::news
-  // means a success. A plain success omits that write, so that it works even in a full store.
+  // Returns the events of one revision. Most events are written to a key (`news`), but a success is
+  // not, so that it works even when the store is out of space. So a permit that is deleted without
+  // such a write means that its host has succeeded.
   std::vector<RolloutEvent> take(const machine::Advanced& advanced) {
     const std::string stop_before = stop();
     may_have_late_recheck_ = true;
@@ -219,8 +221,8 @@ class EventReader {
     return events;
   }
 
-  // Returns the events that count_overdue() would cause, for a user without write permission. Each
-  // event is returned once, and take() omits it when another process later records the failure.
+  // Returns failure events for hosts past their deadline, for a watcher that may not write those
+  // failures to the store. Each event is reported only once, even if another process writes it.
   std::vector<RolloutEvent> predict_overdue(const Snapshot& snapshot, std::int64_t now_ms) {
     std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
     std::erase_if(events, [this](const RolloutEvent& event) {
@@ -229,8 +231,8 @@ class EventReader {
     return events;
   }
 
-  // Call this after a read that looked for late health checks. Keys::rechecks is not watched, so
-  // each change of the rollout needs one such read.
+  // Call this after reading the store to look for late health checks. The watch does not cover
+  // pending health checks, so that read is needed once after each change to the rollout.
   void on_counted() { may_have_late_recheck_ = false; }
 
   bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
@@ -253,7 +255,7 @@ class EventReader {
 
  private:
   bool was_predicted(const RolloutEvent& event) {
-    // The host has started again, so its next failure has to be reported.
+    // The host has begun a new attempt, so a further failure is not a duplicate of the last one.
     if (event.kind == kStartEvent) {
       std::erase_if(predicted_,
                     [&event](const auto& one) { return std::get<1>(one) == event.host; });
@@ -382,8 +384,8 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
                              *services, store.executor().wall_clock_ms());
   };
   RolloutState state = evaluate();
-  // Before flagging a host as `uncovered`, read all services. A host that runs only services
-  // outside keep_up is not misconfigured.
+  // A host whose address matches no instance is flagged as misconfigured. So far only the services
+  // named in the plan were read, and the host may run others. Read them all before flagging it.
   if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {
     auto machines = rollout::read_machines(store);
     if (!machines) return machines.error();
@@ -427,7 +429,8 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;
   }
-  // etcd may have applied the deletion although it reported a full store, so not_found is success.
+  // The store is full, so retry without the put. etcd may have applied the first deletion despite
+  // its error, so a rollout that no longer exists counts as a success.
   done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/true);
   return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }

@@ -32,15 +32,15 @@ struct RolloutWait {
   std::function<void(const std::string&)> on_note{};
 };
 
-// The result of a host's second health check after its upgrade. See RolloutRequest::rechecks.
+// The result of the health check that an upgraded host repeats before the next wave may start.
 struct RolloutRecheck {
   std::int64_t ticket = 0;  // Copy this from RolloutAdmission::recheck.
-  std::string failure{};    // Why the check failed. Empty if it passed.
+  std::string failure{};    // Why the health check failed. Empty if it passed.
 };
 
 struct RolloutRequest {
   std::string id{};    // The host's name. It must be the same in every request.
-  std::string zone{};  // The zone whose limit the host counts against. Empty means no zone.
+  std::string zone{};  // The host's failure domain, such as a rack. Empty means none.
   // Ties the permit to one machine. Use a string that is unique to the machine and survives a
   // reboot. While the permit is held, other machines with the same id are refused. Once the host is
   // done, another machine with its id counts as a new installation and has to upgrade. If this is
@@ -49,21 +49,23 @@ struct RolloutRequest {
   bool standing_only = false;
   // The TTL of the host's lease in the queue. If a waiting host dies, it delays others this long.
   std::chrono::seconds ttl{10};
-  // The host part of the addresses that this machine's instances have registered, as in "10.0.0.7".
-  // RolloutPlan::keep_up needs it. The caller drains the instances itself; see decide_host().
+  // The address, without a port, under which this machine's service instances are registered, as in
+  // "10.0.0.7". It is required if the plan keeps a minimum of instances up (`keep_up`). The caller
+  // must take the instances out of traffic itself, for example with decide_host().
   std::string drain_host{};
-  // If RolloutPlan::recheck is set, each upgraded host with a `machine` must pass a second health
-  // check before the next wave starts. Set `rechecks` to make acquire() wait until the wave and
-  // RolloutPlan::soak are over, and return a ticket in RolloutAdmission::recheck. Then check the
-  // host's health, and call acquire() again with the result in `rechecked`.
+  // A plan may require upgraded hosts to repeat their health check before the next wave starts
+  // (RolloutPlan::recheck). This applies only to hosts that set `machine`. If `rechecks` is true,
+  // acquire() waits until that check is due, and returns a ticket in RolloutAdmission::recheck. Run
+  // the check then, and call acquire() again with the result in `rechecked`.
   bool rechecks = false;
-  bool rechecks_only = false;  // If true, a host that still has to upgrade is refused as `done`.
+  // If true, never starts an upgrade. A host that still needs one is refused with reason `done`.
+  bool rechecks_only = false;
   std::optional<RolloutRecheck> rechecked{};
-  // Set this if you request permits on behalf of other machines. Maintenance windows in the time
-  // zone "local" then use RolloutTerms::local_zone, if the plan has one.
+  // Set this if you request permits on behalf of other machines. Maintenance windows in "local"
+  // time then use the time zone stored with the plan, if any, instead of this machine's.
   bool use_plan_zone = false;
   std::string address{};  // Displayed beside the id, and at most 256 bytes long.
-  // Other addresses and names of the machine that `drain_host` names.
+  // Further addresses and names under which this machine's service instances may be registered.
   std::vector<std::string> drain_aliases{};
 };
 
@@ -80,9 +82,9 @@ struct RolloutPermit {
   static Result<RolloutPermit> restore(const std::string& saved);
   // Whether a maintenance window is open at this Unix time. Uses the plan saved with the permit.
   bool is_in_window(std::int64_t time_ms) const;
-  // Whether this permit duplicates `earlier`: both belong to the same `start` of a version, and
-  // this one is not a retry. If `earlier` succeeded, a duplicate means that a restore from a backup
-  // has lost the result. In that case skip the upgrade, and finish() this permit as a success.
+  // Whether this permit is for the same upgrade as `earlier`: the version has not been started
+  // anew, and this is not a retry. If `earlier` succeeded, that means the store was restored from a
+  // backup and has lost the result. Then skip the upgrade, and finish() this permit as a success.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
@@ -91,10 +93,11 @@ struct RolloutAdmission {
   std::optional<RolloutPermit> permit{};
   RolloutRefusal refusal{};  // Meaningful only if there is no permit.
   std::int64_t recheck = 0;  // If not 0, the host must check its health now. See RolloutRecheck.
-  // True if a different RolloutRequest::machine has already finished the upgrade under this id. If
-  // `permit` is set too, the caller's machine was treated as a new installation.
+  // True if another machine has already finished the upgrade under the same host id. If `permit` is
+  // set too, the caller's machine was treated as a new installation.
   bool done_as_other_machine = false;
-  bool is_due = false;  // The host has to upgrade, but RolloutRequest::rechecks_only was set.
+  // True if the host needs the upgrade, but was refused because its request set `rechecks_only`.
+  bool is_due = false;
 };
 
 struct RolloutResult {
@@ -116,9 +119,9 @@ struct RolloutResult {
 // The stored plan of a rollout, without the state of its hosts.
 struct RolloutTerms {
   RolloutPlan plan{};
-  std::int64_t revision = 0;  // The same value as RolloutState::revision.
+  std::int64_t revision = 0;  // Increases with each operator command and each host failure.
   bool stopped = false;       // True if failures have stopped the rollout.
-  bool inherited = false;     // The value of RolloutOrder::inherited when this version started.
+  bool inherited = false;     // True if the plan copied settings from the previous version.
   // The time zone of the machine that last set the plan's maintenance windows, or started the plan.
   // It is empty if that zone is unknown.
   std::string local_zone{};
@@ -127,41 +130,42 @@ struct RolloutTerms {
 // An operator's command to a rollout. Pass it to Rollout::order().
 struct RolloutOrder {
   enum class Kind : std::uint8_t {
-    // Creates the rollout, or begins a new version. A new version clears results and failures, but
-    // keeps permits, `hold`s and a pause. Starting the same plan again only undoes an `abort`. All
-    // settings come from the new plan, including the maintenance windows and blackouts.
+    // Creates the rollout, or begins a new version. A new version clears the hosts' results and
+    // failures. Running upgrades keep their permits, excluded hosts stay excluded, and a paused
+    // rollout stays paused. Starting the same plan again only undoes an `abort`. All settings come
+    // from the new plan, including the maintenance windows and blackouts.
     start,
     set,      // Replaces the plan. The version and the canaries must not change.
     pause,    // Admits no host until `resume`.
     resume,   // Ends a pause, including the automatic pause after a restore. Failures remain.
-    forgive,  // Clears the failures, the stop that they caused, and warnings. A pause remains.
+    forgive,  // Clears failures and warnings, so a stopped rollout continues. A pause remains.
     hold,     // Keeps the host out of this and all later versions, until `unhold`.
     unhold,
-    // Frees the host's permit, and exempts the host from this version. If the host has already
-    // upgraded, waives its pending second health check instead.
+    // Lets the rollout go on without upgrading this host, and frees the host's permit. If the host
+    // has already upgraded, the next wave stops waiting for it to repeat its health check.
     skip,
     retry,    // Lets a failed, overdue, skipped or finished host run again.
     release,  // Frees the host's permit. The host cannot run again until `retry`.
     abort,    // Admits no more hosts, and gives the waiting hosts a final refusal.
     erase,    // Deletes the rollout. While a host holds a permit, this needs `force`.
-    // Removes a host that is gone for good: frees its permit, undoes `hold`, and skips it in this
-    // version. Then ends the drains that `conclave rollout run` made for the host, which needs
-    // write permission for the registry and the elections. After an error, repeat the command,
-    // because it may be half done.
+    // Removes a host that is gone for good: it loses its permit, is no longer on hold, and is
+    // skipped in this version. If `conclave rollout run` took the host's service instances or
+    // election candidates out of service, that is undone too, which needs write permission for the
+    // registry and the elections. After an error, repeat the command, because it may be half done.
     retire,
   };
   Kind kind = Kind::pause;
   std::string host{};    // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`.
   std::string reason{};  // One line of text, which status() shows.
   RolloutPlan plan{};    // The new plan, for `start` and `set`.
-  // For `erase`: deletes the rollout even if hosts hold permits. For `set`, or `start` with
-  // `inherited`: if the store has lost the host list and the new plan has none, admits every host.
-  // Without `force`, such a rollout admits no host until it is given a list again.
+  // With `erase`, this deletes the rollout even if hosts hold permits. It also matters if the store
+  // has lost the plan's host list. The rollout then admits no host, even after a `set` (or a
+  // `start` with `inherited`) that has no list. With `force`, such a command admits all hosts.
   bool force = false;
   // If not 0, the order fails with Errc::mismatch unless RolloutState::revision has this value.
   std::int64_t if_revision = 0;
-  // For `start`: true if the plan copied settings from the previous version. The library only
-  // stores this flag, so that repeating a `conclave rollout start` command gives the same plan.
+  // For `start`: true if the caller copied settings from the previous version's plan. The flag is
+  // stored, so that repeating the `conclave rollout start` command can produce the same plan.
   bool inherited = false;
   // For `start` and `set`: the time zone to store with the plan. Empty means this machine's zone,
   // except that `set` keeps the stored zone if RolloutPlan::windows and `blackouts` are unchanged.
@@ -215,14 +219,15 @@ class Rollout {
   // plan's time zone; unknown_outcome if the id may now hold a permit, so ask again.
   Result<RolloutAdmission> try_acquire(const RolloutRequest& request) const;
   // Waits for a permit or a final refusal, even through outages. At the deadline it returns the
-  // latest refusal, or an error of try_acquire() if the store is unreachable. A stop request gives
-  // cancelled. In both cases an admission in flight gets 3 s more, so a permit may still be
-  // returned. The host has no lease outside maintenance windows, or while `hold` excludes it.
+  // latest refusal, or an error of try_acquire() if the store is unreachable. If `wait.stop` is
+  // triggered, it fails with cancelled. In both cases a transaction in flight gets 3 s more, so a
+  // permit may still be returned. While the maintenance window is closed or the host is on hold,
+  // the host waits outside the queue, and has no lease.
   Result<RolloutAdmission> acquire(const RolloutRequest& request,
                                    const RolloutWait& wait = {}) const;
-  // Frees the permit of `id` and records a success. Returns false if `id` has no permit, or if the
-  // permit was requested with RolloutRequest::machine. The call works even when the store is out of
-  // space, provided that the plan has no version and the host is not overdue.
+  // Frees the permit of host `id` and records a success. Returns false if the host has no permit,
+  // or if its request set `machine`; use finish() for such a permit. The call works even when the
+  // store is out of space, provided that the plan has no version and the host is not overdue.
   // Each request blocks for at most 5 s. Errors: not_found if the rollout does not exist.
   Result<bool> release(const std::string& id) const;
 

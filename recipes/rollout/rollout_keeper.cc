@@ -43,9 +43,9 @@ bool RolloutKeeper::is_held_elsewhere() const {
   return other != nullptr && (other->machine != permit_.holder.machine || !snapshot_.plan);
 }
 
-// Whether the host was admitted again after this permit. Permits of release 0.2.0 have no `serial`,
-// so `since_ms` is compared instead. That works because a serial is never below the time of its
-// admission, and both come from the same host's clock.
+// Whether this host has received a newer permit since. Permits carry rising serial numbers, except
+// those written by release 0.2.0, for which the grant time is compared instead. That works because
+// a serial number is never below its own grant time in ms, by the same host's clock.
 bool RolloutKeeper::has_later_admission() const {
   const Holder& holder = permit_.holder;
   if (holder.serial != 0) return snapshot_.latest_serial > holder.serial;
@@ -63,10 +63,10 @@ bool RolloutKeeper::is_outdated() const {
   return snapshot_.round() == holder.round && snapshot_.record.attempts >= holder.attempt;
 }
 
-// Whether to give up the permit for a newer version. A failed host does so at once. A host whose
-// health check is failing may only be slow, and its permit keeps other hosts from going down too.
-// So that host waits for its deadline (an hour if it has none), unless it is the last canary that
-// the new version is waiting for.
+// Whether to give up the permit because a newer version has started. A failed host does so at once.
+// A host that is not healthy yet may only be slow, and freeing its permit would let another host go
+// down as well. So it waits for its deadline (an hour if it has none), unless it is the last canary
+// that the new version is waiting for.
 bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
   constexpr std::int64_t kTimeWithoutDeadlineMs = 3'600'000;
   const Holder& own = *snapshot_.own();
@@ -88,7 +88,7 @@ void RolloutKeeper::on_held(machine::Clocks clocks) {
   }
   permit_.holder = own;
   if (snapshot_.round() == own.round) permit_.plan = snapshot_.plan.value();
-  // Count a missed deadline before recording any result, since status() may already show it.
+  // status() may already show a missed deadline as a failure, so write that before any result.
   if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
     change.settle_overdue(own);
     return send(clocks.now, Request::update, change.txn());
@@ -117,7 +117,8 @@ bool RolloutKeeper::lacks_result() const {
   const Holder& holder = permit_.holder;
   if (holder.version.empty() || snapshot_.round() != holder.round) return false;
   if (snapshot_.record.state == RolloutHost::State::done || is_held_elsewhere()) return false;
-  // If the key below Keys::receipts remains, the permit was revoked before the result was stored.
+  // Write nothing if the host has had a newer permit since, or if this one ended normally. A normal
+  // end deletes the permit's second key (`receipt`), so it is ruled out while that key exists.
   const bool is_pinned = !holder.machine.empty();
   if (is_pinned && (snapshot_.receipt ? has_later_admission() : is_outdated())) return false;
   if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
@@ -125,7 +126,8 @@ bool RolloutKeeper::lacks_result() const {
 }
 
 bool RolloutKeeper::conclude(machine::Clocks clocks) {
-  // A host that has failed midway must keep its permit, so the keeper cannot end here.
+  // The permit is not in the store. A host that failed midway must keep its permit, so return false
+  // for it too: the caller then writes the permit back, or reports that it was revoked.
   if (goal() != Goal::record || result_.kind == RolloutResult::Kind::broken) return false;
   const Holder& holder = permit_.holder;
   const bool lacks = lacks_result();

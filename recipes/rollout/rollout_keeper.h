@@ -18,8 +18,8 @@ namespace conclave::rollout {
 // records its result. The errors are those of Rollout::confirm(), keep() and finish().
 class RolloutKeeper final : public semaphore::PermitKeeper {
  public:
-  // `result` is used only with Goal::record. `was_recorded` says that the store has already
-  // acknowledged this result once.
+  // `result` is the upgrade's outcome, and is used only if `goal` is to record it. Set
+  // `was_recorded` if the store has already acknowledged this result once.
   RolloutKeeper(const std::string& rollout, SavedPermit permit, Goal goal,
                 const RolloutResult& result = {}, bool was_recorded = false)
       : PermitKeeper(goal),
@@ -31,14 +31,14 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
 
   // These three accessors reflect the latest read. Call them only after the keeper has ended.
   const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
-  // Returns why the host would not be admitted now (a stop after failures, a pause or a `hold`), or
-  // "" if none of these applies. Use it only with Goal::confirm.
+  // Returns why the host should not begin its upgrade: failures have stopped the rollout, it is
+  // paused, or the host is on hold. Returns "" otherwise. Valid only if the goal was `confirm`.
   std::string stop() const;
   // Whether the keeper has given up the permit because a later version has started.
   bool has_yielded() const { return has_yielded_; }
 
-  // Makes the keeper free the permit if a later version has started and the host has failed. Call
-  // it before start(). Set `is_checking` if only the health check after the upgrade is left.
+  // Lets a host whose upgrade has failed give up its permit once a later version starts. Call it
+  // before start(). Set `is_checking` if the host has upgraded and is waiting to become healthy.
   void yield_to_later_version(bool is_checking) {
     yields_ = true;
     is_checking_ = is_checking;
@@ -65,7 +65,8 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   Keys keys_;
   SavedPermit permit_;
   RolloutResult result_;
-  // True if the store was restored from a backup, provided that it still contains the permit.
+  // True if the store's revision fell, or our result was already stored once. Finding the permit in
+  // the store after that proves a restore from a backup, so the rollout must be paused.
   bool has_gone_back_;
   bool yields_ = false;
   bool is_checking_ = false;

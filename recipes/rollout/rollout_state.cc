@@ -27,20 +27,20 @@ using ShownState = RolloutHost::State;
 
 // The end of a rollout is not estimated if it lies more than this many maintenance windows ahead.
 constexpr int kMostWindowsAhead = 2000;
-// The time allowed for the second health check if the plan has no deadline. It exceeds the 10
-// minutes between two runs of the systemd timer that Conclave ships.
+// How long a host has to repeat its health check after a wave, if the plan has no deadline. A host
+// may do so only when its systemd timer fires, which is every 10 minutes, so this is longer.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
 struct HostTable {
   std::map<std::string, RolloutHost> hosts;
   std::int64_t took_ms = 0;                        // The total time that the finished hosts took.
-  std::map<std::string, std::string> drain_hosts;  // The drain_host of each queued or running host.
-  std::set<std::string> begun;   // Retrying hosts that already have a slot in a wave.
-  std::set<std::string> spared;  // Queued hosts that keep_up would admit.
-  Aliases aliases;               // The aliases of queued and running hosts.
+  std::map<std::string, std::string> drain_hosts;  // The address of each queued or upgrading host.
+  std::set<std::string> begun;   // Hosts that are retrying, and already count towards a wave.
+  std::set<std::string> spared;  // Queued hosts whose upgrade would leave enough instances up.
+  Aliases aliases;               // The other addresses and names of waiting and upgrading hosts.
 
-  // Returns the host's entry, creating it if needed, and clears its `never_asked` flag.
+  // Returns the host, adding it if needed, and marks it as having requested a permit.
   RolloutHost& of(const std::string& id) {
     RolloutHost& host = hosts[id];
     host.id = id;
@@ -78,8 +78,9 @@ void add_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
   }
 }
 
-// Marks the hosts whose second health check is pending. If the store has no timer for the checks,
-// the wall clock decides whether they are late. That is only displayed, and counts as no failure.
+// Marks the upgraded hosts that must repeat their health check before the next wave. If the store
+// has no timer for that check, our wall clock decides whether a host is shown as late, and lateness
+// does not count as a failure.
 void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   const bool has_deadline = plan.deadline.count() != 0;
@@ -98,9 +99,10 @@ void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
   }
 }
 
-// Adds the waiting hosts and those on hold. A key below Keys::notes has no lease, so its host may
-// be dead. That host is therefore shown as waiting only until its maintenance window opens. If this
-// process cannot compute that time (the zone is "local" or unknown), it trusts Waiter::until_ms.
+// Adds the hosts that are waiting, and those that an operator has put on hold. A host that waits
+// for a maintenance window leaves a key without a lease, which would outlive the host. So it is
+// shown as waiting only until that window opens. If the window's time zone is "local" or unknown
+// here, the opening time that the host has stored is trusted.
 void add_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
                  const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
@@ -156,7 +158,7 @@ void add_report(RolloutHost& host, const HostReport& report, bool is_postponemen
   if (is_postponement) host.postponed_since_ms = report.since_ms;
   const bool is_idle = host.state == ShownState::due;
   if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
-  // Ignore a stale "held" report. After `unhold`, the host updates its report only at its next run.
+  // The host still reports being on hold until it next runs. Ignore that if the hold was lifted.
   if (report.kind == name_of(RolloutReason::held) && !host.held) return;
   host.activity = report.kind;
   host.activity_since_ms = report.since_ms;
@@ -164,7 +166,8 @@ void add_report(RolloutHost& host, const HostReport& report, bool is_postponemen
   if (is_idle ? !host.held : host.note.empty()) host.note = report.text;
 }
 
-// Adds each HostReport. Call this last, so that reports affect neither the counts nor the outcome.
+// Adds what each host has reported about its own activity. These reports are only for display, so
+// call this after the counts and the outcome have been computed.
 void add_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
                  const std::vector<KeyValue>& kvs) {
   std::map<std::string, std::size_t> places;
@@ -213,7 +216,8 @@ std::set<std::string> full_zones_of(const RolloutPlan& plan, const Snapshot& sna
   return full;
 }
 
-// Marks the hosts that wait for a full zone. Adds an obstacle only if all waiting hosts do so.
+// Marks the waiting hosts whose zone already has as many upgrades running as the plan allows. This
+// is reported as blocking the whole rollout only if it applies to every waiting host.
 void explain_full_zones(RolloutState& state, const std::set<std::string>& full_zones) {
   std::int64_t kept_out = 0;
   for (RolloutHost& host : state.hosts) {
@@ -306,14 +310,16 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
   return found;
 }
 
-// Adds the state of keep_up. `services` omits those that the user has no permission to read.
+// Adds how many instances of each protected service are up, and whether a shortage blocks any
+// host. `services` omits the services that the user has no permission to read.
 void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
                       const KeptServices& services) {
   const bool sees_all = services.readable.size() == state.plan.keep_up.size();
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
     if (!host.holds_permit) table.spared.insert(id);
-    // Flag a --drain-host that matches no instance, because it silently disables keep_up.
+    // Flag a host whose address matches no service instance. If the address is mistyped, the host
+    // would be upgraded however few instances that leaves up.
     const Result<std::string> name = registry::checked_host(machine);
     host.uncovered = sees_all && !services.readable.empty() && name && !table.aliases.has(*name) &&
                      !(services.machines && services.machines->contains(*name));
@@ -342,7 +348,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
     if (!host.uncovered) continue;
-    // Do not warn if the user cannot read all services, since one of them may run on this machine.
+    // The host seems to run no service. Flag that only if the user could read all services.
     host.uncovered = services.machines.has_value();
     if (!host.note.empty()) continue;
     host.note = host.uncovered
@@ -374,8 +380,9 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
   });
 }
 
-// Finds the hosts that may start despite the obstacles. A host's machine, zone and local time are
-// known only once it requests a permit, so `also_admissible` describes the uncertain cases.
+// Finds the hosts that could start although the rollout is refusing others. A host's address, zone
+// and local time are unknown until it requests a permit. So hosts that only might start are
+// described in words, such as "hosts in other zones", instead of by name.
 class AdmissibleHostFinder {
  public:
   AdmissibleHostFinder(const Snapshot& snapshot, const HostTable& table,
@@ -438,7 +445,7 @@ class AdmissibleHostFinder {
     }
   }
 
-  // Describes the hosts that might pass this obstacle. Returns "" if `host` certainly does not.
+  // Describes the hosts that may be exempt from this refusal, or returns "" if `host` cannot be.
   std::string_view who_may_pass(const RolloutHost& host, RolloutReason reason) const {
     if (reason == RolloutReason::keep_up && !table_.drain_hosts.contains(host.id)) {
       return "hosts that keep-up can spare";
@@ -489,7 +496,8 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   }
   state.warnings = warnings_in(keys, kvs, plan.round);
   HostTable table;
-  // Skip `never_asked` if the plan has no version, because such a plan records no past requests.
+  // Mark every host in the plan's list as not having requested a permit, until its keys show
+  // otherwise. A plan without a version stores no past requests, so the mark would be wrong there.
   if (!plan.terms.is_standing()) {
     for (const auto& [id, zone] : state.plan.hosts)
       table.hosts[id] = {.id = id, .zone = zone, .never_asked = true};

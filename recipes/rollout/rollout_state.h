@@ -18,7 +18,7 @@ namespace conclave {
 enum class RolloutReason : std::uint8_t {
   // These refusals are final: waiting does not help.
   no_plan,
-  not_standing,   // RolloutRequest::standing_only is set, but the plan has a version.
+  not_standing,   // The request accepts only plans without a version, but this plan has one.
   other_machine,  // Another machine holds the permit of this id.
   done,           // The host has already installed this version.
   skipped,
@@ -32,7 +32,7 @@ enum class RolloutReason : std::uint8_t {
   canaries_first,
   wave_at_work,  // The wave is full, and some of its hosts are still upgrading.
   soaking,
-  waves_over,  // The last wave is full, and is smaller than the fleet.
+  waves_over,  // All waves have been used up, but they do not cover the whole fleet.
   full,
   zone_full,
   queued,      // Other hosts are ahead in the queue.
@@ -40,7 +40,7 @@ enum class RolloutReason : std::uint8_t {
   keep_up,     // Too few instances of a service would stay up.
   // These refusals are final too.
   not_listed,     // The host is not in the plan's list of hosts.
-  no_drain_host,  // The plan has `keep_up`, but the request has no `drain_host`.
+  no_drain_host,  // The request lacks the address needed to find the host's service instances.
   // These refusals are temporary. The host is a member of the cluster or a candidate in an
   // election, and that group cannot afford to lose it now.
   group_busy,   // For example, another machine of the group holds a permit.
@@ -83,11 +83,12 @@ struct RolloutHost {
   std::string address{};  // The address that the host gave in its request.
   // True if the host is in the plan's host list, but has not requested a permit for this version.
   bool never_asked = false;
-  // True if the plan has `keep_up`, but no service has an instance at the `drain_host` of this
-  // waiting or upgrading host. `keep_up` then never delays the host. `drain_host` may be mistyped.
+  // True if no service instance is registered at the address (`drain_host`) of this waiting or
+  // upgrading host, although the plan keeps a minimum of instances up. The address may be mistyped,
+  // in which case the upgrade can take down instances that should have stayed up.
   bool uncovered = false;
-  // True if the host has upgraded, but has not reported its second health check by `deadline_ms`.
-  // That time is the end of RolloutPlan::soak plus the plan's deadline (15 minutes if it has none).
+  // True if the host has upgraded, but has not repeated its health check by `deadline_ms`. After
+  // the wait between waves, it has the plan's `deadline` to do so, or 15 minutes if there is none.
   bool recheck_overdue = false;
   // The last activity that `conclave rollout run` reported for this host, if any; `note` has the
   // details. With a permit, it is "draining", "working", "rebooting", "checking" or "returning".
@@ -99,18 +100,18 @@ struct RolloutHost {
 };
 std::string_view name_of(RolloutHost::State state);
 
-// A service of RolloutPlan::keep_up that cannot spare an instance, although no host has a permit.
+// A service that has too few instances up to lose one, even though no host is upgrading.
 struct RolloutShortage {
   std::string service{};
   // Describes each instance that receives no traffic: "web/web-3 is down", "web/web-4 is gone".
   std::vector<std::string> causes{};
-  std::int64_t unregistered = 0;  // How many more instances must register before one can be spared.
+  std::int64_t unregistered = 0;  // How many more instances must register before one may go down.
   bool blocks = false;            // True if only this shortage keeps the rollout from continuing.
 };
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
-    under_way,    // A plan without a version or a `fleet` size never completes by itself.
+    under_way,    // A plan that lacks a version or a fleet size never finishes by itself.
     succeeded,    // The whole fleet is done or skipped, and no known host still has to upgrade.
     some_failed,  // The whole fleet has finished, but some hosts have failed.
     stopped,
@@ -123,7 +124,7 @@ struct RolloutState {
   std::int64_t started_ms = 0;
   Outcome outcome = Outcome::under_way;
   bool paused = false;        // An operator has paused the rollout, or the store was restored.
-  std::int64_t failures = 0;  // The number of failures since the last `forgive`.
+  std::int64_t failures = 0;  // The number of host failures since an operator last cleared them.
   int wave = 0;               // The current wave, counted from 1. It is 0 if the plan has no waves.
   std::int64_t done = 0;
   std::int64_t failed = 0;
@@ -139,23 +140,23 @@ struct RolloutState {
   // waited. A host outside the plan's host list appears only if it is excluded by `hold`, is
   // requesting or holding a permit, or still has to pass its second health check.
   std::vector<RolloutHost> hosts{};
-  std::string local_zone{};  // The plan's time zone, as in RolloutTerms::local_zone.
-  // How many instances are up for each entry of `plan.keep_up`. Empty unless the user has read
-  // permission for all those services.
+  std::string local_zone{};  // The time zone of the machine that set the plan's schedule.
+  // How many instances are up for each service that the plan protects, in the order of
+  // `plan.keep_up`. Empty unless the user has read permission for all those services.
   std::vector<std::int64_t> instances_up{};
-  // The hosts that may start despite `obstacles`: canaries, hosts that retry within their wave, and
-  // waiting hosts that `keep_up` can spare. Empty if there are no obstacles.
+  // The hosts to which none of `obstacles` applies, such as canaries, hosts that are retrying, and
+  // hosts whose upgrade would leave enough service instances up. Empty if there are no obstacles.
   std::vector<std::string> admissible{};
   struct Warning {
     std::string host{};
     std::string text{};
     std::int64_t since_ms = 0;
   };
-  // Each host's RolloutResult::warning, sorted by host.
+  // The warnings that hosts reported with their successful upgrades, sorted by host.
   std::vector<Warning> warnings{};
   // Describes other hosts that might get a permit on request, as in "hosts in other zones".
   std::string also_admissible{};
-  // The number of instances that are up, for each service of `keep_up` that the user may read.
+  // How many instances are up, for each service that the plan protects and the user may read.
   std::map<std::string, std::int64_t> instances_up_by_service{};
   std::optional<RolloutShortage> shortage{};
   struct Success {

@@ -65,8 +65,8 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
 std::string why_restored(const Snapshot& snapshot) {
   if (!snapshot.plan) return "";
   const std::optional<std::uint64_t>& recorded = snapshot.plan->cluster;
-  // Ignore Keys::restored if release 0.2.0 has rewritten the plan since. That release drops the
-  // plan's cluster id, and its `resume` does not delete Keys::restored.
+  // A plan without a cluster id was written by release 0.2.0, which resumes a rollout without
+  // deleting the key that marks a restore. So obey that key only if it is no older than the plan.
   if (!recorded)
     return snapshot.restored_revision >= snapshot.plan_revision ? snapshot.restored : "";
   if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster ||
@@ -151,7 +151,8 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
   return snapshot;
 }
 
-// A restore may raise the store's revision, so also check whether the keys' mod_revisions fell.
+// Whether the store was restored from a backup. A restore can bump the store's revision, so also
+// check whether the rollout's keys have older mod_revisions than at the last read.
 bool RestoreDetector::has_gone_back(const Snapshot& snapshot) const {
   return snapshot.plan &&
          (snapshot.revision < revision_ ||

@@ -10,8 +10,8 @@
 
 namespace conclave::rollout {
 
-// Remembers the timers seen in earlier reads. etcd restarts all lease TTLs when its Raft leader
-// changes, so a reader also measures each timer itself, to be sure that the timer ends.
+// A rollout's timers are keys that expire with a lease. etcd restarts all lease TTLs when its Raft
+// leader changes, so a reader remembers the timers it has seen, and also times them itself.
 struct SeenTimers {
   std::mutex mutex;
   machine::TimerWatch watch;

@@ -25,7 +25,8 @@ void if_any_host(const RolloutState& state, const auto& matches, const auto& rep
   if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, matches));
 }
 
-// Adds the findings that come from each HostReport, and flags old permits that have no deadline.
+// Reports hosts that are blocked, have postponed their upgrade, or have held a permit without a
+// deadline for more than a day.
 void add_host_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
   const auto holds_long = [now_ms](const RolloutHost& host) {
     return host.state == RolloutHost::State::running && host.deadline_ms == 0 &&
@@ -81,8 +82,8 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
       out.problem("waves_over",
                   obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
     }
-    // Report a notice instead of a problem if no host is waiting and no instance is unhealthy,
-    // because keep_up may not apply to any of the remaining hosts.
+    // Too few service instances are up. That is only a notice, not a problem, if no host is waiting
+    // and no instance is unhealthy, because the remaining hosts may not run that service.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
@@ -171,7 +172,8 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                  {"overdue", rollout.overdue()}},
       .gauges = {rollout.overdue(), state.outcome == Outcome::stopped ? 1 : 0, state.paused ? 1 : 0,
                  state.failed, state.done},
-      // The estimated end changes with time, and keep_up depends on keys outside the rollout.
+      // Refresh even if the rollout's keys do not change: the estimated end moves with time, and
+      // the instances of the services that the plan protects can go up or down.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
   if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout, now_ms);
   if (!state.warnings.empty()) {

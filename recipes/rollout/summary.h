@@ -18,7 +18,8 @@ struct RolloutRecord {
   std::string window_closes{};  // Set only while a maintenance window is open.
   std::string next_window{};
   std::int64_t next_window_ms = 0;
-  std::shared_ptr<rollout::SeenTimers> timers{};  // Passed on to the next read. See status.h.
+  // Lets the next read continue to measure the rollout's deadlines on this process's clock.
+  std::shared_ptr<rollout::SeenTimers> timers{};
 
   std::int64_t overdue() const {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);

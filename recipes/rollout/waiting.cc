@@ -9,8 +9,8 @@
 namespace conclave::rollout {
 
 // Canaries and retrying hosts go first, because other hosts may be waiting for them. So does a host
-// that is exempt from keep_up, because its repair may bring instances back up. The key continues
-// with digits after this prefix, so "1x" sorts above all keys of "1", and "0-" below those of "0".
+// with no service instance up, because its upgrade may repair one. Higher keys go first, and digits
+// follow this prefix, so "1x" is ahead of all keys of rank "1", and "0-" is behind those of "0".
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
   const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0 &&
                       !CONCLAVE_PLANTED(canary_queues_last);

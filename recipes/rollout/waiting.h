@@ -9,12 +9,13 @@
 // Helpers for a waiting host: its place in a queue, and an alarm for a time of day. They do no I/O.
 namespace conclave::rollout {
 
-// Returns the host's priority as a prefix for its queue keys; higher prefixes go first. `is_exempt`
-// says that RolloutPlan::keep_up does not apply to the host. `yields` says that keep_up refused the
-// host while no host was upgrading, which sends the host to the back of the queue.
+// Returns the host's priority as a prefix for its queue keys; higher prefixes go first. The flags
+// matter if the plan keeps a minimum of service instances up. `is_exempt` says that the host has no
+// instance up, so upgrading it does no harm. `yields` says that the host lets others pass, because
+// it would leave too few instances up even while no other host is upgrading.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields);
 
-// A host's key in one queue, which is either its zone's queue or the main queue (Keys::gate).
+// A host's key in one queue for a permit. A host passes its zone's queue, and then the main queue.
 struct QueueTicket {
   struct Place {
     bool taken = false;

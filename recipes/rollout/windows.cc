@@ -336,7 +336,8 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
       !read_calendar_list("blackout", blackouts, blackout_of, {}, closed)) {
     return {};
   }
-  // Warn that the zone defaults to UTC only if this machine or another entry uses a different zone.
+  // A window without a time zone is read in UTC. Warn about that only if this machine, or another
+  // window or blackout, uses a different zone.
   const auto is_not_utc = [](const absl::TimeZone& zone) {
     return !has_same_clocks(zone, absl::UTCTimeZone());
   };
