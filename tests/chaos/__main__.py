@@ -49,7 +49,7 @@ def other_release(commit: str, build: pathlib.Path, name: str = "") -> Release:
         (folder / "tree").mkdir(exist_ok=True)
         files = subprocess.run(["git", "archive", commit], cwd=TREE, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "-x", "-C", folder / "tree"], input=files, check=True)
-    return Release(folder, folder / "tree")
+    return Release(folder, folder / "tree", is_earlier=True)
 
 
 def find_programs(flags: argparse.Namespace) -> Programs:

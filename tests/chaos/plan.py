@@ -42,7 +42,7 @@ SETTINGS = {
         "timeouts": ("none", "strict"),
     },
 }
-# A value is picked only for a release whose manual has these words.
+# An earlier release gets a value only if its manual has these words. This checkout's manual must have them.
 OFFERED_BY = {("address", "virtual"): "--hooks $hooks/virtual-ip",
               ("registration", "agent"): "catalog --agent",
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
@@ -77,7 +77,7 @@ def pick_settings(seed: int | None, given: dict[str, str], manual: Manual) -> di
         for name, values in choices.items():
             if name in given and given[name] not in values:
                 raise ValueError(f"{name} must be one of {', '.join(dict.fromkeys(values))}")
-            offered = [value for value in values if manual.says(OFFERED_BY.get((name, value), "")) and (name, value) not in ON_REQUEST]
+            offered = [value for value in values if manual.offers(OFFERED_BY.get((name, value), "")) and (name, value) not in ON_REQUEST]
             settings[name] = given.get(name, offered[0] if seed is None else random.Random(f"{seed} {name}").choice(offered))
 
     pick(SETTINGS[""])

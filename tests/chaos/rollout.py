@@ -18,7 +18,7 @@ class Rollout:
 
     def has_no_zones(self) -> bool:
         """Then only Conclave's own judgement keeps the members, and the database's machines, apart."""
-        return self.site.settings["plan"] == "half-of-all" and self.manual.says("--ignore-groups")
+        return self.site.settings["plan"] == "half-of-all" and self.manual.offers("--ignore-groups")
 
     def set_up(self, host: Host) -> None:
         site, zone = self.site, self.zone(host)

@@ -64,7 +64,7 @@ class Site:
         backends = [self.add_host(f"web-{number}", 10 + number) for number in (1, 2, 3, 4)]
         gateway, spare = self.add_host("gateway-1", 21), self.add_host("gateway-2", 22)
         self.workstation = self.add_host("workstation", 100)
-        cluster_kind = Cluster if self.manual.says("conclave setup cluster") else HandMadeCluster
+        cluster_kind = Cluster if self.manual.offers("conclave setup cluster") else HandMadeCluster
         self.cluster = cluster_kind(self.manual, members, self.workstation, programs.etcd)
         self.cluster.keeps_history = settings["history"] == "long"
         kind = {"postgresql": PostgreSQL, "redis": Redis}[settings["database"]]
@@ -76,9 +76,9 @@ class Site:
             tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
             members=tuple(host.name for host in members), has_failsafe=settings["failsafe"] == "on",
             counts_copies="--copies" in self.database.flags,
-            closes_connections=settings["gateway"] == "nginx" and self.manual.says("When nginx reloads, it closes the idle connections"),
+            closes_connections=settings["gateway"] == "nginx" and self.manual.offers("When nginx reloads, it closes the idle connections"),
             new_id_grace_s=(ttl_s / 2 if settings["upgrade"] == "reboot" else 1)
-            if settings["ids"] == "new-at-each-start" and self.manual.says("An instance with a new id gets requests") else 0)
+            if settings["ids"] == "new-at-each-start" and self.manual.offers("An instance with a new id gets requests") else 0)
 
     def add_host(self, name: str, number: int) -> Host:
         self.hosts.append(Host(name, f"10.0.0.{number}", self.log))
