@@ -12,7 +12,7 @@ SYNCHRONOUS = dataclasses.replace(ASYNCHRONOUS, is_synchronous=True)
 COPIES = dataclasses.replace(SYNCHRONOUS, counts_copies=True)
 
 
-class Checks(unittest.TestCase):
+class MadeUpHistory(unittest.TestCase):
     def setUp(self):
         """A hundred seconds in which all is well. db-2 takes over from db-1 at 50 s. A write's number is ten times its time."""
         history = self.history = History(began=5, ended=99)
@@ -37,6 +37,18 @@ class Checks(unittest.TestCase):
     def answer(self, time, **result):
         self.history.requests[time * 10] = Request(time - 0.01, time, **result)
 
+    def stop_writes(self, since, until):
+        self.history.writes = [write for write in self.history.writes if not since < write.ended < until]
+
+    def starve(self, host, since, until):
+        self.history.requests = [dataclasses.replace(each, host="web-2") if each.host == host and since < each.ended < until else each
+                                 for each in self.history.requests]
+
+    def cluster_is_down(self, since, until):
+        self.history.healths = [Health(frozenset(ASYNCHRONOUS.members if since <= time < until else ()), time) for time in range(100)]
+
+
+class Checks(MadeUpHistory):
     def test_a_site_that_is_well(self):
         self.assertEqual(self.failed(), [])
 
@@ -133,9 +145,6 @@ class Checks(unittest.TestCase):
         self.assertNotIn("<script>", text)
         self.event(Kind.LOUD, "db-1", 55, 55)
         self.assertEqual(self.failed(), [])
-
-    def stop_writes(self, since, until):
-        self.history.writes = [write for write in self.history.writes if not since < write.ended < until]
 
     def test_each_kind_of_event_stops_the_writes_for_a_limited_time(self):
         failsafe = dataclasses.replace(COPIES, has_failsafe=True)

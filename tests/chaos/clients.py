@@ -7,12 +7,12 @@ from collections.abc import Callable
 
 import urllib3
 
+from .checks import WEB_CLIENTS
 from .history import Failure, Health, Read, Request, Write
 from .host import Host
 from .web import PORT
 
 INTERVAL_S = 0.1
-WEB_CLIENTS = 3
 # Writes are numbered before they are sent, so a replica may show them a little out of order.
 REORDERING = 50
 

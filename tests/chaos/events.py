@@ -46,7 +46,7 @@ class EventType:
     targets: tuple[str, ...]  # names of Site.pick()
     effects: frozenset[Effect]
     lane: str  # events of one lane wait for each other, as one operator's tasks do
-    weight: int  # how often a seed picks it, compared with the others of its kind; 0: only by its name
+    weight: int  # how often a seed picks it, compared with the others of its kind; 0: only by its name, and once a week
     needs: dict[str, str]  # settings
 
 
@@ -62,12 +62,12 @@ def event(kind: Kind, targets: str, *effects: Effect, lane: str = "", weight: in
 
 # An operator's routine
 
-@event(Kind.ROUTINE, "primary", lane="database")
+@event(Kind.ROUTINE, "primary", Effect.MEDDLES, lane="database")
 def step_down(site, act):
     site.operator.do(f"elect {site.database.name} --step-down")
 
 
-@event(Kind.ROUTINE, "replica", lane="database")
+@event(Kind.ROUTINE, "replica", Effect.MEDDLES, lane="database")
 def hand_over(site, act):
     site.operator.do(f"elect {site.database.name} --hand-over {site.database.value(act.host)}")
 
@@ -82,7 +82,7 @@ def change_setting(site, act):
     site.database.change_setting(site, act.chance)
 
 
-@event(Kind.ROUTINE, "databases", lane="database", database="postgresql")
+@event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database", database="postgresql")
 def change_password(site, act):
     site.database.change_password(site, f"password-{act.chance.getrandbits(32)}")
 
@@ -105,7 +105,7 @@ def bulk_load(site, act):
         time.sleep(act.duration_s / 3)
 
 
-@event(Kind.ROUTINE, "databases", lane="database")
+@event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database")
 def restart_replicas_in_pause(site, act):
     with site.paused() as is_paused:
         for host in [host for host in act.hosts if is_paused and host is not site.primary()]:
@@ -113,7 +113,7 @@ def restart_replicas_in_pause(site, act):
             site.await_database()
 
 
-@event(Kind.ROUTINE, "replica", lane="database", weight=2, database="postgresql", replication="synchronous")
+@event(Kind.ROUTINE, "replica", Effect.MEDDLES, lane="database", weight=2, database="postgresql", replication="synchronous")
 def forget_setting(site, act):
     """A new machine has Debian's configuration. The operator mends it when `status` asks for that."""
     began = site.history.now()
@@ -487,7 +487,7 @@ def saturated(site) -> Iterator[None]:
             worker.wait()
 
 
-@event(Kind.CLUSTER, "members", weight=0)
+@event(Kind.CLUSTER, "members", lane="cluster", weight=0)
 def restart_members_under_load(site, act):
     question = f"elect {site.database.name} --history -w json"
     terms, until = site.operator.ask(question)[1].count('"fence"'), site.history.now() + act.duration_s
@@ -499,7 +499,7 @@ def restart_members_under_load(site, act):
         site.history.add(site.history.unmended, Remark, "the load has caused a failover")
 
 
-@event(Kind.SILENT, "databases", Effect.BLOCKS, weight=0)
+@event(Kind.SILENT, "databases", Effect.BLOCKS, lane="cluster", weight=0)
 def cut_primary_under_load(site, act):
     """Ten times. A lease is renewed every tenth of its TTL, so it lasts for nine tenths after the cut."""
     with saturated(site):

@@ -25,6 +25,7 @@ class Effect(enum.Enum):
     LOADS = "the database is busy, and its replicas lag"
     SEVERS = "the hosts cannot reach the cluster, but still each other"
     PAUSES = "the operator restarts the primary in place"
+    MEDDLES = "the operator changes the servers' roles or settings, so for a while no replica may be able to take over"
 
 
 @dataclasses.dataclass
@@ -39,6 +40,11 @@ class Event:
     @property
     def is_fault(self) -> bool:
         return self.kind is not Kind.ROUTINE
+
+    @property
+    def disturbs(self) -> bool:
+        """Routine work without an effect, such as a backup, is no cause of an outage."""
+        return self.is_fault or bool(self.effects)
 
     def touches(self, since: float, until: float) -> bool:
         return self.began <= until and self.ended >= since
