@@ -1,5 +1,7 @@
 # The whole site under random faults; see README.md.
-add_test(NAME chaos_checks COMMAND python3 -B -m unittest tests.chaos.checks_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME chaos_checks COMMAND python3 -B -m unittest tests.chaos.checks_test tests.chaos.bounds_test
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME chaos_plans COMMAND python3 -B -m unittest tests.chaos.plan_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 
 function(chaos_test name label timeout_s)
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chaos --build ${PROJECT_BINARY_DIR} ${ARGN})
@@ -9,10 +11,12 @@ endfunction()
 # Other tests run meanwhile, so this one has a long TTL.
 chaos_test(chaos_short processes 600 --ttl 18 --set replication=synchronous,gateway=haproxy
   --event deploy:web::0,hand_over:replica::1,kill_service:primary::20)
-foreach(first IN ITEMS 101 105 109 113)
-  chaos_test(chaos_seeds_${first} long 2400 --seed ${first} --seeds 4)
+# The seeds of the week; see weekly.py.
+foreach(first IN ITEMS 1 5 9 13 17)
+  chaos_test(chaos_week_${first} long 2400 --week now --seed ${first} --seeds 4)
 endforeach()
-chaos_test(chaos_seeds_on_etcd long 2400 --seed 201 --seeds 4 --store etcd)
+chaos_test(chaos_week_under_load long 2400 --week now --seed 21 --seeds 1 --ttl 10)
+chaos_test(chaos_week_on_etcd long 2400 --week now --seed 22 --seeds 4 --store etcd)
 
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})

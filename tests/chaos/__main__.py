@@ -1,6 +1,7 @@
 """The chaos test: real databases, gateways and rollouts under random faults. README.md describes it."""
 import argparse
 import concurrent.futures
+import datetime
 import os
 import pathlib
 import shlex
@@ -9,7 +10,7 @@ import signal
 import subprocess
 import sys
 
-from . import checks, disks, plan, timeline
+from . import checks, disks, plan, timeline, weekly
 from .events import EVENTS
 from .host import SetUpError
 from .manual import NotInManual, Release
@@ -27,6 +28,7 @@ def parser() -> argparse.ArgumentParser:
     add = result.add_argument
     add("--seed", type=int, help="the first seed (default: 1)")
     add("--seeds", type=int, help="how many seeds to run (default: 3, or 1 with --seed)")
+    add("--week", metavar="YYYY-Www", help="the seeds are that week's; `now` is $CONCLAVE_CHAOS_WEEK, or else this week in UTC")
     add("--minutes", type=float, default=2, help="for how long new events begin (default: 2)")
     add("--only", metavar="N,N", help="play only the seed's events with these numbers")
     add("--event", metavar="NAME[:TARGET[:SECONDS[:START]]],...", help="play these events instead of a seed's")
@@ -62,10 +64,13 @@ def find_programs(flags: argparse.Namespace) -> Programs:
 
 def make_plan(flags: argparse.Namespace, release: Release) -> tuple[dict[str, str], list[plan.Step]]:
     given = {name: value for name, _, value in (item.partition("=") for item in flags.set.split(",") if item)}
-    settings = plan.pick_settings(flags.seed, given, release.manual)
-    if flags.event:
-        return settings, plan.named_steps(flags.event, settings, flags.ttl)
-    steps = plan.pick_steps(flags.seed, settings, flags.ttl, 60 * flags.minutes)
+    if flags.week:
+        settings, steps = weekly.pick_run(flags.week, flags.seed, given, release.manual, flags.ttl, 60 * flags.minutes)
+    else:
+        settings = plan.pick_settings(flags.seed, given, release.manual)
+        if flags.event:
+            return settings, plan.named_steps(flags.event, settings, flags.ttl)
+        steps = plan.pick_steps(flags.seed, settings, flags.ttl, 60 * flags.minutes)
     if flags.only:
         if not set(numbers := flags.only.split(",")) <= {str(step.number) for step in steps}:
             raise ValueError(f"--only takes numbers from 1 to {len(steps)}")
@@ -82,8 +87,9 @@ def words_for(flags: argparse.Namespace, seed: int | None) -> list[str]:
 
 def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     settings, steps = make_plan(flags, programs.release)
-    name = "-".join(filter(None, [f"seed-{flags.seed}" * (flags.seed is not None), flags.event and steps[0].name, flags.release,
-                                  "etcd" * (flags.store == "etcd"), flags.only and "part", flags.without, flags.set and settings["database"]]))
+    name = "-".join(filter(None, [flags.week, f"seed-{flags.seed}" * (flags.seed is not None), flags.event and steps[0].name,
+                                  flags.release, "etcd" * (flags.store == "etcd"), flags.only and "part", flags.without,
+                                  flags.set and settings["database"]]))
     output = flags.build.resolve() / "chaos" / name
     shutil.rmtree(output, ignore_errors=True)
     output.mkdir(parents=True)
@@ -144,12 +150,18 @@ def main() -> int:
     first = 1 if flags.seed is None else flags.seed
     seeds = [flags.seed] if flags.event else list(range(first, first + (flags.seeds or (3 if flags.seed is None else 1))))
     try:
+        if flags.week:
+            if flags.event:
+                raise ValueError("--week and --event exclude each other")
+            if flags.week == "now":
+                flags.week = os.environ.get("CONCLAVE_CHAOS_WEEK") or weekly.week_of(datetime.datetime.now(datetime.UTC))
+            print(f"The week is {flags.week}.", flush=True)
         if flags.list:
             list_choices(flags, programs.release)
             return 0
         for seed in seeds:
             make_plan(argparse.Namespace(**{**vars(flags), "seed": seed}), programs.release)
-    except ValueError as error:
+    except (ValueError, NotInManual) as error:
         parser().error(str(error))
     if os.geteuid() != 0 or subprocess.run([*ISOLATED, "nft", "add table bridge probe"]).returncode != 0:
         print("skipped: the chaos test needs root, namespaces and nftables")

@@ -50,6 +50,7 @@ OFFERED_BY = {("address", "virtual"): "--hooks $hooks/virtual-ip",
 # No seed picks these, because their speed is that of the machine.
 ON_REQUEST = {("disk", "real")}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
+GAPS_TTLS = (0.3, 1, 2, 3)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.
 MIXES = ([Kind.ROUTINE], *([Kind.ROUTINE, kind] for kind in (Kind.LOUD, Kind.SILENT, Kind.CLUSTER)), list(Kind), list(Kind))
 # Most runs spare one half of the site, so that their events meet on the same machines.
@@ -64,6 +65,7 @@ class Step:
     target: str
     duration_s: float
     seed: int
+    awaits_primary: bool = False  # It begins only when there is a working primary to strike.
 
     def __str__(self) -> str:
         return f"{self.name}:{self.target}"
@@ -101,7 +103,7 @@ def pick_steps(seed: int, settings: dict[str, str], ttl_s: int, length_s: float)
             if each.weight and each.kind is kind and targets and each.needs.items() <= settings.items():
                 lots.append((own.random() ** (1 / each.weight), name, own.choice(targets)))
         steps.append(Step(number, start_s, *max(lots)[1:], chance.choice(DURATIONS_TTLS) * ttl_s, chance.getrandbits(32)))
-        start_s += chance.choice((0.3, 1, 2, 3)) * ttl_s
+        start_s += chance.choice(GAPS_TTLS) * ttl_s
     return steps
 
 

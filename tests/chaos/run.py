@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from .checks import between
+from .checks import NO_PRIMARY, between, faults
 from .events import EVENTS, Act
 from .history import Effect, Event, Kind, Remark
 from .plan import Step
@@ -25,17 +25,30 @@ class Run:
         site.set_up()
         history.began = history.now()
         self.say("the site is whole")
-        threads = []
-        for step in steps:
+        threads, are_over = [], threading.Event()
+        on_call = site.start_thread(functools.partial(self.attend, are_over))
+        for step in sorted(steps, key=lambda step: step.start_s):
             time.sleep(max(0, history.began + site.rules.window_s + step.start_s - history.now()))
             threads.append(site.start_thread(functools.partial(self.play, step)))
         for thread in threads:
             thread.join()
+        are_over.set()
+        on_call.join()
         self.recover()
         self.lose_primary()
         history.ended = history.now()
         site.clients.stop()
         history.stored = site.clients.read_everything()
+
+    def attend(self, events_are_over: threading.Event) -> None:
+        """After a wipe or a restore, the election may ask for a person. Writes must not have to wait for the last event."""
+        while not events_are_over.wait(self.site.ttl_s):
+            if NO_PRIMARY in self.site.impairments() and any(Effect.FORGETS in event.effects for event in self.history.events):
+                self.site.operator.take_steps()
+
+    def has_working_primary(self) -> bool:
+        now = self.history.now()
+        return bool(between(self.history.writes, now - 1, now)) and not faults(self.history, now - 1, now, (self.site.primary().name,))
 
     def lose_primary(self) -> None:
         """All other faults end, so a site could get through them without any failover."""
@@ -53,7 +66,11 @@ class Run:
         lane = kind.lane or ("cluster" if step.target == "member" else "")
         if site.database.hosts is site.cluster.members and kind.kind is not Kind.ROUTINE and "web" not in step.target:
             lane = "cluster"
-        with self.lanes[lane] if lane else contextlib.nullcontext():
+        with contextlib.ExitStack() as held:
+            for name in filter(None, ["primary" * step.awaits_primary, lane]):
+                held.enter_context(self.lanes[name])
+            if step.awaits_primary:
+                site.wait_until(self.has_working_primary, ttls=10)
             if self.history.unmended:
                 return  # The run has failed, and each further rollout would wait as long.
             hosts = site.pick(step.target, chance)

@@ -1,0 +1,88 @@
+"""What the seeds pick: a week brings every event, and no setting vanishes unnoticed."""
+import datetime
+import pathlib
+import re
+import unittest
+
+from . import plan, weekly
+from .events import EVENTS
+from .history import Kind
+from .manual import Manual, NotInManual
+
+TREE = pathlib.Path(__file__).resolve().parents[2]
+WEEKS = [weekly.week_of(datetime.date(2026, 1, 1) + datetime.timedelta(weeks=7 * number)) for number in range(100)]
+
+
+class WholeManual:
+    """It saves searching the pages for each of many seeds."""
+
+    def offers(self, words):
+        return True
+
+
+def run_of(week, seed, **given):
+    return weekly.pick_run(week, seed, given, WholeManual(), 8, 120)
+
+
+def seeds_on_conclaved():
+    """Those that the weekly parts really run."""
+    tests = (TREE / "tests/chaos/CMakeLists.txt").read_text()
+    loop = re.search(r"foreach\(first IN ITEMS ([\d ]+)\)\n(.*)\n", tests)
+    tests += "".join(loop[2].replace("${first}", first) + "\n" for first in loop[1].split())
+    parts = (TREE / "tests/long_parts.txt").read_text()
+    return [seed for name, first, count in re.findall(r"chaos_test\((\w+) long \d+ --week now --seed (\d+) --seeds (\d+)(?!.*etcd)", tests)
+            if f"^{name}$" in parts for seed in range(int(first), int(first) + int(count))]
+
+
+class Weeks(unittest.TestCase):
+    def test_each_week_brings_every_event_on_every_target_and_database(self):
+        seeds = seeds_on_conclaved()
+        wanted = {(name, target, None) for name, event in EVENTS.items() for target in event.targets}
+        wanted |= {(name, target, database) for name, target, _ in wanted for database in ("postgresql", "redis")
+                   if EVENTS[name].weight and EVENTS[name].needs.get("database", database) == database
+                   and not re.search("web|bridge|^member$", target)}
+        self.assertLessEqual({(name, "primary", "postgresql") for name in ("isolate", "freeze_host", "freeze_service")}, wanted)
+        for week in WEEKS:
+            brought = set()
+            for settings, steps in (run_of(week, seed) for seed in seeds):
+                self.assertLessEqual(len(steps), 12, week)
+                for step in steps:
+                    self.assertLessEqual(EVENTS[step.name].needs.items(), settings.items(), week)
+                    self.assertEqual(step.awaits_primary, step.target == "primary")
+                    self.assertGreater(step.duration_s, 8)
+                    if step.target != "member" or settings["members"] == "apart":
+                        brought |= {(step.name, step.target, None), (step.name, step.target, settings["database"])}
+            self.assertEqual(wanted - brought, set(), week)
+
+    def test_some_seeds_have_only_routine_work(self):
+        for seed in weekly.ROUTINE_SEEDS:
+            self.assertEqual({EVENTS[step.name].kind for step in run_of(WEEKS[0], seed)[1]}, {Kind.ROUTINE})
+
+    def test_a_seed_is_fixed_by_its_week_and_differs_from_week_to_week(self):
+        for seed in 2, 22:
+            self.assertEqual(run_of(WEEKS[0], seed), run_of(WEEKS[0], seed))
+            self.assertEqual(len({tuple(run_of(week, seed)[1]) for week in WEEKS}), len(WEEKS))
+
+    def test_a_week_lasts_from_monday_to_sunday_even_at_the_turn_of_the_year(self):
+        days = (datetime.date(2026, 12, 27) + datetime.timedelta(days) for days in range(9))
+        self.assertEqual(list(map(weekly.week_of, days)), ["2026-W52", *["2026-W53"] * 7, "2027-W01"])
+
+    def test_a_wrong_week_or_setting_is_refused(self):
+        for week in "2027-W53", "53", "2026-12-30":
+            self.assertRaisesRegex(ValueError, "is no week", run_of, week, 2)
+        self.assertRaisesRegex(ValueError, "needs database=postgresql", run_of, WEEKS[0], 2, database="redis")
+
+
+class Settings(unittest.TestCase):
+    def test_the_manual_has_all_words_by_which_features_are_recognized(self):
+        manual = Manual(TREE / "docs")
+        sources = "".join(path.read_text() for path in (TREE / "tests/chaos").glob("*.py"))
+        for words in *plan.OFFERED_BY.values(), *re.findall(r'manual\.offers\("(.*?)"\)', sources):
+            self.assertTrue(manual.offers(words))
+
+    def test_only_an_earlier_release_may_lack_them(self):
+        ours, earlier = Manual(TREE / "docs"), Manual(TREE / "docs", is_earlier=True)
+        for manual in ours, earlier:
+            manual.pages = {name: text.replace("--failsafe", "--outlast") for name, text in manual.pages.items()}
+        self.assertRaisesRegex(NotInManual, "--failsafe", plan.pick_settings, 1, {}, ours)
+        self.assertEqual({plan.pick_settings(seed, {}, earlier)["failsafe"] for seed in range(5)}, {"off"})

@@ -1,0 +1,108 @@
+"""The seeds of one week. Seeds 1 to 21 together bring every event on each of its targets, and later ones are ordinary. Pure."""
+import dataclasses
+import datetime
+import functools
+import itertools
+import random
+
+from .events import EVENTS
+from .history import Kind
+from .manual import Manual
+from .plan import DURATIONS_TTLS, GAPS_TTLS, SETTINGS, Step, pick_settings, pick_steps
+
+DEALT_SEEDS = range(1, 21)
+# Faults would hide what routine work alone does, so these seeds have none. They are slow, so each is in another part.
+ROUTINE_SEEDS = (1, 6, 11, 16)
+LOAD_SEED = 21
+LOAD_SETTINGS = {"database": "postgresql", "disk": "real", "members": "apart", "failsafe": "off"}
+DATABASES = SETTINGS[""]["database"]
+# An event on one of these targets comes once for each database.
+DATABASE_TARGETS = ("primary", "replica", "primary-and-replica", "databases", "databases-and-members", "majority", "members", "all")
+
+
+@dataclasses.dataclass
+class Case:
+    name: str
+    target: str
+    needs: dict[str, str]  # settings
+
+
+@dataclasses.dataclass
+class Hand:
+    """The cases of one seed, and the settings that they need."""
+    needs: dict[str, str]
+    cases: list[Case] = dataclasses.field(default_factory=list)
+
+    def can_take(self, case: Case) -> bool:
+        return all(self.needs.get(name, value) == value for name, value in case.needs.items())
+
+
+def week_of(day: datetime.date) -> str:
+    return day.strftime("%G-W%V")
+
+
+def number_of(week: str) -> int:
+    try:
+        year, number, _ = datetime.date.fromisoformat(f"{week}-1").isocalendar()
+    except ValueError:
+        raise ValueError(f"{week} is no week; write it as `date +%G-W%V` does") from None
+    return 100 * year + number
+
+
+def all_cases() -> list[Case]:
+    cases = []
+    for name, event in EVENTS.items():
+        for target in dict.fromkeys(event.targets if event.weight else ()):
+            # On a machine that also has a database, the event would strike the database.
+            needs = event.needs | ({"members": "apart"} if target == "member" else {})
+            if target in DATABASE_TARGETS and "database" not in needs:
+                cases += [Case(name, target, needs | {"database": database}) for database in DATABASES]
+            else:
+                cases.append(Case(name, target, needs))
+    return cases
+
+
+@functools.cache
+def deal(week: str) -> dict[int, Hand]:
+    """Gives each case to the seed that has the fewest so far, among those whose settings allow it."""
+    chance, cases = random.Random(number_of(week)), all_cases()
+    chance.shuffle(cases)
+    # Cases that wait for each other are dealt in a row, so that they are spread evenly. Those that fit any database come last.
+    cases.sort(key=lambda case: ("database" not in case.needs, case.target != "primary", EVENTS[case.name].lane))
+    hands = {seed: Hand({"database": DATABASES[seed % 2]}) for seed in DEALT_SEEDS}
+    for case in cases:
+        is_routine = EVENTS[case.name].kind is Kind.ROUTINE
+        fitting = [hand for seed, hand in hands.items() if (seed in ROUTINE_SEEDS) == is_routine and hand.can_take(case)]
+        hand = min(fitting, key=lambda hand: (len(hand.cases), chance.random()))
+        hand.needs |= case.needs
+        hand.cases.append(case)
+    return hands
+
+
+def schedule(cases: list[Case], chance: random.Random, ttl_s: int) -> list[Step]:
+    """All gaps and durations come equally often, so a run takes about as long in any week. Each fault outlasts a lease."""
+    def shuffled(values) -> list:
+        return chance.sample(list(itertools.islice(itertools.cycle(values), len(cases))), len(cases))
+
+    starts = itertools.accumulate(shuffled(GAPS_TTLS), initial=0)
+    durations = shuffled([ttls for ttls in DURATIONS_TTLS if ttls > 1])
+    return [Step(number, start * ttl_s, case.name, case.target, duration * ttl_s, chance.getrandbits(32), case.target == "primary")
+            for number, (case, start, duration) in enumerate(zip(shuffled(cases), starts, durations), 1)]
+
+
+def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s: int, length_s: float) -> tuple[dict[str, str], list[Step]]:
+    own_seed = 100 * number_of(week) + seed
+    if seed == LOAD_SEED:
+        names = [name for name, event in EVENTS.items() if not event.weight]
+        return pick_settings(own_seed, LOAD_SETTINGS | given, manual), [
+            Step(number, number, name, EVENTS[name].targets[0], 9 * ttl_s, number) for number, name in enumerate(names, 1)]
+    if seed not in DEALT_SEEDS:
+        settings = pick_settings(own_seed, given, manual)
+        return settings, pick_steps(own_seed, settings, ttl_s, length_s)
+    hand, chance = deal(week)[seed], random.Random(own_seed)
+    settings = pick_settings(own_seed, hand.needs | given, manual)
+    if not hand.needs.items() <= settings.items():
+        raise ValueError(f"seed {seed} of {week} needs " + ",".join(f"{name}={value}" for name, value in hand.needs.items()))
+    # Faults also have to meet routine work.
+    routine = [case for case in all_cases() if EVENTS[case.name].kind is Kind.ROUTINE and case.needs.items() <= settings.items()]
+    return settings, schedule(hand.cases + chance.sample(routine, 0 if seed in ROUTINE_SEEDS else 2), chance, ttl_s)
