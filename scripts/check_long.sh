@@ -8,6 +8,8 @@ cd "$(dirname "$0")/.."
 
 # A partner that is missing fails its tests.
 export TEST_PLATFORM=long
+# The parts of the chaos test share out one week's events, even if the week ends meanwhile.
+export CONCLAVE_CHAOS_WEEK=${CONCLAVE_CHAOS_WEEK:-$(date -u +%G-W%V)}
 
 all_parts() {
   grep -o '^[^# ]\+' tests/long_parts.txt

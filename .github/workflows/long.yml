@@ -12,12 +12,17 @@ jobs:
     runs-on: ubuntu-latest
     outputs:
       parts: ${{ steps.list.outputs.parts }}
+      week: ${{ steps.list.outputs.week }}
     steps:
       - uses: actions/checkout@v6
       - id: list
-        run: echo "parts=$(scripts/check_long.sh | jq -cRn '[inputs]')" >> "$GITHUB_OUTPUT"
+        run: |
+          echo "parts=$(scripts/check_long.sh | jq -cRn '[inputs]')" >> "$GITHUB_OUTPUT"
+          echo "week=$(date -u +%G-W%V)" >> "$GITHUB_OUTPUT"
   long:
     needs: list
+    env:
+      CONCLAVE_CHAOS_WEEK: ${{ needs.list.outputs.week }}
     strategy:
       fail-fast: false
       matrix:

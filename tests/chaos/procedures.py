@@ -65,9 +65,12 @@ class Procedures:
         assert self.site.primary() is primary
 
     def mix_releases(self) -> None:
-        """Release 0.4 shares the election: alone, as copied hooks, and as a process that has outlasted the package's upgrade."""
         ours = self.site.programs.release
-        earlier = other_release("ce914dc2", ours.programs.parent, "0.4")
+        for commit, version in ("af5918ea", "0.5"), ("ce914dc2", "0.4"):
+            self.share_election(ours, other_release(commit, ours.programs.parent, version))
+
+    def share_election(self, ours: Release, earlier: Release) -> None:
+        """An earlier release takes part: alone, as copied hooks, and as a process that has outlasted the package's upgrade."""
         for releases in (earlier, Release(ours.programs, earlier.source), ours), (Release(earlier.programs, TREE), earlier, earlier):
             with self.site.paused():
                 for host, release in zip(self.database.hosts, releases, strict=True):
