@@ -43,7 +43,7 @@ enum class Lifetime : std::uint8_t {
 // What a candidate does if the store refuses a request before it has ever joined the queue. A
 // candidate that opens its own sessions always retries if the store is only full.
 enum class OnRefusal : std::uint8_t {
-  // If permission to write the Entry is denied, campaign without it. Exit on any other refusal.
+  // If we lack permission to write our status key, campaign without it. Exit on any other error.
   omit_entry,
   end,
   retry,
@@ -55,16 +55,17 @@ enum class FollowMode : std::uint8_t {
   hook,      // the service is in sync only once its --on-follower hook has succeeded
 };
 
-// What the service can do. All features except FollowMode::informed and `has_command` need the
-// election's history to be stored (CandidateConfig::is_remembered).
+// What the service can do. Only FollowMode::informed and `has_command` work without a stored
+// history of the election. Everything else needs CandidateConfig::is_remembered.
 struct ServiceConfig {
   FollowMode follow_mode = FollowMode::none;
-  bool cleans_up = false;           // we may demote a service that was left promoted
-  bool insists_on_clean_up = true;  // false if demoting an already demoted service may fail
-  bool has_guardian = false;        // a watchdog demotes the service if this process dies
-  bool may_pause = false;           // the service can stay promoted while failover is paused
-  bool has_prepare_hook = false;    // the service prepares each hand-over, and may refuse it
-  bool has_command = false;         // the leader runs a child process with the fencing token
+  bool cleans_up = false;  // a service that was left promoted can be demoted
+  // False if demoting an already demoted service can fail. We then give up after a few failures.
+  bool insists_on_clean_up = true;
+  bool has_guardian = false;      // a watchdog demotes the service if this process dies
+  bool may_pause = false;         // the service can stay promoted while failover is paused
+  bool has_prepare_hook = false;  // the service prepares each hand-over, and may refuse it
+  bool has_command = false;       // the leader runs a child process with the fencing token
 };
 
 struct InitialState {
@@ -91,7 +92,8 @@ struct CandidateConfig {
   Rank rank = 0;
   bool rank_changes = false;  // if set, the candidate campaigns only after the first set_rank()
   bool preempts = false;
-  Duration patience = std::chrono::seconds(2);  // how long a changing rank must beat the leader's
+  // If ranks can change, how long ours must exceed the leader's before we ask to take over.
+  Duration patience = std::chrono::seconds(2);
   Lifetime lifetime = Lifetime::one_term;
   OnRefusal on_refusal = OnRefusal::omit_entry;
   InitialState initial{};
@@ -104,25 +106,28 @@ struct CandidateConfig {
   Announcement as_leader{};
   Announcement as_follower{};
 
-  // If true, the candidate's status and its terms as leader are also stored without a lease, so
-  // they survive a restart. All fields below require this. If `rank_changes` is set too, the rank
-  // is a replication position, which the service must report on request (ReadPosition).
+  // If true, the candidate's status and its terms as leader are also stored without a lease, to
+  // survive a restart. The fields below, except `ttl`, require this. If `rank_changes` is set too,
+  // the rank is a replication position, which the service must report on request.
   bool is_remembered = false;
   // Returns true if `pid` is not a running process of this candidate on this host. It must not
-  // block. After a crash, this lets the new process demote the service at once. If unset, that
-  // waits until the old process's key is gone, or `is_gone` confirms its exit.
+  // block. After a crash, it lets the new process demote the service at once. If it is unset, the
+  // demotion waits until the old process's key is gone, or until `is_gone` confirms the exit.
   std::function<bool(std::int64_t pid)> is_absent_here{};
   bool never_leads = false;
   std::optional<FailsafeConfig> failsafe{};
-  std::optional<std::int64_t> max_lag{};  // if set, the rank must be a position that only grows
+  // How far a candidate's position may lag behind the last leader's if it is to be elected. If this
+  // is set, the rank must be a replication position that only grows.
+  std::optional<std::int64_t> max_lag{};
   // How many candidates must have a write before the service acknowledges it, or 0 if unknown. This
   // needs `max_lag`, which may be unlimited, and a service that can be told to stop replicating.
   std::int64_t copies = 0;
-  // `runs_on` identifies this host. `is_gone` returns true if an earlier process of this candidate
-  // has certainly exited, and must not block. If it is unset, that process's lease has to expire.
-  std::string runs_on{};
+  std::string runs_on{};  // identifies this host
+  // Returns true if an earlier process of this candidate has certainly exited. It must not block.
+  // If this function is unset, we wait for the earlier process's lease to expire.
   std::function<bool(const std::string& runs_on, std::int64_t pid)> is_gone{};
-  Duration ttl = std::chrono::seconds(10);  // the session's TTL; also limits waits for others
+  // The session's TTL. It also limits how long this candidate waits for other candidates.
+  Duration ttl = std::chrono::seconds(10);
 };
 
 // The actions that CandidateMachine asks its driver to carry out.
@@ -135,11 +140,10 @@ struct Enter {  // joins the queue; answered by on_waiting(), on_turn() and on_t
 };
 struct Leave {};  // leaves the queue; answered only by on_left()
 // Asks the service for its replication position. The service passes the result, even a failure, to
-// set_rank(), with the `serial` of the latest request that it had received when its query began.
+// set_rank(), together with the latest `serial` that it had received before it began the query.
 struct ReadPosition {
   std::uint64_t serial = 0;
 };
-// A line for the operator's log, such as why the candidate waits.
 struct Remark {
   std::string text;
 };
@@ -154,7 +158,7 @@ struct Trouble {
 // The candidate has left the queue for good.
 struct Finished {
   std::optional<Error> error{};  // why the candidate never led, or failed to leave the queue
-  std::optional<StopReason> last_term{};  // why the candidate's last term ended
+  std::optional<StopReason> last_term{};
   bool demotion_due = false;
   std::string entry_key{};  // the driver must delete this key
 };
@@ -163,11 +167,12 @@ using CandidateAction =
                  machine::SendGrant, machine::SendRevoke, OpenSession, CloseSession, Enter, Leave,
                  Order, ReadPosition, Remark, Trouble, Finished, Datagram, ExtendDeadline>;
 
-// The delays before the next attempt to open a session or to join the queue.
+// The delay before opening a session or joining the queue again, after an outage or a lost key.
 inline constexpr Duration kPauseAfterLoss = std::chrono::milliseconds(100);
+// The delay before repeating a request that the store has rejected.
 inline constexpr Duration kPauseAfterRefusal = std::chrono::seconds(1);
 
-// The state that all parts of a CandidateMachine share: the settings, the snapshot and the actions.
+// The state that all parts of a CandidateMachine share.
 struct CandidateContext {
   explicit CandidateContext(CandidateConfig settings)
       : config(std::move(settings)),
@@ -175,7 +180,6 @@ struct CandidateContext {
         candidate(candidate_id(config.value, config.process.host)),
         reader(config.name) {}
 
-  // Makes CandidateMachine::advance() run again no later than `when`.
   void wake_at(Instant when) { timer = std::min(timer, when); }
   // Returns true if `when` has come. Otherwise sets the timer for `when`, and returns false.
   bool is_due_else_wake(Instant now, Instant when) {
@@ -201,14 +205,15 @@ struct CandidateContext {
     if (std::exchange(last_warning, trouble.message) == trouble.message) return;
     actions.emplace_back(Trouble{trouble});
   }
-  // Ends the candidate with `refusal`, or only warns if the request is to be retried. A candidate
-  // that has ever been in the queue always retries.
+  // Handles a request that the store has rejected. The candidate exits with that error, or only
+  // warns if it is going to retry. A candidate that has ever been in the queue always retries.
   void on_refused(const Error& refusal) {
     const bool waits = was_queued || config.on_refusal == OnRefusal::retry ||
                        (machine::is_store_full(refusal) && config.opens_sessions());
     waits ? warn(refusal) : end(refusal);
   }
-  // Makes the candidate demote its service, leave the queue and finish. The first reason is kept.
+  // Makes the candidate demote its service, leave the queue and finish. Only the first call's
+  // `reason` is kept.
   void end(std::optional<Error> reason) {
     if (!std::exchange(ending, true)) error = std::move(reason);
   }
@@ -218,8 +223,8 @@ struct CandidateContext {
   const std::string candidate;
   SnapshotReader reader;
   std::vector<CandidateAction> actions;
-  Instant timer = Instant::max();  // when the state machine must next run
-  std::uint64_t last_request = 0;  // the id of the latest transaction sent
+  Instant timer = Instant::max();
+  std::uint64_t last_request = 0;
   std::string last_warning;  // suppresses repeated warnings until the candidate joins the queue
   bool was_queued = false;
   bool ending = false;

@@ -34,24 +34,25 @@ struct CandidateListener {
 // from start() until it finishes, so call quit() and answer each order to lead with `demoted`.
 class CandidateCore final : public machine::Driver<CandidateCore>, public session::SessionMember {
  public:
-  // A candidate made this way opens a new session whenever it loses one. `seed` must be unique to
-  // it. Passing a `link` turns on failsafe mode, which needs CandidateConfig::is_remembered.
+  // This candidate opens a new session whenever it loses one. No two candidates may share a `seed`.
+  // Passing a `link` turns on failsafe mode, which needs CandidateConfig::is_remembered.
   CandidateCore(Store& store, CandidateConfig config, session::SessionConfig sessions,
                 std::uint64_t seed, std::unique_ptr<FailsafeLink> link = nullptr);
-  // Uses the caller's session. The lifetime in `config` is ignored.
+  // Uses the caller's session, and ignores `config.lifetime`. The candidate ends when that session
+  // ends, or after one term.
   CandidateCore(std::shared_ptr<session::SessionCore> session, CandidateConfig config);
 
   void post(std::function<void(CandidateCore&)> call);
   void start(CandidateListener listener);
   void set_healthy(bool healthy);
-  // `serial` is the number of the latest position request when the service began its query.
+  // `serial` is the number of the last ReadPosition that the service got before it began its query.
   void set_rank(Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
   void set_notes(ServiceNotes notes);
-  // A report about following carries that leader's fence in `followed`, because the service may
-  // since have been told to follow another leader. An empty fence means the latest leader.
+  // In a report about following a leader, `followed` is that leader's fence. It identifies late
+  // reports about an earlier leader. An empty fence stands for the latest leader.
   void on_report(Report report, Fence followed = {});
   void quit();
-  // As quit(), for a service that has already stopped leading.
+  // Like quit(), but for a service that has already stopped leading.
   void resign();
 
  private:
@@ -81,13 +82,13 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   template <class Then>
   auto later(const std::uint64_t& serial, Then then);
 
-  // The election's name, if expire_leftovers() should run when this candidate ends.
+  // The election's name, if its stored keys should be left to expire after this candidate ends.
   std::string name_to_expire_;
   CandidateMachine machine_;
   CandidateListener listener_;
-  std::optional<session::SessionConfig> sessions_;  // nullopt if the caller owns the session
+  std::optional<session::SessionConfig> sessions_;  // the settings for new sessions, if we open any
   Random random_;
-  std::unique_ptr<FailsafeLink> link_;  // null unless failsafe mode is on
+  std::unique_ptr<FailsafeLink> link_;
   std::shared_ptr<session::SessionCore> session_;
   std::uint64_t session_serial_ = 0;
   std::shared_ptr<session::Claim> turn_;

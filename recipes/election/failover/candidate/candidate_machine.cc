@@ -12,9 +12,9 @@ namespace conclave::election {
 
 namespace {
 
-// How long an exiting candidate waits for its demotion and its final position to be stored. With a
-// maximum lag, the next election depends on that position, so the wait is longer.
+// How long an exiting candidate waits for its demotion and its final position to be stored.
 constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
+// The exit waits this long instead if max_lag is set, as the next election needs the position.
 constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
 
 // The first candidate in the queue logs and publishes why it waits only after this long.
@@ -49,7 +49,7 @@ CandidateMachine::CandidateMachine(CandidateConfig config) : context_(std::move(
   }
 }
 
-// The order of these steps matters, for the reasons that their comments give.
+// The order of the steps in this function matters.
 void CandidateMachine::advance(Moment moment) {
   if (finished_) return;
   const Instant now = moment.now;
@@ -66,8 +66,8 @@ void CandidateMachine::advance(Moment moment) {
   prepare_hand_over();
   note_stop();
   place_.set_leads_without_key(leads_without_key());
-  // Revoke a lost session's lease only after the demotion, because its key stops others from
-  // leading. The exception is failsafe mode, while the others have promised not to lead.
+  // Revoke a lost session's lease only after the demotion, because our key on that lease stops
+  // others from leading. In failsafe mode, do not wait if the others have promised not to lead.
   bool may_revoke = role_.has_stopped() || failsafe_.needs_no_lease();
   if (CONCLAVE_PLANTED(revokes_undemoted)) may_revoke = true;
   if (may_revoke) session_.end_former_sessions(now);
@@ -97,7 +97,8 @@ void CandidateMachine::advance(Moment moment) {
   finish_if_due(moment);
 }
 
-// After an outage or a cold start, avoids waiting for leaders that are known to be gone.
+// Shortens the wait for a new leader after an outage or a restart. This revokes the leases of our
+// dead processes, and rejoins the queue early if no former leader can still be active.
 void CandidateMachine::shorten_outage(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.is_remembered || snapshot == nullptr || !memory_.is_current()) return;
@@ -126,7 +127,7 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
   const bool awaits_demotion = memory_.owes_demotion() && config.service.cleans_up;
   if (is_handed_over || awaits_demotion || position_.entry().follower.is_detached) return;
-  // Keep replicating if the last leader may still lead in failsafe mode. It may also be re-elected.
+  // Keep replicating while failsafe mode might let the last leader go on leading without its key.
   if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
   role_.detach(view.terms.back().fence);
 }
@@ -197,7 +198,7 @@ void CandidateMachine::note_objection(Instant now) {
   if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
   std::optional<Verdict> objection = verdict(now);
   if (objection->kind != Verdict::Kind::stay_out) objection.reset();
-  // Every failover with --copies begins with Reason::detaching, so that reason is not logged.
+  // With --copies, every failover first waits for replication to stop. That wait is not logged.
   if (objection && objection != objection_ && objection->reason != Reason::detaching &&
       role_.state() == RoleState::idle && is_vacant_) {
     context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
@@ -214,7 +215,7 @@ void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   }
 }
 
-// A candidate that keeps a history of terms rereads it in each new session before it campaigns.
+// If the history of terms is stored, a new session must read it before the candidate campaigns.
 bool CandidateMachine::may_campaign() const {
   return is_active() &&
          (place_.resumes() || !context_.config.is_remembered || memory_.is_current());
@@ -293,15 +294,15 @@ void CandidateMachine::end_at_deadline(Instant now) {
           : Error{Errc::unavailable, warning.empty() ? "no answer from the cluster" : warning});
 }
 
-// Returns the most urgent reason to demote the service, if there is any.
+// Returns the most urgent reason to demote the service, or nullopt if there is no reason.
 std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (role_.state() == RoleState::idle) return std::nullopt;
   const bool holds = place_.state() == PlaceState::holding || leads_without_key();
-  // After a failed demotion the candidate gives up its key on purpose, so do not report it as lost.
+  // After a failed demotion we give up our queue key on purpose, so do not report the key as lost.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
   if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
-  // Step down if we were elected in a wiped store, and the history that has since been written back
-  // shows that an operator had paused failover while another candidate led.
+  // After the store is wiped, we can be elected before the election's history is written back. Step
+  // down if that history shows that an operator had paused failover while another candidate led.
   const Term* paused = memory_.view().awaited_term();
   if (context_.config.is_remembered && paused != nullptr && paused->id != memory_.own_term()) {
     return StopReason::lost;
@@ -346,8 +347,8 @@ PublishedRole CandidateMachine::published_role() const {
   if (place_.takes_back() && role_.state() <= RoleState::promoting) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
   }
-  // The --on-follower hook does not run while failover is paused. So a restarted follower is listed
-  // in the registry if its earlier process had followed the current leader.
+  // A restarted follower cannot run its --on-follower hook while failover is paused. List it in the
+  // registry anyway if its previous process had followed the current leader.
   const Memory& view = memory_.view();
   const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&

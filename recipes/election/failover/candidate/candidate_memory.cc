@@ -32,9 +32,10 @@ void CandidateMemory::update(session::Moment moment) {
   if (const Rank& max_lag = context_.config.max_lag) {
     find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
   }
-  // A short earlier term may be stored after the current one has begun, so move the current term to
-  // the end of the history. With max_lag, do not move a term that awaits its promotion: its
-  // candidate was elected without knowing the other term, and must campaign again.
+  // A short earlier term may be stored late, after the current term has begun. Move the current
+  // term to the end of the history, to restore the order. With max_lag, do so only if the current
+  // leader is already promoted. If it is not yet promoted, it must campaign again, because it was
+  // elected without knowing about the earlier term.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
   bool is_head_latest = head != nullptr && !head->has_ended() &&
                         snapshot->memory.find(head->id) == nullptr &&
@@ -80,8 +81,8 @@ void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
 }
 
 void CandidateMemory::add_reported_position() {
-  // Forget the position that the leader sent over UDP once an operator pauses failover. The service
-  // may restart its numbering meanwhile, and the old position would look too high.
+  // Once an operator pauses failover, forget the position that the leader sent over UDP. The
+  // service might renumber its positions during the pause, and the old one would look too high.
   if (view_.pause) reported_term_ = 0;
   auto term = std::ranges::find(view_.terms, reported_term_, &Term::id);
   for (; term != view_.terms.end() && term->has_ended(); ++term) {
@@ -90,8 +91,8 @@ void CandidateMemory::add_reported_position() {
   }
 }
 
-// Whether the term that we took for an earlier process's was really led from a clone of this host.
-// A clone has the same candidate id, but listens on a different failsafe address.
+// Whether the term that we attributed to our previous process was really led from a clone of this
+// host. A clone has the same candidate id, but listens on a different failsafe address.
 bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
   if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
   const std::optional<Roster>& roster = snapshot.roster;
@@ -190,7 +191,7 @@ void CandidateMemory::write_if_due(Instant now) {
   if (!is_own && !went_back_ &&
       !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
     return;
-  // If the stored revision has not changed since our last write, back off before writing again.
+  // If our last write has left the history key unchanged, back off before writing again.
   if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
     return;
   written_over_ = snapshot->memory_revision;
@@ -211,8 +212,8 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
   for (const auto& [candidate, record] : records_) {
     if (txn.success.size() == kOperationsMax) break;
-    // Write back the stored status of every candidate for which it is missing or outdated. Include
-    // those that seem to be running, because a restored backup can show dead processes as alive.
+    // Write back each candidate's status if the store has lost it or has an older version. Include
+    // candidates that seem to be running, because a restored backup can show dead ones as alive.
     const auto stored = snapshot.records.find(candidate);
     if (stored != snapshot.records.end() && stored->second.seen == record.seen) continue;
     txn.success.emplace_back(
@@ -220,8 +221,9 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
   }
 }
 
-// Deletes the stored status of stopped candidates that have been gone for the whole history of
-// terms. If more than kRecordsMax stopped candidates remain, the oldest are deleted too.
+// Deletes the stored status of each candidate that stopped before the oldest term in the history.
+// If more than kRecordsMax candidates are stopped, the oldest statuses are deleted too. The last
+// leader's status is always kept.
 void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
@@ -232,8 +234,8 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
-    // With --copies, a stopped candidate's service may still acknowledge writes, so age alone never
-    // deletes its status. An operator does that with --forget.
+    // With --copies, a stopped candidate's service might still acknowledge writes. So its status is
+    // not deleted merely for being old. An operator can delete the status with --forget.
     const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
     bool is_surplus = i >= kRecordsMax;
@@ -248,7 +250,8 @@ void CandidateMemory::on_txn(Instant now, std::uint64_t request, const Result<Tx
   if (answer) backoff_.reset();
   retry_at_ = now + (answer ? kPauseAfterRefusal : backoff_.next());
   if (answer || machine::is_transient(answer.error().code)) return;
-  // A full store is worth a warning only with a maximum lag, where promotions wait for this write.
+  // Warn about a full store only if max_lag is set, because only then does a promotion have to wait
+  // until the history is written.
   if (context_.config.max_lag || !machine::is_store_full(answer.error())) {
     context_.warn(answer.error());
   }

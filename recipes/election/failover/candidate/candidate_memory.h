@@ -19,7 +19,6 @@ class CandidateMemory {
  public:
   explicit CandidateMemory(CandidateContext& context) : context_(context) {}
 
-  // Merges the newest snapshot into view().
   void update(session::Moment moment);
   void write_if_due(Instant now);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
@@ -50,12 +49,12 @@ class CandidateMemory {
   bool is_current() const { return version_.has_value(); }
   // Whether the store has all of view(), as of the newest snapshot.
   bool is_stored() const { return is_current() && is_stored_ && !has_changed_; }
-  // This process's latest term, or else a term that this candidate's previous process left without
-  // a demotion. 0 if there is neither.
+  // The latest term of this process. If it has not led yet, this is a term after which an earlier
+  // process of this candidate did not demote the service. It is 0 if there is no such term either.
   TermId own_term() const { return own_term_; }
   // Whether the service may still be promoted, although this process has not ordered it to lead.
   bool owes_demotion() const { return demotion_ == Demotion::owed; }
-  // Whether the service has been demoted since own_term(), or has never had a term.
+  // Whether the service has been demoted since its last term. Also true if it has never led.
   bool is_demoted() const;
   bool has_demoted_own_term() const { return !is_inherited_ && demotion_ == Demotion::done; }
   bool has_unrecorded_demotion() const;
@@ -77,9 +76,9 @@ class CandidateMemory {
   CandidateContext& context_;
   Memory view_;
   std::map<std::string, Entry> records_;
-  std::optional<std::int64_t> first_read_ms_;  // the wall-clock time of the first snapshot
-  std::optional<Snapshot::Version> version_;   // the latest snapshot that `view_` includes
-  bool has_changed_ = false;                   // `view_` has local changes since the last update()
+  std::optional<std::int64_t> first_read_ms_;
+  std::optional<Snapshot::Version> version_;  // the latest snapshot that `view_` includes
+  bool has_changed_ = false;                  // `view_` has local changes since the last update()
   bool is_stored_ = true;
   // The store lacks terms that this process has seen, so it was restored or wiped.
   bool went_back_ = false;
@@ -91,11 +90,11 @@ class CandidateMemory {
   bool is_inherited_ = false;
   TermEnd term_end_ = TermEnd::none;
   Demotion demotion_ = Demotion::not_owed;
-  std::int64_t demoted_ms_ = 0;  // the wall-clock time at which the demotion finished
+  std::int64_t demoted_ms_ = 0;
 
-  std::uint64_t request_ = 0;       // the id of the write in flight, or 0
+  std::uint64_t request_ = 0;
   std::int64_t written_over_ = -1;  // the revision that the last write tried to replace
-  Instant retry_at_{};              // the earliest time for another write over that revision
+  Instant retry_at_{};              // when to write again if the stored revision stays the same
   std::optional<Instant> differs_since_;
   Backoff backoff_ = machine::kRetryBackoff;
 };

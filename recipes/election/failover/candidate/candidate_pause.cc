@@ -13,8 +13,8 @@ namespace {
 constexpr Duration kPauseTtl = std::chrono::hours(24 * 365 * 10);
 // How long --resume waits for the health check to notice that the service has recovered.
 constexpr Duration kRecoveryTime = std::chrono::seconds(5);
-// How often the deadline of the service's watchdog is extended. This has to poll, because the
-// session does not report its renewals.
+// How often the deadline of the service's watchdog is moved to match the lease. A timer is needed
+// because the session does not report when it renews the lease.
 constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 
 }  // namespace
@@ -69,8 +69,8 @@ CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Paus
 
 bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Instant now = moment.now;
-  // The transaction for --resume may have moved the leader's key to this session's lease, which can
-  // expire. So demote the service at once if it can no longer be resumed as the leader.
+  // Our transaction for --resume might have moved the leader's key to this session's lease, which
+  // can expire. So if the service can no longer continue as the leader, demote it at once.
   if (take_back_ && memory_.owes_demotion()) {
     const bool is_in_time =
         session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
@@ -120,8 +120,8 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   return false;
 }
 
-// The transaction that resumes failover checks the revision of the history key. Once that has
-// changed, the transaction can no longer succeed, so stop waiting for it.
+// Stops waiting for our transaction that resumes failover, once it can no longer succeed. That is
+// the case when the key with the election's history has changed since we sent the transaction.
 void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
   if (take_back_ && snapshot.memory_revision != take_back_->memory_revision) take_back_.reset();
 }
@@ -166,14 +166,15 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if (pause.lease != 0) long_lease_ = pause.lease;
   const bool has_key = snapshot.is_head(pause.key);
   const bool may_recover = has_key && !config.never_leads;
-  // The service may have restarted without its data, or another service may have accepted writes.
+  // While failover was paused, the service might have restarted without its data, or another
+  // service might have accepted writes.
   const bool lacks_data = position_.lacks_data();
   const bool is_read =
       config.max_lag ? position_.final_position().has_value() : position_.is_read_after_own_term();
   const bool has_data = is_read && !lacks_data;
   const bool takes_back = may_recover && role_.may_lead() && has_data;
-  // If an operator has restored a backup on this leader, a failover would overwrite it. So do
-  // nothing. The --resume command sees the restore in our published status, and gives up.
+  // If an operator has restored a backup into this leader's service, a failover would overwrite the
+  // restored data. So stay paused. The --resume command sees this in our status, and gives up.
   if (pause.spares_restore && position_.is_restored()) return false;
   if (!takes_back) {
     const bool may_be_restored = position_.has_own_history() && !is_read;
@@ -232,8 +233,8 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
     other_entry_ = head->entry->key;
     return clean_up_if_absent(*head->entry);
   }
-  // If this candidate was started twice, and the other process is alive and has stepped down, that
-  // process demotes the service.
+  // The candidate may have been started twice. If the other process is alive and has stepped down,
+  // leave the demotion to that process, unless demoting the service twice is known to be harmless.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;
   const Term* last = memory_.view().last_of(context_.candidate);
   if (lives && last != nullptr && last->why_ended() != TermEnd::lost &&
@@ -244,7 +245,7 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
 }
 
 // Another process with our candidate id leads. If it is not running on this host, demote the local
-// service. One check per term is enough: if that process dies later, its watchdog demotes it.
+// service. Check only once per term: if that process dies later, its watchdog demotes the service.
 void CandidatePause::clean_up_if_absent(const Entry& holder) {
   const TermId term = memory_.own_term();
   if (std::exchange(examined_term_, term) == term) return;

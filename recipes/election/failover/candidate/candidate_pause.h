@@ -17,15 +17,15 @@ namespace conclave::election {
 // Handles a service that is still promoted while its candidate has no running term. That happens
 // while an operator has paused failover, and after the candidate's previous process was killed.
 //
-// On --pause, the leader moves its key to a ten-year lease and stops tracking it, so it is in the
-// same state as a restarted process. On --resume, the running process moves the key to its own
-// session and promotes the service again, or else demotes it. Before the key is moved back, the
-// guardian (a watchdog process) gets a deadline, so the candidate can safely die at any step.
+// On --pause, the leader moves its key to a ten-year lease and stops watching the key, just as if
+// the process had restarted. On --resume, the process either moves the key to its own session and
+// promotes the service again, or demotes the service. Before the key is moved back, a watchdog
+// process gets a deadline for demoting the service, so the candidate can safely die at any step.
 //
-// Two live processes with the same value and host name look like one candidate. So while another
-// process of this candidate leads, the service is demoted only if that process is not running on
-// this host. It may be alive on another host, so its key and its term are left alone. The demotion
-// is recorded once that key is gone.
+// Two live processes with the same value and host name look like one candidate. So while such a
+// twin process leads, we demote the local service only if the twin is not running on this host. The
+// twin might be alive on another host, so we leave its key and its term alone, and record the
+// demotion only once its key is gone.
 class CandidatePause {
  public:
   CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
@@ -61,11 +61,12 @@ class CandidatePause {
   struct TakeBack {
     LeaseId lease = 0;
     std::int64_t memory_revision = 0;  // the transaction fails unless the history has this revision
-    bool has_entered = false;          // the candidate has begun to track the key again
+    bool has_entered = false;          // we have resumed watching the leader's queue key
   };
 
-  // Both return true if failover is about to resume, so the service's watchdog needs a deadline.
+  // Returns true if failover is about to resume, so that the service's watchdog needs a deadline.
   bool advance_pause(session::Moment moment, bool is_active);
+  // Carries out --resume. Returns true if the service's watchdog needs a deadline.
   bool resume(Instant now, const Snapshot& snapshot, const Pause& pause);
   Phase phase(const Snapshot& snapshot, const Pause& pause, bool is_active) const;
   void update_guard(session::Moment moment, bool needs_guard);
@@ -94,8 +95,9 @@ class CandidatePause {
   LeaseId long_lease_ = 0;  // the ten-year lease, to be revoked after --resume; 0 if there is none
   LongLease grant_ = LongLease::unknown;
   std::optional<TakeBack> take_back_;
-  std::string other_entry_;   // the Entry key of another process of this candidate, seen leading
-  TermId examined_term_ = 0;  // the last term for which we checked whether its leader runs here
+  std::string other_entry_;  // the Entry key of another process of this candidate, seen leading
+  // The last term for which we have checked whether its leader's process runs on this host.
+  TermId examined_term_ = 0;
   TermId disowned_term_ = 0;  // a term led from another host under our candidate id
   std::optional<Instant> resuming_since_;
 

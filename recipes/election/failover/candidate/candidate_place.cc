@@ -37,7 +37,8 @@ bool CandidatePlace::is_asked() const {
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
-// A service that has stayed promoted, as on --resume, must be demoted before the successor leads.
+// A candidate can be first in the queue with its service already promoted, as on --resume. It must
+// not give way at once then, because the service has to be demoted before a successor leads.
 bool CandidatePlace::is_asked_to_pass() const {
   return is_asked() && !takes_back_ && !leads_without_key_ &&
          !(state_ == State::resuming && needs_catch_up());
@@ -61,7 +62,7 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
     memory_.on_stopping(TermEnd::withdrawn);
     memory_.on_demoted();
   }
-  // The candidate keeps its key until the service is demoted, so that no other candidate leads.
+  // Keep our queue key until the service is demoted, so that no other candidate leads meanwhile.
   const bool must_leave = !is_eligible && role_.has_stopped() && !keeps_place_for_now(verdict);
   switch (state_) {
     case State::out:
@@ -99,8 +100,9 @@ bool CandidatePlace::is_forced_out() const {
   return is_asked() && snapshot_as_head()->pending_request()->force;
 }
 
-// If the demotion for a hand-over fails, the leader keeps its key unless the hand-over is forced,
-// because its service may still accept writes.
+// Handles a demotion that keeps failing, so the service might still accept writes. A forced
+// hand-over goes ahead anyway. In any other hand-over, the leader keeps its key. If the demotion
+// was not for a hand-over, the leader leaves the queue.
 void CandidatePlace::give_up_undemoted(Instant now) {
   if (is_forced_out()) {
     state_ = State::handing_over;
@@ -112,15 +114,16 @@ void CandidatePlace::give_up_undemoted(Instant now) {
 }
 
 void CandidatePlace::set_leads_without_key(bool is_keyless) {
-  // Failsafe mode lets a leader whose key has expired stay promoted and rejoin the queue. If its
-  // demotion begins meanwhile, leave the queue, so that it is not re-elected.
+  // In failsafe mode, a leader whose key has expired stays promoted and rejoins the queue. If we
+  // have begun to demote the service since then, leave the queue, so that we are not re-elected.
   const bool has_ended = std::exchange(leads_without_key_, is_keyless) && !is_keyless;
   if (has_ended && (state_ == State::waiting || state_ == State::deciding)) leave();
 }
 
 void CandidatePlace::on_session_opened(Instant now) {
   if (leads_without_key_) return;
-  // The delay takes at most half of the time until the deadline, to leave time for the campaign.
+  // After a lost session, wait before rejoining the queue. Spend at most half of the time until the
+  // campaign's deadline on this wait, to leave time for the campaign itself.
   requeue_at_ = now + std::min(requeue_delay_, (deadline() - now) / 2);
 }
 
@@ -138,13 +141,13 @@ void CandidatePlace::enter() {
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
   turn.only_if_free = config.first_campaign.only_if_free && !has_led_;
   turn.deadline = deadline();
-  // Create the queue key only if our status key exists. Delayed requests could otherwise recreate
-  // an ended session's lease and this key alone. Other candidates would take a key without a status
-  // for etcdctl's, and follow it at once.
+  // Create the queue key only if our status key exists. Otherwise delayed requests could recreate
+  // an ended session's lease and its queue key, but not its status key. Other candidates would then
+  // assume that the queue key belongs to etcdctl, and follow its owner at once.
   turn.enters_with = session_.entry_key();
   const std::string former_key =
       std::exchange(key_, session::contender_key(turn.name, turn.lease, turn.kind, turn.nonce));
-  // A restore may have removed our previous queue key and our status key, so rewrite the latter.
+  // If a restore has removed our previous queue key, our status key might be gone too. Rewrite it.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
   takes_back_ = false;
@@ -160,8 +163,8 @@ void CandidatePlace::on_paused() {
 void CandidatePlace::take_back(const std::string& key, Fence fence) {
   CONCLAVE_CHECK(state_ == State::out, "a candidate has one key in the queue at a time");
   session::TurnConfig turn = turn_of(context_.config);
-  // Enter the queue with the existing key. The lease and the nonce are parsed from its name so that
-  // the same name results. Requiring the key to exist ensures that it is never recreated.
+  // Rejoin the queue with the existing key. Parse the lease and the nonce from the key's name, so
+  // that they produce that name again. Require the key to exist, so that it is never recreated.
   turn.lease = static_cast<LeaseId>(
       leading_integer<std::uint64_t>(key.substr(context_.keys.queue.size()), 16));
   turn.nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);
@@ -194,8 +197,9 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   state_ = State::out;
   const Error& error = turn.error();
   const bool stays = context_.config.stays();
-  // `mismatch` means our status key is gone. `not_held` means a hand-over deleted our queue key.
+  // `mismatch` means that our status key is gone, so write that key again.
   if (error.code == Errc::mismatch) session_.invalidate();
+  // `not_held` means that a hand-over has deleted our queue key, so we normally rejoin at once.
   if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
     enter_at_ = now + kPauseAfterLoss;
   } else if (error.code != Errc::not_held || (session_.is_foreign() && !stays)) {
@@ -205,12 +209,12 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
 }
 
 bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
-  // A candidate that may not publish its status leads once it is first in the queue, like etcdctl.
+  // Without permission to publish our status, lead as soon as we are first, as etcdctl does.
   if (session_.is_foreign()) return begin_term(moment, {});
   if (context_.reader.snapshot() == nullptr) return false;
   const Snapshot* snapshot = snapshot_as_head();
-  // Leave the queue if our key is not first. Also leave if the history has gained a later term
-  // while we were storing ours, because we were elected without knowing about that term.
+  // Leave the queue if our key is not first. Also leave if a later term has appeared in the history
+  // while we were storing our own term, because we were elected without knowing of the later term.
   if (snapshot == nullptr ||
       (is_recording_ && memory_.view().terms.back().id != memory_.own_term())) {
     leave();
@@ -240,7 +244,7 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
     context_.wake_at(moment.now + kPauseAfterLoss);
     return false;
   }
-  // In failsafe mode, the promotion for the previous term must finish before the next begins.
+  // In failsafe mode, a leader can be re-elected while a promotion is still running. Wait for it.
   if (leads_without_key_ && role_.state() != CandidateRole::State::leading) return false;
   const bool was_keyless = std::exchange(leads_without_key_, false);
   if (was_keyless) memory_.on_re_elected();
@@ -265,8 +269,8 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   return true;
 }
 
-// A candidate that waits for a better one leaves the queue only after it has published why. If the
-// store is full, that write fails, and so it keeps a key that it could not create again.
+// Whether to stay in the queue until we have published that we wait for a better candidate. In a
+// full store that write fails, so we keep our queue key, which we could not create again.
 bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
   if (!is_wait_for_absent(verdict.reason) || context_.ending) return false;
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -307,7 +311,7 @@ void CandidatePlace::catch_up(Instant now) {
 }
 
 // Sends the transaction that deletes all queue keys ahead of the successor's, including ours. We
-// must never lead with our key afterwards, because the transaction could arrive during the term.
+// must never lead with this key afterwards, because a delayed transaction could delete it mid-term.
 void CandidatePlace::give(Instant now) {
   CONCLAVE_CHECK(is_giving(), "a candidate that may still lead does not give the turn away");
   if (context_.is_due_else_wake(now, give_by_)) return leave();
@@ -387,8 +391,8 @@ void CandidatePlace::on_quit(Instant now) {
 
 void CandidatePlace::refuse_request(const std::string& why) {
   const Snapshot& snapshot = *snapshot_as_head();
-  // If another candidate made the request, answer `cancelled`. After `refused` it would ask again
-  // at once.
+  // Answer an operator's request with `refused`, but another candidate's request with `cancelled`.
+  // A candidate that got `refused` would repeat its request at once.
   using enum RequestOutcome;
   cancelled_ = {snapshot.request_revision,
                 snapshot.pending_request()->by_operator ? refused : cancelled,
@@ -449,7 +453,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
   const Memory& view = memory_.view();
-  // Compare the priority that we have published, not the local one, with the leader's.
+  // To decide whether we outrank the leader, use our published priority, not our local value.
   const Place* own = snapshot->find(key_);
   const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
   bool may_ask = waits && has_followed_last_term(view, own->entry.value());

@@ -42,23 +42,25 @@ class CandidatePlace {
   // `may_campaign`, the candidate leaves the queue whatever the verdict is.
   bool advance(session::Moment moment, const Verdict& verdict, bool may_campaign);
   void answer_request(Instant now);
-  // Tells the requester that the service has refused to hand over. Call it only while is_asked().
+  // Tells the requester that the service has refused to hand over. Call this only while a request
+  // for a hand-over is pending, and is_asked() is true.
   void refuse_request(const std::string& why);
-  // Starts a hand-over if a rollout wants this leader's host out of service, or if the service was
-  // elected only because no other candidate had as much data.
+  // Starts a hand-over if a rollout wants this leader's host out of service. Also starts one if the
+  // service asked to lead only as a last resort, and another candidate can now take over.
   void yield_to_drain(Instant now);
   void preempt(Instant now, Preemption& preemption);
 
-  // Stops tracking the key but keeps it, because failover is paused. Call only in State::holding.
+  // Failover is paused, so stop watching our queue key, but do not delete it. We must be leading.
   void on_paused();
-  // On --resume, tracks the leader's key again once it is back on the session's lease. Call this
-  // only in State::out.
+  // On --resume, starts to watch our queue key again, once the key is back on the session's lease.
+  // Call this only in State::out.
   void take_back(const std::string& key, Fence fence);
 
-  // Call this when no former leader can still be active; see CandidateConfig::requeue_delay.
+  // Ends the wait to rejoin the queue after a lost session. Call this only once no former leader
+  // can still be active.
   void end_requeue_delay() { requeue_at_ = {}; }
-  // Pass true while failsafe mode keeps the service promoted although the leader's key has expired.
-  // The candidate then rejoins the queue at once, and starts a new term as soon as it is first.
+  // Pass true while failsafe mode keeps the service promoted although our queue key has expired.
+  // The candidate then rejoins the queue at once, and starts a new term when its new key is first.
   void set_leads_without_key(bool is_keyless);
 
   void on_session_opened(Instant now);
@@ -91,7 +93,7 @@ class CandidatePlace {
   Instant may_enter_at() const { return std::max(enter_at_, requeue_at_); }
   // Whether a pending request asks this candidate to hand over, and that hand-over is possible.
   bool is_asked() const;
-  // Whether a hand-over is requested and possible, and the service need not be demoted first.
+  // Whether a hand-over is requested, and can happen at once because the service is not promoted.
   bool is_asked_to_pass() const;
   const std::string& key() const { return key_; }
   std::string key_in_queue() const { return state_ == State::out ? "" : key_; }
@@ -124,15 +126,15 @@ class CandidatePlace {
   const CandidateRole& role_;
 
   State state_ = State::out;
-  std::uint32_t keys_made_ = 0;  // a counter that makes each new queue key's name unique
-  std::string key_;              // the latest queue key, even after it was deleted
-  Fence fence_;                  // the fence of `key_`, once that key has been first in the queue
-  Signal ready_;                 // the value of the key that announces our promotion
+  std::uint32_t keys_made_ = 0;
+  std::string key_;  // the latest queue key, even after it was deleted
+  Fence fence_;      // the fence of `key_`, once that key has been first in the queue
+  Signal ready_;     // the value of the key that announces our promotion
   bool has_led_ = false;
-  std::optional<StopReason> last_term_;  // why the last term ended, unless it was resumed
+  std::optional<StopReason> last_term_;  // why our last term ended; cleared if that term resumes
   Instant enter_at_{};                   // the earliest time to rejoin the queue after an error
-  Instant requeue_at_{};              // the earliest time to rejoin the queue after a lost session
-  Duration requeue_delay_{};          // 0 until a session has been lost
+  Instant requeue_at_{};      // the earliest time to rejoin the queue after a lost session
+  Duration requeue_delay_{};  // the wait before rejoining the queue; 0 until a session is lost
   Instant give_by_ = Instant::max();  // when an unfinished hand-over is given up
   struct {
     std::int64_t revision = 0;
@@ -143,15 +145,15 @@ class CandidatePlace {
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool leads_without_key_ = false;
-  bool was_last_resort_ = false;      // when elected, the service asked to lead only if it must
-  bool is_recording_ = false;         // the candidate has won, and waits until its term is stored
-  bool ends_unless_resumed_ = false;  // the candidate exits, unless its hand-over is cancelled
+  bool was_last_resort_ = false;  // when we won, our service wanted to lead only as a last resort
+  bool is_recording_ = false;     // the candidate has won, and waits until its term is stored
+  // The candidate has served its only term. It exits unless the hand-over is cancelled.
+  bool ends_unless_resumed_ = false;
 
-  // At most one transaction is under way at a time.
-  std::uint64_t request_ = 0;  // the id of the transaction in flight, or 0
-  // True if the last transaction failed because the store is full. The next one then has no Put.
+  std::uint64_t request_ = 0;
+  // The last transaction failed because the store is full, so the next transaction only deletes.
   bool is_store_full_ = false;
-  Instant send_at_{};  // the earliest time for the next transaction
+  Instant send_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
 };
 

@@ -100,9 +100,10 @@ void CandidatePosition::on_promoted() {
   if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
 }
 
-// With --copies, an election must know which services may have the last leader's writes. So each
-// candidate publishes the leaders that it may replicate. The --on-follower hook starts only once
-// one snapshot shows both the leader and the updated list. Earlier leaders stay until it succeeds.
+// With --copies, an election must know which services might have the last leader's writes. So each
+// candidate publishes a list of the leaders that its service might be replicating. The service is
+// told to follow a new leader only once a snapshot shows that leader both in office and on the
+// list. Earlier leaders stay on the list until the --on-follower hook has succeeded.
 bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
   if (facts_.copies == 0) return true;
   const Term* term = memory_.view().find(leader.term());
@@ -167,23 +168,25 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
   const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
   note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
   if (!context_.config.max_lag) return;
-  // A lagging candidate must leave the queue, unless a hand-over is waiting for it to catch up.
+  // Check whether we lag by more than max_lag, in which case we must leave the queue. Do not mark
+  // the successor in a hand-over as lagging, because the leader will wait for it to catch up.
   const bool is_final = view.vacant_after() != 0 && has_fresh_position(view, entry());
   if (is_final || was_read_behind_ || (!is_lag_checked_ && !is_successor))
     was_read_behind_ = is_behind();
   is_lag_checked_ = true;
 }
 
-// If the service hangs during a failover, it may have missed writes, and without max_lag nothing
-// else keeps it from leading. So the wait for a better candidate restarts when position queries
-// begin to fail, and when they recover. Each happens once per failover, so the wait always ends.
+// A service that hangs during a failover might have missed writes, and without max_lag it could
+// still be elected. So restart the wait for a better candidate when position queries begin to fail,
+// and again when they recover. Each restart happens only once per failover, so the wait ends.
 void CandidatePosition::note_silence() {
   const TermId ended = memory_.view().vacant_after();
   if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
   if (ended == 0) return;
   if (facts_.reading.is_missing && std::exchange(silent_after_, ended) != ended)
     first_ttl_ends_.reset();
-  // For an unhealthy service, restart the wait now. It then begins once the health check passes.
+  // Treat an unhealthy service as if its position queries had already recovered. That is safe,
+  // because the restarted wait for a better candidate begins only once the health check passes.
   bool comes_back = silent_after_ == ended && (!facts_.reading.is_missing || !role_.may_lead());
   if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
@@ -211,7 +214,6 @@ void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) 
                         !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
 }
 
-// Restores the state that an earlier process of this candidate has stored.
 void CandidatePosition::load(const Entry& record) {
   facts_.synced = record.synced;
   facts_.failed = record.failed;
@@ -225,9 +227,9 @@ void CandidatePosition::load(const Entry& record) {
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
 }
 
-// Whether a drop in the position counts as data loss. With max_lag it always does. Without max_lag
-// it counts while failover is paused, or if it is the first drop in this term. After repeated
-// drops, the number is assumed not to be a replication offset.
+// Whether a drop in the position counts as data loss. With max_lag it always does. Without max_lag,
+// a drop counts if failover is paused, or if it is the first drop in this term. After a second drop
+// no drop counts, because the number is then assumed not to be a replication offset.
 bool CandidatePosition::is_monotonic() const {
   if (!context_.config.rank_changes) return false;
   const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
@@ -244,8 +246,8 @@ void CandidatePosition::note_terms() {
   const auto record = memory_.records().find(context_.candidate);
   if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
   const Term* last = view.last_promoted();
-  // Look up which leader we last followed on every call. After the store is wiped, other candidates
-  // may write our stored status back later than our first read.
+  // Take the leader that we last followed from our stored status. Do so on every call, because
+  // after the store is wiped, other candidates might write that status back after our first read.
   if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
     facts_.synced = last->id;
   }
@@ -272,9 +274,10 @@ void CandidatePosition::note_led_position(const Term& own) {
   // A promotion may discard data, so a leader ignores a position that was read before its promotion
   // finished.
   if (is_outdated() && leads) return;
-  // A promotion, also on --resume, may restart the numbering of positions, so accept a drop right
-  // after one. A drop below the position at the election may be data loss instead. That counts as a
-  // restart only if the service reports an id for its replication history.
+  // A promotion, also on --resume, may restart the numbering of positions. So if the first reading
+  // after a promotion is lower than before, count on from that reading. A drop below the position
+  // at which we were elected could also be data loss. Such a drop is therefore accepted only if the
+  // service reports an id for its replication history.
   const bool names_history = leads && !facts_.provenance.history.empty();
   const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
   bool counts_anew = std::exchange(is_just_promoted_, false) && facts_.position < before;
@@ -308,7 +311,7 @@ void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snap
     facts_.reading.after_term = ended;
     return;
   }
-  // A hand-over's successor polls its position from the leader's demotion until it has caught up.
+  // While a demoted leader waits for us to catch up with its data, read our position repeatedly.
   const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
   const bool repeats = is_awaited || (placement.catches_up && facts_.reading.is_missing);
   if (asked_serial_ < needed_serial_ || has_begun ||

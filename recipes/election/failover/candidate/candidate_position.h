@@ -16,11 +16,10 @@ namespace conclave::election {
 // a fresh one. It sends nothing to the store.
 class CandidatePosition {
  public:
-  // What this class needs to know from CandidatePlace.
   struct Placement {
     std::string queue_key{};  // empty if the candidate is not in the queue
     bool catches_up = false;  // the demoted leader waits for its successor to catch up
-    Instant may_enter_at{};   // the earliest time to rejoin the queue
+    Instant may_enter_at{};
     Instant deadline = Instant::max();
   };
 
@@ -45,23 +44,23 @@ class CandidatePosition {
     return facts_.reading.is_missing || is_outdated() ? std::nullopt : facts_.position;
   }
   bool is_outdated() const;
-  // The position that this candidate reached as leader. With max_lag it is the highest one read,
-  // and otherwise the latest. It is empty until a read after the demotion or after --resume.
+  // The position that this candidate reached as leader: the highest reading if max_lag is set, and
+  // otherwise the latest. It is empty until the position is read after the demotion or --resume.
   Rank final_position() const;
-  // Whether the service's position is more than max_lag below the last one that a leader reported.
-  // If this candidate was that leader, its service has lost data.
+  // Whether the service's position is more than max_lag below the last position that a leader
+  // reported. If this candidate was that leader itself, true means that its service has lost data.
   bool is_behind() const;
   // The result of is_behind() when the position was last read. Between reads the leader moves on
   // while this candidate's known position does not, so is_behind() would overstate the lag.
   bool was_read_behind() const { return was_read_behind_; }
-  // Whether the election has been waiting a whole TTL for this candidate's fresh position.
+  // Whether a failover has waited a whole TTL for a new reading of this candidate's position.
   bool is_reading_overdue() const { return is_reading_overdue_; }
   Instant answered_at() const { return answered_at_; }
   bool has_moved() const { return has_moved_; }
   // Whether the service has been promoted, and has not been told to follow anybody since.
   bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
-  // Whether a position query has finished, even with an error, since this candidate stopped leading
-  // or failover was resumed.
+  // Whether a position query has finished, even with an error, since this candidate's term ended.
+  // If the service stayed promoted while failover was paused, only a query after --resume counts.
   bool is_read_after_own_term() const { return facts_.reading.after_term == memory_.own_term(); }
   // Whether the service that stayed promoted while failover was paused now lacks data, for example
   // because it was restarted, or because a follower was promoted by hand.
@@ -89,18 +88,18 @@ class CandidatePosition {
   CandidateContext& context_;
   const CandidateMemory& memory_;
   const CandidateRole& role_;
-  Entry facts_;  // without the fields that CandidateRole sets
+  Entry facts_;  // our status, without the fields that CandidateRole fills in
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
   bool has_loaded_ = false;  // we have looked for the status that an earlier process stored
   bool was_read_behind_ = false;
   bool is_lag_checked_ = false;  // the latest position has been compared with max_lag
   std::optional<Instant> first_ttl_ends_;
-  // The last failovers, each named by the term that ended, in which position queries began to fail,
-  // and in which they recovered.
+  // The term before the latest failover during which our position queries began to fail.
   TermId silent_after_ = 0;
+  // The term before the latest failover during which our position queries recovered.
   TermId back_after_ = 0;
-  std::optional<Instant> stale_since_;  // since when a failover has been waiting for this position
+  std::optional<Instant> stale_since_;  // when a failover began to wait for our position
   bool is_reading_overdue_ = false;
 
   Rank leaders_at_reading_;  // the leader's position when this candidate last read its own
@@ -109,21 +108,22 @@ class CandidatePosition {
   int readings_in_step_ = 0;
 
   bool is_just_promoted_ = false;  // true from a promotion until the position is next read
-  Rank highest_;                   // the peak position since the service last switched leaders
-  // How the position has changed in this candidate's last term. One decrease may be data loss, but
-  // a number that decreases twice is assumed not to be a replication offset.
+  Rank highest_;                   // the peak position since the last promotion or change of leader
+  // How the position has changed in this candidate's last term. One decrease might be data loss.
+  // After a second decrease, the reported number is assumed not to be a replication offset.
   enum class Trend : std::uint8_t { constant, grows, has_fallen, erratic };
   Trend trend_ = Trend::constant;
 
-  TermId to_read_after_ = 0;             // the position must be read again after this term's end
-  std::uint64_t needed_serial_ = 0;      // the number of the first position query after that end
+  TermId to_read_after_ = 0;  // the position must be read again after this term's end
+  // The number of the first position query that was sent after the term `to_read_after_` ended.
+  std::uint64_t needed_serial_ = 0;
   std::uint64_t after_hook_serial_ = 0;  // the number of the first query after the last hook
-  std::uint64_t asked_serial_ = 0;       // the number of the latest position query
+  std::uint64_t asked_serial_ = 0;
   std::uint64_t answered_serial_ = 0;
   Instant answered_at_{};
   Instant ask_again_at_{};
-  // The highest position of any follower at --resume. It is taken before the leader reads its own
-  // position, so replication from the leader cannot explain a follower that is ahead.
+  // The highest position of any follower at --resume, taken before the leader reads its own
+  // position. So if this is higher, a follower has data that did not come from the leader.
   Rank best_follower_{};
   bool was_awaited_ = false;  // a demoted leader was waiting for this candidate to catch up
 };

@@ -246,7 +246,7 @@ const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const Mem
                        (leader->kv.key == own_key ||
                         (leader->entry ? leader->entry->process.host == config.process.host
                                        : !context_.keys.entry_of(leader->kv.key).empty()));
-  // If this candidate was started twice, the other process has promoted the service.
+  // If a process of this candidate leads, it has promoted our service, which is thus no follower.
   if (is_self) following_.stop_serving();
   return is_self ? nullptr : leader;
 }

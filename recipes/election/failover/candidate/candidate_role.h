@@ -148,10 +148,10 @@ class CandidateRole {
   bool is_changing_;
   bool awaits_rank_;  // true until the first set_rank(), if the rank can change
   Leftover leftover_;
-  // After a failed promotion, the candidate ranks last for a while and backs off before it
-  // campaigns. Only a successful promotion resets the backoff.
+  // After a failed promotion, the candidate publishes the lowest rank until this time.
   std::optional<Instant> ranks_last_until_;
   Instant may_campaign_at_{};
+  // The wait before campaigning after a failed promotion. Only a successful promotion resets it.
   Backoff promotion_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
   std::optional<Instant> retries_until_;  // after a failed demotion, we keep our key until then
   Preemption preemption_;

@@ -64,8 +64,8 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   if (!config.is_gone || !is_connected()) return;
   std::vector<const Entry*> earlier = snapshot.running();
-  // Revoke a dead process's lease only if it managed a service, which we have demoted. It may
-  // instead have run a child command, and only the lease's expiry proves that the child has ended.
+  // Skip processes that could have run a child command, because only the lease's expiry proves that
+  // the child has ended. A process that supports --pause never runs such a command.
   std::erase_if(earlier, [&](const Entry* entry) {
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
            !entry->settings.may_pause;
@@ -85,13 +85,13 @@ void CandidateSession::on_snapshot(const Snapshot& snapshot) {
 
 void CandidateSession::on_history_lost(const Error& cause) {
   invalidate();
-  // Treat this error as a restore too. Comparing snapshot revisions alone could miss the restore,
-  // because a watch may have seen a later revision than the last snapshot did.
+  // If the watch failed because the store was replaced, treat that as a restore. Our snapshots
+  // alone could miss the restore, because the watch might have seen later revisions than they did.
   if (is_open() && cause.reason == ErrorReason::store_replaced) on_revision_went_back();
 }
 
 void CandidateSession::on_revision_went_back() {
-  // The candidate must not close a session that belongs to its caller.
+  // The session has to be closed after a restore, unless it belongs to the caller.
   if (context_.config.opens_sessions()) phase_ = Phase::rolled_back;
 }
 
@@ -163,7 +163,7 @@ void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<T
 void CandidateSession::on_announcement_watch(const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (!writer_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
-  // If the user may write the key but not watch it, the candidate continues without the watch.
+  // If we have permission to write the registry key but not to watch it, go on without the watch.
   if (notice.kind == Kind::failed && !machine::is_transient(notice.error.code)) return;
   invalidate();
   stop_watch();

@@ -10,8 +10,8 @@
 
 namespace conclave::election {
 
-// Opens a candidate's sessions one after another, and maintains the keys on their leases other than
-// the queue key: the candidate's entry and its keys in the registry.
+// Opens a candidate's sessions one after another. This class also maintains the candidate's status
+// key and its registry keys on the session's lease. It does not handle the queue key.
 class CandidateSession {
  public:
   struct Link {
@@ -28,8 +28,8 @@ class CandidateSession {
   void end_former_sessions(Instant now);
   // Revokes the leases of this candidate's dead processes. Call this only if no demotion is due.
   void end_sessions_of_predecessors(Instant now, const Snapshot& snapshot);
-  // Writes the candidate's Entry and registry keys. With `is_recorded`, a copy of the Entry is also
-  // stored without a lease. `queue_key` is empty if the candidate is not in the queue.
+  // Writes the candidate's status and its registry keys. With `is_recorded`, a copy of the status
+  // is also stored without a lease. `queue_key` is empty if the candidate is not in the queue.
   void publish(Instant now, const Entry& entry, bool is_recorded, const PublishedRole& role,
                const std::string& queue_key);
   // Makes the next publish() write all keys again, because somebody may have deleted one.
@@ -68,18 +68,18 @@ class CandidateSession {
 
   CandidateContext& context_;
   Phase phase_ = Phase::closed;
-  Instant open_at_{};  // the earliest time to open the next session
-  Link link_;          // valid while is_open()
+  Instant open_at_{};
+  Link link_;  // valid while is_open()
   bool is_foreign_ = false;
   std::optional<EntryWriter> writer_;  // set while is_open(), unless is_foreign_
   std::string watched_key_;            // the registry key that is watched for deletion, if any
   std::int64_t read_revision_ = 0;     // the revision of this session's latest snapshot
-  // Each lost lease is revoked at once, and again when the cluster is reachable.
+  // The leases of lost sessions. We try to revoke them once, and again after we have reconnected.
   std::vector<LeaseId> lost_leases_;
   bool has_tried_revoking_ = false;
-  // The status that was last published, and a copy without the rank and the position. A follower
-  // whose other fields are unchanged may delay its next write.
+  // The encoded status that was last published.
   std::string limited_entry_;
+  // That status without its rank and position. A follower can delay writes while this is unchanged.
   std::string limited_facts_;
   Instant limited_until_{};
   Instant revoke_predecessor_at_{};  // the earliest time for the next check for dead processes

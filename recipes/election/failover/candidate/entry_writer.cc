@@ -23,8 +23,8 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     txn.failure.emplace_back(Get{.key = entry_key_});
-    // etcd 3.4 does not check permissions inside nested transactions. These deletions of unused
-    // keys make it check that we may write the registry keys.
+    // etcd 3.4 does not check permissions inside nested transactions, where we write the registry
+    // keys. So also delete an unused key next to each registry key, which does get checked.
     for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
@@ -35,7 +35,8 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
   request_ = context_.send(now, std::move(txn));
 }
 
-// Deletes each key only if it is still on our lease, since another process may have rewritten it.
+// Deletes the keys that announce roles which the candidate does not have. A key is deleted only if
+// it is still on our lease, since another process may have rewritten it.
 void EntryWriter::add_removals(Txn& txn) const {
   const auto remove = [&](const std::string& key) {
     if (key.empty()) return;

@@ -16,10 +16,10 @@ namespace conclave::election {
 struct PublishedRole {
   enum class Kind : std::uint8_t { none, leader, follower };
   Kind kind = Kind::none;
-  // These three fields are set only for a leader: its queue key, its fencing token, and the value
-  // of the key that announces its promotion. That value is empty during a promotion on --resume.
+  // The remaining fields are set only for a leader. `key` is the leader's key in the queue.
   std::string key{};
   Fence fence{};
+  // The value of the key that announces the promotion. It is empty during a promotion on --resume.
   std::string ready{};
 
   friend bool operator==(const PublishedRole&, const PublishedRole&) = default;
@@ -43,7 +43,7 @@ class EntryWriter {
   Result<void> on_txn(Instant now, const Result<TxnResult>& answer);
 
   const std::string& entry_key() const { return entry_key_; }
-  bool is_answered() const { return is_answered_; }  // true once the store has answered a write
+  bool is_answered() const { return is_answered_; }
   bool has_entry() const { return entry_revision_ != 0; }
   // Whether the store has the keys for the current role, as of revision().
   bool is_published() const { return published_serial_ == wanted_serial_; }
@@ -52,7 +52,7 @@ class EntryWriter {
   // Whether the store has everything that was last given to keep().
   bool is_written() const { return is_published() && request_ == 0 && !stored_entry_.empty(); }
   std::int64_t revision() const { return entry_revision_; }
-  std::uint64_t request() const { return request_; }  // the id of the write in flight, or 0
+  std::uint64_t request() const { return request_; }
 
  private:
   void add_removals(Txn& txn) const;
@@ -62,12 +62,11 @@ class EntryWriter {
   std::string entry_key_;
   LeaseId lease_;
   PublishedRole wanted_;
-  // `wanted_serial_` numbers the changes of role. The next three say which change was last sent to
-  // the store, which was last stored, and which last had the previous role's keys deleted.
+  // Incremented whenever the keys that announce the candidate's role have to be written anew.
   std::uint64_t wanted_serial_ = 1;
-  std::uint64_t sent_serial_ = 0;
-  std::uint64_t published_serial_ = 0;
-  std::uint64_t withdrawn_serial_ = 0;
+  std::uint64_t sent_serial_ = 0;       // `wanted_serial_` when the last write was sent
+  std::uint64_t published_serial_ = 0;  // the last serial whose keys were stored
+  std::uint64_t withdrawn_serial_ = 0;  // the last serial for which old roles' keys were deleted
   std::string sent_entry_;
   std::string stored_entry_;
   std::int64_t entry_revision_ = 0;

@@ -29,7 +29,7 @@ class Following {
   // A promotion or a demotion terminates any attempt to follow.
   void on_promotion();
   void on_demotion();
-  // The service may have forgotten its leader, so the next begin() gives the order again.
+  // Call this if the service may have forgotten its leader. It will then be told again to follow.
   void forget_leader();
   void stop_serving() { serves_ = false; }
 

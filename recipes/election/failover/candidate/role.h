@@ -24,26 +24,27 @@ enum class StopReason : std::uint8_t {
 
 struct Order {
   enum class Kind : std::uint8_t {
-    // Promote the service. This is repeated only after a demotion or `pause`, or with `continues`.
+    // Promote the service. Unless `continues` is set, a second `lead` comes only after a demotion
+    // or a `pause`.
     lead,
     stop,    // demote; sent again if the reason becomes more urgent
-    follow,  // replicate the leader named below, instead of any earlier one
+    follow,  // replicate the leader in `key` and `value`, instead of any earlier leader
     // Nobody leads, or an operator has paused failover. The service stops trying to follow a
     // leader, and confirms that with Report::waiting.
     wait,
-    // Demote a service that an earlier process or --pause has left promoted, although this process
-    // has no term. `fence` is that of the old term, and `key` is empty. The service answers as it
-    // does after `stop`, unless `insists` lets it give up.
+    // Demote a service that an earlier process or --pause has left promoted. `fence` belongs to the
+    // old term, and `key` is empty. The service reports the outcome as it does after `stop`. If
+    // `insists` is false, the service can also report that it has given up.
     clean_up,
     // An operator has paused failover. The service stays promoted, and its watchdog (the guardian)
     // drops its deadline. The next order is `guard`, `lead` or `clean_up`.
     pause,
     // Failover is about to resume. From now on, the watchdog demotes the service if this process
-    // dies or `valid_until` comes near, and does not report that. This message is repeated with
-    // later deadlines, until `lead`, `clean_up` or `pause` is sent.
+    // dies or `valid_until` comes near. No report is sent about such a demotion. This order is
+    // repeated with later deadlines, until `lead`, `clean_up` or `pause` is sent.
     guard,
-    // Stop any attempt to follow, and then stop replicating the former leader. A later `follow`,
-    // `lead`, `clean_up` or `guard` cancels this order, which then gets no answer.
+    // Stop any attempt to follow, and then stop replicating the former leader. The service does not
+    // answer if a later `follow`, `lead`, `clean_up` or `guard` cancels this order.
     detach,
     // Prepare for a hand-over to the candidate named in `value`. The service keeps leading, and
     // answers with Report::prepared or `preparation_failed`, unless its term ends first.
@@ -51,7 +52,8 @@ struct Order {
   };
   Kind kind = Kind::wait;
   StopReason reason = StopReason::quit;
-  // The next five fields describe the leader. For `lead`, that is this candidate.
+  // The fields from `key` to `mod_revision` describe the leader's key in the queue. For `lead`, the
+  // leader is this candidate.
   std::string key{};
   std::string value{};
   Fence fence{};
@@ -60,8 +62,9 @@ struct Order {
   Instant valid_until{};  // for `guard` and `lead`: the deadline of the service's watchdog
   // For `clean_up`: if false, the service gives up after a few failures, and reports that.
   bool insists = true;
-  // For `lead`: the service is already promoted, and gets a new term without a demotion. A service
-  // that has begun to demote itself ignores the order. One demotion ends both terms.
+  // For `lead`: if true, the service is already promoted, and gets a new term without a demotion. A
+  // service that has begun to demote itself ignores the order. One demotion ends the old and the
+  // new term.
   bool continues = false;
 };
 
@@ -80,7 +83,7 @@ enum class Report : std::uint8_t {
   // Answers Order::Kind::pause. A service that was already demoting itself sends `demoted` instead.
   paused,
   guarded,            // the watchdog has accepted its deadline
-  demotion_given_up,  // sent instead of `demoted` if `clean_up` keeps failing and may give up
+  demotion_given_up,  // replaces `demoted` if `clean_up` keeps failing and `insists` is false
   waiting,            // answers each Order::Kind::wait, once the --on-follower hook has stopped
   detached,
   detach_failed,  // the service tries again to detach
@@ -91,9 +94,9 @@ enum class Report : std::uint8_t {
 // What a service reports in addition to its health and its position. Each text is one short line.
 struct ServiceNotes {
   std::vector<std::string> warnings{};
-  std::string check_error{};  // why the health check fails
-  std::string hook_error{};   // why the last hook that changes the service's role has failed
-  std::string refusal{};      // why the service has refused the latest hand-over
+  std::string check_error{};
+  std::string hook_error{};  // why the last hook that changes the service's role has failed
+  std::string refusal{};     // why the service has refused the latest hand-over
   bool cannot_reach_leader = false;
   bool cannot_demote = false;  // the demotion hook cannot start, so the service must not lead
   bool is_loading = false;     // the service is unhealthy only because it is still loading its data
@@ -110,8 +113,8 @@ struct Provenance {
   // An id for the replication history that the position belongs to. Positions from different
   // histories cannot be compared. Empty if the service does not report one.
   std::string history{};
-  // True if the service has written its data itself, not replicated it, and would keep it across a
-  // restart. A drop in its position then means that an operator has restored a backup.
+  // True if the service wrote its data rather than replicated it, and would keep the data across a
+  // restart. A drop in the service's position then means that an operator has restored a backup.
   bool is_own = false;
 };
 

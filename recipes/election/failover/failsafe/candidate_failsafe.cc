@@ -29,8 +29,8 @@ void CandidateFailsafe::advance(session::Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     keeper_->observe(*snapshot, memory_.view());
   }
-  // Other candidates may wait for us to confirm that the last leader has stopped. We may have been
-  // that leader, so confirm it only once our own service is demoted.
+  // Other candidates might be waiting for us to confirm that the last leader has stopped. We might
+  // have been that leader ourselves, so confirm nothing until our own service is demoted.
   const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
   const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
   released_roster_ = is_due ? roster : 0;
@@ -45,8 +45,8 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
     return;
   }
   if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
-  // Release 0.4 expects a new message secret in each term, but ours has survived a re-election. If
-  // a candidate of that release has joined, start over with a new secret and peer list.
+  // We have kept the secret that signs failsafe messages across a re-election, which release 0.4
+  // does not support. If a candidate runs that release, start over with a new secret and peer list.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();
@@ -111,11 +111,12 @@ void CandidateFailsafe::drop_promises() {
     context_.actions.emplace_back(ExtendDeadline{});
 }
 
-// Writes the peer list once the term is stored, so that its readers can see when the term ends.
+// Writes the peer list, but only after our term is in the stored history. Otherwise the other
+// candidates would not find the term there, and would assume that it ended long ago.
 void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& snapshot) {
   if (is_overdue_ || !memory_.is_stored()) return;
-  // The response is ignored, because a successful write shows up in the next snapshot. While the
-  // stored revision stays the same, retry on a timer.
+  // The write's response is ignored, because a successful write shows up in the next snapshot. If
+  // the stored peer list has not changed since our last write, wait before writing again.
   if (snapshot.roster_revision == written_over_ &&
       !context_.is_due_else_wake(moment.now, write_at_)) {
     return;

@@ -57,10 +57,10 @@ class CandidateFailsafe {
   const CandidatePlace& place_;
   Peer self_;
 
-  std::optional<PromiseKeeper> keeper_;  // created by the first advance()
+  std::optional<PromiseKeeper> keeper_;
   std::int64_t released_roster_ = 0;
 
-  std::optional<PromiseSeeker> seeker_;  // set while the service leads
+  std::optional<PromiseSeeker> seeker_;
   std::uint64_t promotions_ = 0;
   Instant renewed_until_{};   // the lease is known to be valid until this time
   Instant promised_until_{};  // the peers have promised not to lead until this time

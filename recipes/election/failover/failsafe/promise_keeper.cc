@@ -66,8 +66,8 @@ std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view byte
   if (CONCLAVE_PLANTED(answers_old_question)) is_old = false;
   if (is_old) return std::nullopt;
   last_asked_at_ = message->asked_at;
-  // Once the leader's key is gone, give no new promise not to lead. Extending one that has not
-  // expired is still safe, because no other candidate can have led meanwhile.
+  // Once the leader's key is gone, give no new promise not to lead. Extending an unexpired promise
+  // is still safe, because no other candidate can have led while that promise held.
   bool has_ended =
       has_seen_end() && (promised_secret_ != roster_->secret || now >= promised_until_);
   if (CONCLAVE_PLANTED(promises_with_cluster)) reaches_cluster = false;
@@ -122,8 +122,8 @@ Instant PromiseKeeper::release_at() const {
   return std::max(promised_until_, predecessor_promised_until());
 }
 
-// A restart loses all promises not to lead. So assume that the previous process gave or received
-// one just before this process started.
+// A restarted process does not know which promises not to lead are in force. So assume that the
+// previous process gave or received such a promise just before this process started.
 Instant PromiseKeeper::predecessor_promised_until() const {
   if (CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
   if (!roster_) return {};

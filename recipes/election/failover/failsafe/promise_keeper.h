@@ -17,10 +17,10 @@ struct Clearance {
   enum class Kind : std::uint8_t {
     clear,     // the last leader cannot be leading
     promised,  // this candidate may have promised the leader not to lead before `until`
-    // This candidate is not among those that the leader asks to promise not to lead. It waits until
-    // one of those confirms that the leader must have stopped.
+    // The leader did not ask this candidate to promise not to lead. So this candidate waits until a
+    // peer that was asked confirms that the leader must have stopped.
     awaits_release,
-    unlisted,  // no candidate can confirm that the leader has stopped; an operator must
+    unlisted,  // only an operator can confirm that the last leader has stopped
   };
   Kind kind = Kind::clear;
   Instant until = Instant::max();
@@ -34,14 +34,15 @@ class PromiseKeeper {
 
   // Call this with each snapshot, before anything is decided from that snapshot.
   void observe(const Snapshot& snapshot, const Memory& memory);
-  // Returns the reply, or nullopt unless `bytes` is a new request from the leader to this process.
+  // Returns the reply to a new request from the leader to this process. Other bytes give nullopt.
   std::optional<Datagram> answer(Instant now, std::string_view bytes, bool reaches_cluster);
 
   // Decodes a message with the leader's term and replication position. Other bytes give nullopt.
   std::optional<std::pair<TermId, std::int64_t>> position_in(std::string_view bytes) const;
   Clearance clearance(Instant now, const Snapshot& snapshot, const Memory& memory) const;
-  // Returns the id of the last leader's peer list, or 0. Publishing that id from release_at() on
-  // tells the other candidates that our promises not to lead have expired for good.
+  // Returns the id of the last leader's peer list if we are on that list, and the leader has lost
+  // its key but might still lead. Otherwise returns 0. The caller publishes the id at release_at(),
+  // to tell the other candidates that our promises not to lead have expired for good.
   std::int64_t roster_to_release(const Memory& memory) const;
   Instant release_at() const;
 
@@ -51,8 +52,8 @@ class PromiseKeeper {
 
   Peer self_;
   Instant started_at_;
-  std::optional<Roster> roster_;  // from the latest snapshot
-  // The id of the last peer list whose leader we have seen lose its key.
+  std::optional<Roster> roster_;
+  // The id of the latest peer list whose leader has lost its queue key, as far as we have seen.
   std::int64_t ended_roster_ = 0;
   TermId lost_term_ = 0;  // a term that may still be running, whose Roster the store has lost
   std::string asking_secret_;

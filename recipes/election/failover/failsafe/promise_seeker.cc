@@ -24,7 +24,8 @@ std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) 
   return std::nullopt;
 }
 
-// Uses each candidate's newest Entry, because that of a killed process stays for up to one TTL.
+// Lists the running candidates other than `leader`. A killed process's status key stays for up to
+// one TTL, so if a candidate has several status keys, the newest is used.
 std::vector<Peer> running_peers(const Snapshot& snapshot, const Peer& leader) {
   std::map<std::pair<std::string, std::string>, const Entry*> newest;
   for (const Entry* entry : snapshot.running()) {
@@ -45,7 +46,8 @@ PromiseSeeker::PromiseSeeker(Roster blank, Duration margin, bool has_command)
 
 void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
   observed_at_ = now;
-  // Writes compare the key's revision, so once that changes, no earlier write can still succeed.
+  // Each write of the peer list is conditional on the key's revision. So once the revision has
+  // changed, none of our earlier writes can still succeed.
   if (std::exchange(stored_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
     stored_ = snapshot.roster;
     is_recorded_ = stored_ && stored_->secret == wanted_.secret && !stored_->peers.empty();
@@ -80,7 +82,8 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
 }
 
 // Keeps a peer on the list while its promise not to lead lasts, even if its status key is gone.
-// After an outage the peer needs a moment to rewrite that key, and a second outage could begin.
+// After an outage, a peer needs a moment to rewrite that key. If we dropped the peer and a second
+// outage began, we could not ask it for a promise.
 void PromiseSeeker::keep_promising_peers(Instant now) {
   if (!is_recorded_) return;
   for (const Peer& peer : stored_.value().peers) {
@@ -92,7 +95,8 @@ void PromiseSeeker::keep_promising_peers(Instant now) {
   std::ranges::stable_sort(wanted_.peers, {}, &Peer::address);
 }
 
-// Writes of the peer list require the leader's old key, so any still in flight will now fail.
+// Forgets any write of the peer list that is still in flight. Such a write is conditional on the
+// leader's previous queue key, which is gone, so the write will fail.
 void PromiseSeeker::on_re_elected(TermId term) {
   wanted_.term = term;
   ++wanted_.re_elections;
@@ -101,8 +105,8 @@ void PromiseSeeker::on_re_elected(TermId term) {
 
 std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until) {
   if (stored_ == wanted_) return std::nullopt;
-  // Do not change the peer list while the leader's deadline is later than its lease's. A new peer
-  // has not promised to wait, and could lead as soon as the lease expires.
+  // Do not change the peer list while the peers' promises let us lead beyond our lease's expiry. A
+  // new peer has not promised to wait, and could lead as soon as the lease expires.
   bool outlasts_lease = renewed_until < promised_until_;
   if (CONCLAVE_PLANTED(lists_beyond_lease)) outlasts_lease = false;
   if (outlasts_lease) return std::nullopt;

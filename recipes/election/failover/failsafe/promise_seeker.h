@@ -23,8 +23,8 @@ class PromiseSeeker {
 
   // Call this with each snapshot in which the leader's key is first in the queue.
   void observe(Instant now, const Snapshot& snapshot);
-  // Returns the peer list to write, or nullopt if no write is needed or safe. From this call on,
-  // the list is treated as possibly stored. `renewed_until` is when the lease's validity ends.
+  // Returns the peer list to write, or nullopt if a write is needless or unsafe. From this call on,
+  // the returned list is treated as possibly stored. The lease is valid until `renewed_until`.
   std::optional<Roster> take_roster_to_write(Instant renewed_until);
 
   std::vector<Datagram> ask(Instant now, FailsafeMessage::Kind kind);
@@ -61,7 +61,7 @@ class PromiseSeeker {
   std::optional<Roster> stored_;
   std::int64_t stored_revision_ = -1;
   bool is_recorded_ = false;        // the stored peer list is ours, and is not empty
-  bool may_record_nobody_ = false;  // we may have an unanswered write of a list with no peers
+  bool may_record_nobody_ = false;  // a write of an empty peer list may still be applied
   // The peers in the stored list, and in any list whose write may still succeed, keyed by
   // Peer::run.
   std::map<std::int64_t, Contact> contacts_;

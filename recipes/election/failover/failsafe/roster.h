@@ -17,7 +17,7 @@ struct Peer {
   std::string address{};    // numeric HOST:PORT
   std::int64_t run = 0;     // differs for each process
 
-  // Whether both are processes of one candidate. They cannot run at once, as they share an address.
+  // Two processes of one candidate share an address, so they cannot run at the same time.
   bool is_same_candidate(const Peer& other) const {
     return candidate == other.candidate && address == other.address;
   }
@@ -34,7 +34,7 @@ enum class FailsafeFault : std::uint8_t {
 };
 
 // The list of peers that a leader in failsafe mode asks to promise not to lead. It is stored
-// without a lease, and written only while the leader's key exists, so it is final after that.
+// without a lease. The leader cannot change the list once its own queue key is gone.
 struct Roster {
   TermId term = 0;
   std::string secret{};  // authenticates the messages; new after each demotion
