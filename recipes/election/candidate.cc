@@ -57,8 +57,8 @@ CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
   return options;
 }
 
-// Once the callback thread has ended, this replies in its place to requests such as a demotion.
-// Otherwise the election's state machine (`core`) would wait for the reply for ever.
+// After the callback thread has ended, nobody can carry out requests such as a demotion. This
+// answers them, so that the election's state machine (`core`) does not wait for ever.
 void answer_without_thread(CandidateCore& core, const Order& order) {
   std::optional<Report> report;
   if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
@@ -163,8 +163,9 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     return candidate;
   }
 
-  // Waits for the election's state machine to shut down. Returns false if its event loop is
-  // blocked, or if `patience` has passed and the service does not need to be demoted.
+  // Waits for the election's state machine to shut down, and returns true once it has. Gives up and
+  // returns false if the event loop is blocked. Also gives up after `patience`, unless the service
+  // still has to be demoted.
   bool wait_for_core(Duration patience) {
     const Executor& executor = core_->executor();
     const Instant began = executor.now();
@@ -207,7 +208,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         order.kind == Kind::follow || order.kind == Kind::lead || order.kind == Kind::clean_up;
     if (ends_detaching) std::exchange(detaching_, {}).request_stop();
     std::exchange(following_, {}).request_stop();
-    // Replace on_leader's stop token only if it has fired. It stays valid across a failover pause.
+    // `over_` tells on_leader that its term must end. A leader that continues after a failover
+    // pause keeps the same token, so make a new token only if the old one has fired.
     if (order.kind == Kind::lead && over_.stop_requested()) over_ = {};
     if (order.kind == Kind::stop || order.kind == Kind::clean_up) over_.request_stop();
     update([&] {

@@ -44,8 +44,8 @@ struct CandidateOptions {
   // candidates that are in sync. `over` fires when the leader's term has ended.
   std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
   // Returns the service's position, such as a replication offset, which replaces `priority`. It is
-  // called once a second, when a term ends, and after each on_leader, on_demote and follow. It may
-  // also run during those callbacks, but then its result is not used to choose a leader.
+  // called once a second, when a term ends, and after each on_leader, on_demote and follow. A call
+  // can overlap one of those callbacks, but its result is then not used to choose a leader.
   std::function<Result<std::int64_t>()> read_position{};
   // The candidate does not lead while it is out of sync, or lags more than this behind the last
   // leader's position. This needs a read_position that only grows. If the cluster remembers no
@@ -71,10 +71,10 @@ struct CandidateOptions {
   // get writes acknowledged, which the next leader then lacks.
   std::function<Result<void>(std::stop_token over)> detach{};
   // To turn on failsafe mode, set the "HOST:PORT" on which this candidate listens for UDP from the
-  // others. If all candidates set it, the leader keeps leading while none of them reaches the
-  // cluster. term.valid() then relies on the other candidates' promises not to lead. If the lease
-  // has expired when the cluster is back, term.lost() fires but `over` does not, and on_leader is
-  // called with a new term, without on_demote in between. docs/failsafe.md has the details.
+  // other candidates. If all candidates set it, the leader keeps leading while no candidate can
+  // reach the cluster. term.valid() then relies on the other candidates' promises not to lead. If
+  // the lease has expired when the cluster is back, term.lost() fires but `over` does not, and
+  // on_leader is called with a new term, without on_demote in between. See docs/failsafe.md.
   std::string failsafe_address{};
 };
 
@@ -121,8 +121,8 @@ class Candidate {
   // An unhealthy leader steps down, and an unhealthy follower leaves the queue until it recovers. A
   // follower that has recovered is told again which leader to follow.
   void set_healthy(bool healthy);
-  // Changes the priority. With `preempt`, a new priority must exceed the leader's for 2 s before
-  // this candidate takes over. To stop flapping, such takeovers end after two in a row.
+  // Changes the priority. With `preempt`, this candidate takes over once its new priority has been
+  // above the leader's for 2 s. To stop flapping, this can happen at most twice in a row.
   void set_priority(std::int64_t priority);
 
   // True from the success of on_leader until the term must end.
@@ -133,7 +133,7 @@ class Candidate {
   //   refused: on_demote has failed, and is not called again.
   //   unknown_outcome: close() was called from a callback or a handler, where it cannot wait. The
   //     candidate closes in the background, and on_demote may run after the Candidate is destroyed.
-  //   unknown_outcome, after 3 s: the client's loop thread is blocked, but the service is demoted.
+  //   unknown_outcome, after 3 s: the Client's event loop is blocked. The service has been demoted.
   Result<void> close();
 
  private:

@@ -65,7 +65,6 @@ std::int64_t successor_lag(const ElectionStatus& status) {
   return least.value_or(0);
 }
 
-// The errors that a candidate's hooks have reported, or "" if there are none.
 std::string cause_of(const CandidateStatus& candidate) {
   if (candidate.hook_error.empty() || candidate.check_error.empty()) {
     return candidate.hook_error + candidate.check_error;
@@ -159,7 +158,8 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
   const std::string flag = "--copies " + std::to_string(status.copies);
   const CandidateList others = running_with(status, [&](const CandidateStatus& one) {
-    // Skip a leader whose process restarts while failover is paused: its settings are unknown.
+    // While failover is paused, the leader's key outlives its process. Skip a leader whose process
+    // is down, because its --copies setting is unknown.
     const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
     return one.copies != status.copies && !is_kept;
   });

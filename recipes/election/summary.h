@@ -19,16 +19,17 @@ struct ElectionRecord {
 
   bool has_leader() const { return !status.candidates.empty() && status.leader_acts; }
 
-  // Stores the newest status, and records whether a term has begun or ended.
   void update(ElectionStatus newest, std::int64_t now_ms);
 };
 
 summary::Summary summarize(ElectionRecord election);
 
-// Whether an election should be shown. One whose candidates have all stopped is hidden, unless it
-// uses --max-lag or --copies, because new candidates would then wait for the stopped ones' data.
+// Whether an election should be shown. An election whose candidates have all stopped is hidden. It
+// is still shown if it uses --max-lag or --copies, because a new candidate would then have to wait
+// for the stopped candidates' data.
 bool is_in_use(const ElectionStatus& status);
-// Whether a healthy candidate is kept from leading, by its maximum lag or to wait for a better one.
+// Whether a healthy candidate does not lead because its data might be too old, or because it is
+// waiting for a better candidate.
 bool is_held(const CandidateStatus& candidate);
 // Describes a candidate's condition for an operator: "300 behind, out of sync". May be empty.
 std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate);

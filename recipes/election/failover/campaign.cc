@@ -1,5 +1,3 @@
-// The blocking calls Election::stand(), hand_over(), step_down(), pause() and resume().
-
 #include <algorithm>
 #include <utility>
 #include <variant>

@@ -1,5 +1,3 @@
-// Election::status(), list_all(), history() and forget().
-
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -50,9 +48,8 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   }
   if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
   status.copies = entry.copies;
-  // A service whose replication position has fallen is reported as having lost data only with
-  // --copies or while failover is paused. Otherwise the fall is either allowed, or is already shown
-  // as lag.
+  // Report a drop in the replication position as data loss only with --copies, or while failover is
+  // paused. In the other cases, either the drop is allowed, or it already shows up as lag.
   status.has_lost_data = entry.has_lost_data() && (entry.copies != 0 || memory.pause);
   status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(memory, entry);
@@ -137,7 +134,6 @@ std::string machine_of(const election::Entry& entry) {
   return text.substr(0, text.find('/')) + text.substr(text.rfind('/') + 1);
 }
 
-// Adds the warnings that arise only from comparing the leader with the other candidates.
 void add_leaders_warnings(std::vector<std::string>& warnings, const election::Entry& leader,
                           const election::Snapshot& snapshot) {
   const auto is_clone = [&](const election::Entry* other) {
@@ -190,7 +186,8 @@ struct ElectionRead {
   election::Snapshot snapshot;
   election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
 
-  // False if no candidate saves past terms in the store. Not even the current term is listed then.
+  // Whether the candidates save their terms in the store. If they do not, the history is reported
+  // as empty, without even the current term.
   bool has_history() const { return snapshot.memory_revision != 0 || !snapshot.records.empty(); }
 };
 
@@ -231,8 +228,9 @@ Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_l
   }
 }
 
-// With --copies, fails if the stopped candidate that --forget removes may still be needed for an
-// acknowledged write. Also marks its term, so that later elections know that a replica is missing.
+// Checks that --forget can remove the stopped candidate `record`. With --copies and without
+// `force`, it fails if too few running candidates have that candidate's writes. It also records in
+// `memory` that the last term with possible writes had more replicas than will remain known.
 Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
                             election::Memory& memory) {
   const election::Snapshot& snapshot = read.snapshot;
@@ -241,7 +239,8 @@ Result<void> release_holder(const ElectionRead& read, const election::Entry& rec
   const election::Holders holders(read.memory, snapshot.records, copies);
   if (!holders.includes(record)) return {};
   memory.find(holders.deciding_term()->id)->had_more_holders = true;
-  // Require a leader, because without one nobody knows which writes were acknowledged last.
+  // The stopped candidate counts as replaced only while there is a leader. Without a leader, we
+  // cannot tell whether the running candidates have the latest acknowledged writes.
   const bool is_replaced =
       snapshot.acting_leader() != nullptr && holders.count_replacements(snapshot, record) >= copies;
   if (is_replaced || force) return {};
@@ -293,7 +292,8 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   return done->succeeded ? count : forget_candidate(store, name, value, force);
 }
 
-// Reads each election's status, and keeps the active ones if `are_active`, else the inactive ones.
+// Returns the status of those elections in `names` whose activity matches `are_active`. An election
+// is active if it has a running candidate, or if its failover is paused.
 Result<std::vector<ElectionStatus>> statuses_of(Store& store, const std::set<std::string>& names,
                                                 bool are_active, bool skips_forbidden) {
   std::vector<ElectionStatus> all;

@@ -18,7 +18,7 @@ struct PlantedBugs {
   bool displaces_foreigners = false;
   // A better candidate displaces the leader whom an operator has chosen.
   bool preempts_operators_choice = false;
-  // Changing priorities preempt leaders without a limit.
+  // Candidates whose priorities keep changing take the leadership from each other without limit.
   bool preempts_without_end = false;
   // The leader hands over although its demotion has failed.
   bool hands_over_undemoted = false;
@@ -44,13 +44,15 @@ struct PlantedBugs {
   bool answers_old_question = false;
   // The HMAC of a message is not checked.
   bool trusts_any_message = false;
-  // In failsafe mode, the leader outlasts its lease before all peers have promised not to lead.
+  // In failsafe mode, the leader keeps leading after its lease has expired, although only some of
+  // its peers have promised not to lead.
   bool one_promise_suffices = false;
   // In failsafe mode, a peer's promise not to lead is timed from its reply, not from the request.
   bool promise_from_receipt = false;
   // The leader ignores that an unanswered write of its list of peers may have succeeded.
   bool asks_stored_roster_only = false;
-  // In failsafe mode, a leader that outlasts its lease adds a peer that has not agreed to wait.
+  // In failsafe mode, a leader that relies on its peers' promises not to lead, instead of on its
+  // lease, adds a peer that has made no promise.
   bool lists_beyond_lease = false;
   // Failsafe mode stays on although a candidate was started without --failsafe.
   bool overlooks_missing_flag = false;
@@ -88,11 +90,11 @@ struct PlantedBugs {
   bool never_lead_leads = false;
   // Nothing is written back to a store that was wiped or restored.
   bool trusts_wiped_store = false;
-  // With a maximum lag, a candidate leads at once in an empty store, which may have been wiped.
+  // With --max-lag, a candidate that finds the store empty does not wait in case it was wiped.
   bool trusts_empty_store = false;
   // A leader that was elected in a wiped store keeps leading, although it was too far behind.
   bool stale_leader_stays = false;
-  // An ended term that is stored late is ordered after the running term.
+  // A past term that reaches the store late is listed after the current term, as if it were newer.
   bool late_term_comes_last = false;
   // A restarted candidate ignores that its previous process never finished its demotion.
   bool forgets_predecessors_term = false;
@@ -100,7 +102,8 @@ struct PlantedBugs {
   bool promotes_in_pause = false;
   // Paused failover resumes without --force although the leader's `elect` process is not running.
   bool resumes_without_leader = false;
-  // When paused failover resumes, the leader's key can expire before a watchdog is set to demote.
+  // When an operator resumes failover, the leader goes back to a lease that can expire before it
+  // has started the watchdog that demotes the service if this process dies.
   bool resumes_unguarded = false;
   // The maximum lag also blocks a candidate that an operator has chosen with --force.
   bool ignores_force = false;
@@ -149,9 +152,10 @@ struct PlantedBugs {
   bool follows_unrecorded = false;
   // A replica stops listing the old leader as its source before it has switched to the new one.
   bool forgets_former_upstream = false;
-  // With --copies, a replica's position is trusted although the replica has lost data.
+  // With --copies, a candidate compares its position with that of a replica that has lost data.
   bool counts_lost_copy = false;
-  // With --copies, only the last term's replicas are checked, even if too few to confirm writes.
+  // With --copies, a failover checks only the last term's replicas for newer writes, even if that
+  // term had too few replicas to acknowledge any write.
   bool last_term_always_decides = false;
   // With --copies, a leader is assumed to have accepted no writes if its promotion was not stored.
   bool ignores_unnoticed_promotion = false;
@@ -175,7 +179,7 @@ struct PlantedBugs {
   bool overtakes_loading = false;
   // The leader deletes its key as soon as one attempt to demote has failed.
   bool leaves_at_first_failure = false;
-  // A demoted candidate marks as demoted the leader on a cloned host that has the same name.
+  // A candidate mistakes a leader on a clone of its host for itself, and records it as demoted.
   bool demotes_for_clone = false;
   // In failsafe mode, a promise not to lead ends when the same leader is re-elected.
   bool promise_ends_with_term = false;

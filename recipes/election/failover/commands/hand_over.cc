@@ -10,7 +10,8 @@
 namespace conclave::election {
 namespace {
 
-// A hook can change a candidate's data. A hand-over waits this long for its new replication offset.
+// A hook can change a candidate's data, so the replication position is read again after each hook.
+// A hand-over waits at most this long for the new position before it picks a successor.
 constexpr Duration kReadingTimeout = std::chrono::seconds(2);
 
 bool is_about_to_be_read(const Place& place) {

@@ -15,8 +15,8 @@ struct HandOverConfig {
   bool steps_down = false;  // if true, the best other candidate is chosen as the successor
   bool force = false;
   Instant deadline = Instant::max();
-  // Set to the leader's key if the leader itself asks. The operation then ends once the request is
-  // stored.
+  // The leader's queue key, if the leader itself asks for the hand-over. The operation then ends as
+  // soon as the request is stored, without waiting for the successor's promotion.
   std::string own_key{};
   std::string drained_host{};  // the host that a rollout wants the leadership to leave
 };

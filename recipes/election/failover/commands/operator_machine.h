@@ -63,8 +63,9 @@ class OperatorMachine {
     reader_.refresh(clocks.now);
     advance(clocks);
   }
-  // Ignores a failure to revoke the lease that kept the leader's keys while failover was paused.
-  // The operator may lack permission for its service discovery key, which is overwritten anyway.
+  // While failover is paused, a special lease keeps the leader's keys, and resuming revokes that
+  // lease. A failure is ignored: the operator might lack permission for the leader's service
+  // discovery key, which is on that lease, and which the next leader overwrites anyway.
   void on_revoke(Clocks clocks, const Result<void>&) {
     is_sending_ = false;
     advance(clocks);

@@ -82,8 +82,8 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   }
   has_begun_ = true;
   kept_key_ = pause->key;
-  // Refuse to resume failover if that would lose data. A candidate may report the loss only after
-  // we have stored our request to resume, and then we first withdraw that request.
+  // Refuse to resume failover if that would lose data. If the loss comes to light after we have
+  // stored our request to resume, withdraw that request first, and fail on the next step.
   if (const std::string why = config_.force ? "" : why_data_would_be_lost(snapshot); !why.empty()) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
     return end(Error{Errc::refused, why + "; the election stays paused"});

@@ -77,8 +77,9 @@ MachineIdentity MachineIdentity::of(const std::string& machine_id, const std::st
     if (link.is_card) cards.insert(link.address);
     if (!link.is_derived) own.insert(link.address);
   }
-  // Virtual interfaces come and go, so they identify the machine only if it has no physical card
-  // and has an /etc/machine-id. Most containers lack that file, and so get no addresses at all.
+  // Prefer the addresses of physical cards, because virtual interfaces come and go. Without a card,
+  // use the virtual interfaces, but only if /etc/machine-id exists. Most containers have neither a
+  // card nor that file, so their `addresses` stays empty.
   if (!cards.empty() || machine_id.empty()) own = cards;
   return {.machine = digest_text(machine_id + joined(cards, "")),
           .boot = digest_text(boot),

@@ -19,11 +19,13 @@ bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
-// The state of a leader that stayed promoted while an operator had paused failover, on resuming.
+// Describes a leader at the moment when an operator resumes failover. Its service has stayed
+// promoted throughout the pause.
 struct PausedLeader {
   Entry entry;
   Rank position;
-  Rank best_follower;  // the followers' highest replication position, sampled before `position`
+  // The highest replication position among the followers. It was read before `position`.
+  Rank best_follower;
   bool has_max_lag;
   bool position_moves;
 };
@@ -32,19 +34,22 @@ struct PausedLeader {
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader);
 
-// Whether the leader's service, and no follower, reports that it wrote its data itself. If such a
-// leader lacks data after failover was paused, an operator must have restored a backup on it.
+// Whether the leader's service reports that it wrote its data itself, and no follower reports the
+// same. A service that reports this keeps its data across a restart. So if the leader's position
+// has dropped while failover was paused, an operator must have restored a backup on it.
 bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
                     const Entry& leader);
 
-// Returns why failover must stay paused, or "" if it is safe to resume. Resuming makes all replicas
-// copy the best candidate. That is unsafe if this candidate has lost data that another still has,
-// or if it would overwrite a backup that an operator has restored on the leader during the pause.
+// Returns why failover must stay paused, or "" if it is safe to resume. After resuming, all
+// replicas copy the candidate with the most data among those that can lead. That is unsafe in two
+// cases: this candidate has lost data that another candidate still has, or an operator has restored
+// a backup on the leader during the pause, and the backup would be overwritten.
 std::string why_data_would_be_lost(const Snapshot& snapshot);
 
-// A wiped or restored store forgets recent leaders, so it can let a stale replica win. This finds a
-// leader elected more than `max_lag` behind a forgotten one, and marks its term and all later terms
-// as disputed. `merged` is the history in `stored` plus the terms that this process remembers.
+// A wiped or restored store forgets recent leaders, so a stale replica can win. This looks for a
+// leader that, when elected, was more than `max_lag` behind a forgotten leader. It marks the stale
+// leader's term and all later terms as disputed. `merged` holds the terms in `stored` plus the
+// terms that this process remembers.
 void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag);
 
 }  // namespace conclave::election

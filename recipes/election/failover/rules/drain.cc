@@ -105,7 +105,7 @@ DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snaps
   const auto own = snapshot.drains.find(candidate);
   if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
   if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, memory);
-  // The candidate does not lead now, but it still might until an ongoing leader change has ended.
+  // The candidate does not lead now, but a leader change that is under way could still elect it.
   const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
   if (is_open && !memory.pause) return {DrainKind::wait, "a hand-over is under way"};
   return {};

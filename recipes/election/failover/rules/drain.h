@@ -15,7 +15,8 @@ struct DrainVerdict {
     hand_over,
     wait,  // the leader is already changing, or a replica will soon be able to take over
     stay,
-    failed,  // the hand-over has failed, and is not retried until the host is drained anew
+    // The hand-over has failed. It is retried only if a rollout asks for the host again.
+    failed,
   };
   Kind kind = Kind::none;
   std::string why{};
@@ -28,8 +29,9 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
                              const Memory& memory);
 
-// If the leader's service has reported that it should lead only as a last resort, returns a
-// candidate to replace it, or null. This is tried once, and never if an operator chose the leader.
+// A service can ask to lead only as a last resort. If the leader's service has, this returns a
+// candidate that should replace it. Returns null if there is none, if an operator chose the leader,
+// or if a hand-over has already been requested in this term.
 const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory);
 
 // Non-null if a rollout wants the host of the first candidate in the queue out of service.

@@ -43,14 +43,16 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     const bool may_have_acknowledged =
         term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
     if (CONCLAVE_PLANTED(last_term_always_decides)) break;
-    // Also ignore the terms before a reset of replication offsets, as theirs cannot be compared.
+    // Also stop at a term in which the service reset its replication offsets. Positions from
+    // earlier terms cannot be compared with positions after the reset.
     if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
   }
   if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
 }
 
 // If the same leader won several terms in a row and lost no data, a replica that synced in any of
-// them is still in sync. It keeps replicating, even if its `elect` process missed the re-election.
+// those terms is still in sync. The replica's service keeps replicating that leader, even if the
+// replica's `elect` process missed the re-election.
 void Holders::add_earlier_terms_of_same_leader() {
   const Term* later = deciding_;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -62,7 +64,8 @@ void Holders::add_earlier_terms_of_same_leader() {
   }
 }
 
-// Counts `leaders` and the candidates that replicate them now, or that did so in one of `terms`.
+// Counts the candidates that are in `leaders`, that might be replicating one of `leaders`, or that
+// last synced with the leader of one of `terms`.
 std::int64_t Holders::count_holders_of(const std::set<std::string>& leaders,
                                        const std::set<TermId>& terms) const {
   return std::ranges::count_if(records_, [&](const auto& record) {
@@ -80,8 +83,9 @@ bool Holders::shares_history(const Entry& entry) const {
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
-// A candidate must report its replication position after the last term has ended. A term whose
-// winner was never promoted needs no new report, except from that winner.
+// The position must have been read after the latest term ended. But if the winner of that term was
+// never promoted, a position read after the term before is good enough. This exception does not
+// apply to the winner itself.
 bool Holders::has_reported(const Entry& entry) const {
   if (!entry.follower.is_detached) return false;
   for (const Term& term : std::views::reverse(memory_.terms)) {
@@ -94,12 +98,13 @@ bool Holders::has_reported(const Entry& entry) const {
 bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   if (!has_reported(holder)) return true;
   const bool is_comparable = shares_history(holder);
-  // A replica whose replication position is unreadable may have more data. The exception is one
-  // that has never had a position or followed a leader, because it is still making its initial
-  // copy.
+  // If the replica's position cannot be read, assume that the replica has more data than `own`. But
+  // a replica that has never had a position and has not synced with a recent leader is still making
+  // its initial copy, so it has nothing that `own` lacks.
   if (holder.reading.is_missing) return holder.position || is_comparable;
-  // A winner may have accepted writes and died before it could store that it was promoted. If
-  // `holder` replicated it and has advanced, `own` may lack those writes, whatever its position.
+  // The winner of a term might have accepted writes, and died before it could record its promotion.
+  // If `holder` replicated that winner and is past the winner's starting position, `holder` might
+  // have those writes. `own` might lack them even if its position is higher.
   for (const Term* term : unnoticed_) {
     const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
     if (!is_party && is_holder_of({term->candidate}, holder) && holder.position > term->chosen_at) {
@@ -108,8 +113,9 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   }
   // The former leader has every write that it acknowledged, unless it has lost data itself.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
-  // If this replica's data has diverged from the last leader's, its position says nothing. Assume
-  // that it has writes we lack if it took part in the last term that may have acknowledged any.
+  // If the data of `holder` has diverged from the last leader's, positions cannot be compared. Then
+  // assume that `holder` has writes that `own` lacks if `holder` led or followed in the last term
+  // that might have acknowledged a write, unless `own` has all of that term's writes.
   if (is_of_other_history(*memory_.last_promoted(), holder)) {
     return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
   }
@@ -142,7 +148,9 @@ bool Holders::is_current(const Entry* running) const {
 bool Holders::has_successor(const Snapshot& snapshot) const {
   const Term* last = memory_.last_promoted();
   if (last == nullptr) return false;
-  std::int64_t silent = 1;  // the leader, plus replicas whose data could not be compared
+  // Counts the candidates whose position would be unknown after the leader failed, starting with
+  // the leader itself. If there are `copies_` of them, they alone might have an acknowledged write.
+  std::int64_t silent = 1;
   bool can_lead = false;
   for (const auto& [candidate, record] : records_) {
     if (candidate == last->candidate || !includes(record)) continue;

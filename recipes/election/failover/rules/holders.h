@@ -34,7 +34,8 @@ class Holders {
   // Whether the candidate has led, or synced with a leader, in or after the last term that may have
   // acknowledged a write. Only then can its replication position be compared with the others'.
   bool shares_history(const Entry& entry) const;
-  // Whether the candidate has stopped replicating the old leader, then tried to read its position.
+  // Whether the candidate has stopped replicating the old leader, and has tried to read its
+  // replication position since the old leader's term ended.
   bool has_reported(const Entry& entry) const;
   // Returns the names (for display) of the candidates that may have an acknowledged write that
   // `own` lacks.
@@ -42,7 +43,8 @@ class Holders {
 
   // Whether another candidate could take over if the current leader failed now.
   bool has_successor(const Snapshot& snapshot) const;
-  // How many running candidates have all the data of the stopped one, `absent`. Needs a leader.
+  // How many running candidates have all the data of the stopped candidate `absent`. Call this only
+  // while the election has a leader.
   std::int64_t count_replacements(const Snapshot& snapshot, const Entry& absent) const;
 
  private:
@@ -59,8 +61,8 @@ class Holders {
   std::set<std::string> leaders_;           // the leaders of `deciding_` and of all later terms
   std::set<std::string> promoted_leaders_;  // those of `leaders_` whose promotion is recorded
   std::set<TermId> terms_of_history_;
-  // Recent terms whose winner never stored that it was promoted. It may have been promoted all the
-  // same, and it had enough replicas to acknowledge writes.
+  // Recent terms whose winner is not recorded as promoted, but had enough replicas to acknowledge
+  // writes. The winner might have been promoted, and have died before it could record that.
   std::vector<const Term*> unnoticed_;
 };
 

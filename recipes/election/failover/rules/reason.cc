@@ -13,8 +13,9 @@ struct Wording {
   std::string_view sentence;  // if this ends with a space, another candidate's name is appended
 };
 
-// Do not change the sentences above `not_first`: release 0.3 identifies reasons by their text. The
-// sentences are stored, so one that included a replication offset would cause constant writes.
+// Do not change the sentences above `not_first`: release 0.3 identifies reasons by their text. Do
+// not put a changing value, such as a replication offset, into any sentence: the sentence is
+// stored, so every change would cost a write.
 constexpr Wording kWordings[] = {
     {Reason::none, "", ""},
     {Reason::demotion_fails, "demotion-fails", "its demotion fails"},

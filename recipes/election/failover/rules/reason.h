@@ -30,8 +30,9 @@ enum class Reason : std::uint8_t {
   behind,
   detaching,
   may_lack_writes,
-  // In failsafe mode, a leader can outlast its lease. None of the peers that it relies on for that
-  // is running to confirm that it has stopped. `--force` overrides this reason too.
+  // In failsafe mode, the old leader might still lead although its lease has expired. Only the
+  // peers on its list can confirm that it has stopped, and none of them is running. An operator can
+  // override this with `--force`.
   not_on_roster,
 
   // The candidate has just started, and waits in case a better candidate comes back. A hand-over

@@ -51,12 +51,13 @@ bool has_followed_last_term(const Memory& memory, const Entry& entry) {
   const Term* last = memory.last_promoted();
   if (last != nullptr && is_of_other_history(*last, entry)) return false;
   if (!entry.settings.must_follow || last == nullptr || entry.synced == last->id) return true;
-  // A replica that synced with this leader stays in sync if it is re-elected without demotion.
+  // If the leader was re-elected without a demotion, having synced in its earlier term is enough.
   for (const Term* term = last; term != memory.terms.data(); --term) {
     if (term[-1].why_ended() != TermEnd::re_elected || term[-1].candidate != last->candidate) break;
     if (entry.synced == term[-1].id) return true;
   }
-  // The last leader is in sync with itself. Old releases store no id, so match its value and host.
+  // The last leader counts as in sync. A term stored by an old release has no candidate id, so its
+  // leader is recognized by value and host.
   return last->candidate.empty()
              ? last->leader == entry.process.label && last->host == entry.process.host
              : last->candidate == entry.candidate;

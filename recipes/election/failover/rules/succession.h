@@ -13,8 +13,6 @@
 
 namespace conclave::election {
 
-// Pure functions that rank candidates, and build the transactions of a hand-over.
-
 // A hand-over deletes the queue keys ahead of the successor's `key`, but must spare those of other
 // clients, such as etcdctl. Returns the first such key that is in the way, or null.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
@@ -25,8 +23,9 @@ bool is_of_other_history(const Term& term, const Entry& entry);
 // Whether the candidate is the last promoted leader, or has synced with it by running its
 // --on-follower hook. A candidate without that hook has nothing to sync, and always counts.
 bool has_followed_last_term(const Memory& memory, const Entry& entry);
-// Whether the candidate has synced with the last leader. While that leader is still in office, it
-// is enough to have synced with the previous one, unless the switch to the new one has failed.
+// Whether the candidate has synced with the most recently promoted leader. While that leader is
+// still in office, a candidate that synced with the leader before also counts, unless the candidate
+// has tried to follow the new leader and failed.
 bool is_in_sync(const Memory& memory, const Entry& entry);
 
 // Estimates the candidate's replication position. A follower that is keeping up publishes its
@@ -37,8 +36,10 @@ Rank likely_position(const Memory& memory, const Entry& entry);
 struct Ranking {
   bool in_sync = true;
   Rank rank{};
-  bool is_in_service = true;  // false if a rollout needs the host, or the service is a last resort
-  bool is_idle = true;        // the --on-follower hook is not running
+  // False if a rollout is taking the host out of service, or if the service has asked to lead only
+  // as a last resort.
+  bool is_in_service = true;
+  bool is_idle = true;  // the --on-follower hook is not running
 
   static Ranking of(const Memory& memory, const Entry& entry);
   friend auto operator<=>(const Ranking&, const Ranking&) = default;
@@ -57,18 +58,19 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
 // queue, or if another request was made since the snapshot.
 Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor, Signal request);
 
-// Makes the successor first in the queue by deleting the keys ahead of it, about 100 per call.
-// `signal` is stored to tell the successor that it was chosen, so that it does not give way in
-// turn. If the store is full, pass nullopt: the hand-over request then stays and tells it that.
+// Makes the successor first in the queue by deleting the keys ahead of it. One transaction deletes
+// about 100 keys, so a longer queue needs several. The last transaction stores `signal`, which
+// tells the successor that it was chosen and must not give way to another candidate. If the store
+// is full, pass nullopt: the hand-over request is then kept, and serves as that message.
 Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
                std::optional<Signal> signal);
 
 // Decides when a candidate asks a working leader with a lower priority to hand over.
 //
 // With fixed priorities, the candidate asks at once: each takeover installs a higher priority, so
-// they cannot go on for ever. Priorities that change could cause flapping. So such a priority must
-// stay higher for a while, and only two such takeovers may happen in a row. That count restarts
-// once a leader has been the better candidate for ten minutes.
+// takeovers cannot go on for ever. Priorities that change could cause flapping. So a changing
+// priority must stay above the leader's for a while, and can cause only two takeovers in a row.
+// That count restarts once a leader has been the better candidate for ten minutes.
 class Preemption {
  public:
   static constexpr std::int64_t kRoundsMax = 2;
@@ -84,7 +86,8 @@ class Preemption {
   void on_promoted(Instant now);
   // After a failed promotion, the candidate does not preempt until a later promotion succeeds.
   void on_failed_promotion() { barred_ = true; }
-  // Doubles the wait before preempting again, after a health check or lease renewal ended our term.
+  // Call this when our term has ended because of a failed health check or a late lease renewal.
+  // Each call doubles the time that this candidate waits before it asks to take over again.
   void on_term_lost(Instant now);
 
  private:
@@ -93,7 +96,9 @@ class Preemption {
   Duration penalty_{};
   bool barred_ = false;
   std::optional<Instant> promoted_at_;
-  std::string leader_;  // the key of the leader that the next three members refer to
+  // The key of the leader whose priority was last compared with ours. A new leader resets the next
+  // three members.
+  std::string leader_;
   std::optional<Instant> lower_since_;
   std::optional<Instant> higher_since_;
   bool was_stable_ = false;

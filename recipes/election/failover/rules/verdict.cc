@@ -91,8 +91,9 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   return holders ? objection_by_copies(at, *holders) : std::nullopt;
 }
 
-// Returns a previously seen candidate that may be better than this one, but is not running, is
-// unhealthy or has no replication position. Returns null if there is none.
+// Returns a known candidate that might be better than this one but cannot take over yet, because it
+// is not running, is unhealthy, has no replication position or has not joined the queue. Returns
+// null if there is none.
 const Entry* better_absentee(const Situation& at) {
   if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
   const bool positions_move = at.own.max_lag || at.position_moves;
@@ -104,8 +105,8 @@ const Entry* better_absentee(const Situation& at) {
     const bool has_led = is_last_leader(at.memory, record);
     Ranking ranking{is_in_sync(at.memory, record), likely_position(at.memory, record)};
     if (running != nullptr && running->is_fit() && !running->reading.is_missing) {
-      // Also wait for a running candidate that is not in the queue yet, or is itself waiting for
-      // others, because the leadership cannot be passed to it before then.
+      // The leadership can be passed only to a candidate that is in the queue and is not waiting
+      // for others. A running candidate that has not got that far is therefore treated as absent.
       const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       ranking.rank = running->rank;
@@ -123,7 +124,8 @@ const Entry* better_absentee(const Situation& at) {
   return best;
 }
 
-// Whether the election is already being decided, so that waiting for absent candidates is useless.
+// Whether waiting for absent candidates is useless, because there is a leader, this candidate has
+// been chosen, or another candidate in the queue has finished its own wait and will lead.
 bool is_choice_under_way(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   if (snapshot.acting_leader() != nullptr || snapshot.invitation_for(at.own.key) != nullptr) {
@@ -138,9 +140,10 @@ bool is_choice_under_way(const Situation& at) {
   });
 }
 
-// A service that still cannot report its replication position one TTL after starting would be a
-// poor leader. So it stays out of the election for up to one more TTL, if other candidates have
-// just started and a better one may soon be able to lead.
+// A candidate that still cannot read its replication position one TTL after starting would be a
+// poor leader. It stays out of the queue if a better candidate is known and another candidate has
+// just started, which suggests that more are coming back. This wait ends two TTLs after the
+// candidate first saw that nobody leads.
 std::optional<Verdict> objection_while_silent(const Situation& at) {
   const Instant until = at.vacant_since + 2 * at.ttl;
   if (!at.own.reading.is_missing || at.memory.vacant_after() == 0 || at.now >= until)
@@ -161,7 +164,8 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
 std::optional<Verdict> objection_after_return(const Situation& at) {
   if (is_choice_under_way(at)) return std::nullopt;
   if (!at.own.in_first_ttl) return objection_while_silent(at);
-  // With --copies, we already know that we have every acknowledged write, so we need not wait.
+  // With --copies, there is no need to wait for a better candidate: objection_to_data() has already
+  // checked that this candidate has every acknowledged write.
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
   if (CONCLAVE_PLANTED(trusts_empty_store)) return std::nullopt;
@@ -198,8 +202,9 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
 
 // 2. Should the first candidate in the queue wait?
 
-// Returns a queued candidate, possibly this one, that cannot be ranked yet because a hook may just
-// have changed its data. Candidates that are out of sync are ignored, unless all of them are.
+// Returns a queued candidate, possibly this one, that cannot be ranked yet because a hook might
+// have changed its data since its position was read. Out-of-sync candidates count only if no
+// candidate is in sync. Returns null if there is no such candidate, or nobody to compare it with.
 const Entry* rival_with_outdated_position(const Situation& at) {
   std::vector<const Entry*> rivals{&at.own};
   for (std::size_t i = 1; i < at.snapshot->queue.size(); ++i) {
@@ -225,16 +230,17 @@ bool owes_position(const Situation& at, const Entry& other) {
 
 // Whether `other` is a better candidate that is about to join the queue.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
-  // With --copies, `other` may be waiting for replicas' replication positions that we have already
-  // seen. It will then join as soon as it sees them too.
+  // With --copies, `other` stays out of the queue until enough replicas have published their
+  // positions. We have seen those positions already, so `other` will soon see them too, and join.
   const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data();
   return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
 }
 
-// With --max-lag, returns a reason to wait if `other` may be the only one with the latest writes:
-// it has not reported its position, or is ahead but unhealthy. --copies has its own check for this.
+// With --max-lag, `other` might be the only candidate that has the latest writes. Returns a reason
+// to wait if `other` has not reported its position, or is ahead of us but unhealthy. Otherwise
+// returns Reason::none. This check is skipped with --copies, which has its own check.
 Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   const TermId ended = at.memory.vacant_after();
   if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
@@ -243,8 +249,8 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
     return Reason::none;
   }
   if (is_last_leader(at.memory, other)) {
-    // If all in-sync replicas are running, one of them has every synchronously replicated write. So
-    // wait for the failed leader to recover only if such a replica is down.
+    // `other` is the failed leader. If every in-sync replica is running, one of the replicas has
+    // all synchronously replicated writes. So wait for `other` only if an in-sync replica is down.
     const bool misses_replica = std::ranges::any_of(at.records, [&](const auto& record) {
       return at.snapshot->entry_of(record.first) == nullptr && is_in_sync(at.memory, record.second);
     });
@@ -300,7 +306,8 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
     const Reason reason = reason_to_wait_for(at, *other, snapshot.place_of(other->key) != nullptr);
     if (reason != Reason::none) return wait_for(reason, other, until);
   }
-  // This wait is timed from when the leader was lost, so all candidates together wait only one TTL.
+  // Count the wait for other candidates' data from when the leader was lost. Otherwise each
+  // candidate that became first in the queue would wait a full TTL again.
   const Instant data_until = std::min(until, at.vacant_since + at.ttl);
   if (at.now >= data_until) return std::nullopt;
   for (const Entry* other : snapshot.running()) {
@@ -353,7 +360,7 @@ bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry&
         other->candidate == own.candidate)
       return false;
     if (own.in_first_ttl) return true;
-    // An in-sync replica does not wait for a restarting leader, since that is what failover is for.
+    // An in-sync replica that has data takes over without waiting for the last leader to reload.
     if (is_last_leader(memory, *other) && ranking.in_sync && own.position > 0) return false;
     return Ranking{is_in_sync(memory, *other), other->position} > ranking;
   });
@@ -372,9 +379,10 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
 
 // 3. Should the first candidate in the queue give way to another?
 
-// A candidate that was itself chosen as successor does not give way, or changing priorities could
-// pass the leadership around for ever. The exception is an out-of-sync successor, which release 0.2
-// can choose because it compares only priorities.
+// A candidate that was itself chosen as successor does not give way to a better one, or changing
+// priorities could pass the leadership around for ever. But release 0.2 ignores whether a successor
+// is in sync. So an out-of-sync successor gives way to an in-sync candidate, unless an operator
+// chose it.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);

@@ -13,7 +13,6 @@
 
 namespace conclave::election {
 
-// What a candidate should do next, and why.
 struct Verdict {
   enum class Kind : std::uint8_t {
     stay_out,  // do not join the queue, or leave it
@@ -49,7 +48,8 @@ struct Situation {
   std::string queue_key{};  // empty if the candidate is not in the queue
   TermId own_term = 0;
   bool is_kept_by_pause = false;
-  bool is_asked_to_pass = false;    // we are asked to hand over, and need no demotion first
+  // A hand-over is requested, and this candidate's service does not have to be demoted first.
+  bool is_asked_to_pass = false;
   bool is_behind = false;           // the candidate exceeds its maximum lag
   bool is_reading_overdue = false;  // a failover has waited a TTL for our replication position
   bool position_moves = false;      // the service's replication position has been seen to change

@@ -16,7 +16,6 @@ namespace conclave::election {
 namespace {
 
 constexpr std::string_view kCandidateTag = "+elect-";
-// The stored string for each RequestOutcome, in the order of the enum.
 constexpr std::array<std::string_view, 4> kOutcomeWords{"", "refused", "cancelled", "behind"};
 static_assert(kOutcomeWords.size() == static_cast<std::size_t>(RequestOutcome::other));
 

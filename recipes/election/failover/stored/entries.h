@@ -32,8 +32,8 @@ namespace conclave::election {
 //   +elect/<name>/m/<candidate>    a *record*: the candidate's last Entry; no lease
 //
 // `request` and `given` have no lease, because attaching a key to another client's lease requires
-// permission for all keys of that lease. Each names a queue key (the leader's and the successor's,
-// respectively), and lapses with that key's term. The next leader deletes them.
+// permission for all keys of that lease. `request` names the leader's queue key, and `given` names
+// the successor's. Each lapses when the key that it names is gone. The next leader deletes both.
 //
 // <id> is the upper half of the nonce in each queue key of the candidate. So one entry covers all
 // queue keys of a session, and none of those keys is ever mistaken for that of another client.
@@ -73,8 +73,8 @@ std::optional<std::string> election_of(std::string_view key);
 // A priority. nullopt ranks below every number: the priority is unknown, or a promotion has failed.
 using Rank = std::optional<std::int64_t>;
 
-// The status that a candidate publishes; KEYS.md lists the stored names. The fields from
-// `candidate` on are set only if it keeps state across restarts, as a candidate with hooks does.
+// The status that a candidate publishes; KEYS.md lists the stored names. `candidate` and the fields
+// after it are set only by candidates that keep state across restarts, such as those with hooks.
 struct Entry {
   struct Settings {
     bool rank_changes = false;
@@ -112,7 +112,8 @@ struct Entry {
     Rank position{};
     bool is_renumbered = false;  // the promotion reset the service's replication offsets
     std::string history{};       // the service's id for the offsets that count from that reset
-    TermId final_term = 0;       // the term whose demotion was over when `position` was read
+    // With --copies, this is set to `term` once `position` has been read after the demotion.
+    TermId final_term = 0;
   };
   // The state of a leader whose service stays promoted while an operator has paused failover.
   struct PausedTerm {
@@ -123,8 +124,8 @@ struct Entry {
   struct Failsafe {
     std::string address{};  // empty if the candidate does not use failsafe mode
     std::int64_t run = 0;
-    // Identifies a former leader's list of peers. Setting it announces that this candidate's
-    // promises to that leader not to lead have expired.
+    // In failsafe mode, the id of a former leader's list of peers. By setting this, the candidate
+    // announces that every promise it gave that leader (not to lead) has expired.
     std::int64_t released_roster = 0;
     bool leads_without_key = false;  // the leader's key has expired, but it keeps leading
   };
@@ -135,14 +136,15 @@ struct Entry {
   Features supports{};
   Reason reason = Reason::none;  // why the candidate is not campaigning
   std::string reason_text{};
-  // The service's warnings, errors and hints. Its `refusal` and `cannot_demote` are not stored.
+  // What the service reports about itself, such as warnings and errors. `notes.refusal` and
+  // `notes.cannot_demote` are not written to the store.
   ServiceNotes notes{};
 
   std::string candidate{};  // a digest of the value and the host, which survives restarts
   std::optional<std::int64_t> max_lag{};
   Rank position{};  // the last replication position that was read successfully
-  // The highest position since the service last switched leaders or was promoted. It reveals lost
-  // data, and is set only if `position` has fallen below it or is outdated.
+  // The highest position that the service has had since it last switched leaders or was promoted. A
+  // lower `position` means that data was lost. Empty unless `position` is lower or is outdated.
   Rank highest_position{};
   Provenance provenance{};
   Reading reading{};
@@ -188,7 +190,6 @@ struct Entry {
   static std::optional<Entry> decode(std::string_view value);
 };
 
-// Selects the candidates that an operator has named on the command line.
 struct CandidateName {
   std::string value{};
   std::string host{};  // if empty, any host matches
@@ -201,19 +202,23 @@ enum class RequestOutcome : std::uint8_t {
   pending,
   // The successor cannot take over, or the leader's service has refused. Nothing was demoted.
   refused,
-  cancelled,  // the leader's demotion has failed, or its service has refused a preemption
-  behind,     // the successor has not reached the leader's final position in time
-  other,      // an outcome that a later release has stored
+  // The leader's demotion failed, or its service refused to yield to a higher-priority candidate.
+  cancelled,
+  behind,  // the successor has not reached the leader's final position in time
+  other,   // an outcome that a later release has stored
 };
 
-// A stored message that asks for a hand-over, tells the successor that it was chosen, or announces
-// that the leader has been promoted.
+// A message between candidates, stored in a key. There are three kinds: a request that the leader
+// hand over, a notice to the successor that it was chosen, and the leader's announcement that it
+// has been promoted.
 struct Signal {
-  // The leader's queue key. In the message that tells the successor, it is the successor's key.
+  // The leader's queue key. When the message tells the successor that it was chosen, this is the
+  // successor's queue key instead.
   std::string key{};
   std::string to{};  // in a request, the successor's queue key
   bool by_operator = false;
-  std::int64_t round = 0;  // counts preemptions in a row by changing priorities, to stop flapping
+  // The number of takeovers in a row that changing priorities have caused. A limit stops flapping.
+  std::int64_t round = 0;
   std::string outcome_word{};
   std::int64_t since_ms = 0;
   // The successor's status key. If the successor is not in the queue, this invites it to join.
@@ -221,9 +226,11 @@ struct Signal {
   bool force = false;          // the successor is allowed to lead even if it exceeds max_lag
   bool has_caught_up = false;  // the successor has reached the leader's final position
   std::string refusal{};       // why the leader's service has refused the hand-over
-  // Set if the leader hands over because a rollout needs its host: the revision of that demand.
+  // The Drain::revision of a rollout's request to take the leader's host out of service, if that
+  // request is the reason for this hand-over. Otherwise 0.
   std::int64_t for_drain = 0;
-  // Set if an operator chose a successor whose host a rollout needs: the revision of that demand.
+  // The Drain::revision of a rollout's request to take the successor's host out of service, if an
+  // operator chose that successor anyway. Otherwise 0.
   std::int64_t despite_drain = 0;
 
   RequestOutcome outcome() const;
@@ -261,14 +268,12 @@ struct Snapshot {
   std::int64_t readings_revision = 0;  // the revision of the newest rank or position
   std::vector<Place> queue{};          // the first candidate leads
   std::vector<Entry> ineligible{};     // candidates that are not in the queue
-  // The stored messages of a promotion and a hand-over. Each is left empty unless it refers to the
-  // candidate that is now first in the queue.
-  std::optional<Signal> ready{};
-  std::optional<Signal> given{};
-  std::optional<Signal> request{};
-  std::int64_t request_revision = 0;  // the request key's mod revision, or 0 if it is absent
-  // A pending hand-over request whose successor may have to join the queue first. Unlike `request`,
-  // this is set even while nobody leads.
+  std::optional<Signal> ready{};       // set if the first in the queue has been promoted
+  std::optional<Signal> given{};       // set if the first in the queue was chosen as successor
+  std::optional<Signal> request{};     // set if the first in the queue was asked to hand over
+  std::int64_t request_revision = 0;   // the request key's mod revision, or 0 if it is absent
+  // A pending hand-over request that also invites the successor to join the queue, if it is not
+  // there yet. Unlike `request`, this stays set after the leader has gone.
   std::optional<Signal> invitation{};
   Memory memory{};                         // past terms as stored; observe() adds the latest events
   std::int64_t memory_revision = 0;        // 0 if the key does not exist

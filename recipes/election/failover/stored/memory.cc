@@ -17,7 +17,6 @@ namespace {
 
 using session::FieldCodec;
 
-// The stored string for each TermEnd, in the order of the enum.
 constexpr std::array<std::string_view, 11> kTermEndWords{
     "",        "hand-over", "preempted", "quit",       "unhealthy", "promotion-failed",
     "cut-off", "lost",      "withdrawn", "re-elected", "unknown"};
@@ -59,8 +58,8 @@ void add_knowledge(Term& term, const Term& known) {
   term.demoted = term.demoted || known.demoted;
   term.is_disputed = term.is_disputed || known.is_disputed;
   term.had_more_holders = term.had_more_holders || known.had_more_holders;
-  // Take the higher replication position. But if only one copy knows that the service reset its
-  // offsets in this term, take that copy's position, because the other predates the reset.
+  // Normally keep the higher replication position. If the service reset its offsets in this term
+  // and only one of `term` and `known` records that, keep the position from after the reset.
   if (term.new_history.empty() == known.new_history.empty()) {
     term.position = std::max(term.position, known.position);
   } else if (term.new_history.empty()) {
@@ -186,9 +185,9 @@ bool Memory::merge(const Memory& known) {
     has_common = true;
     if (terms.size() >= kTermsMax) first_new = i;
   }
-  // If the store has none of the terms that we remember, there are two cases. It was restored from
-  // a very old backup, so our terms are newer. Or it was wiped and others have led since, so ours
-  // are older. Only the timestamps can tell which.
+  // If the store has none of the terms that we remember, there are two cases. If the store was
+  // restored from a very old backup, our terms are newer than the stored terms. If it was wiped and
+  // other candidates have led since, our terms are older. Only the timestamps can tell which.
   const bool is_old_backup = went_back && !has_common && !terms.empty() &&
                              known.terms.size() >= kTermsMax &&
                              terms.back().began_ms < known.terms.front().began_ms;

@@ -16,7 +16,8 @@ namespace conclave::election {
 // Identifies a term; 0 means none. It is a hash of the leader's key. The fencing token would not be
 // unique, because revisions restart in a wiped store.
 using TermId = std::int64_t;
-// A placeholder for the term that a candidate last followed, if it started before any leader did.
+// Stands in for the last term that a candidate has followed, if the candidate started before the
+// election had its first leader.
 inline constexpr TermId kBeforeAnyTerm = 1;
 
 // `fence` is hashed too if the key belongs to a client such as etcdctl, which reuses its key.
@@ -54,7 +55,9 @@ struct Term : TermRecord {
   // True if an operator has removed one of this term's replicas with --forget. The term may then
   // have acknowledged writes, even though fewer than --copies of its replicas are still known.
   bool had_more_holders = false;
-  std::string new_history{};  // if the service reset its offsets in this term, their new history id
+  // If the service reset its replication offsets in this term, the id that it gave the new sequence
+  // of offsets. Otherwise empty.
+  std::string new_history{};
 
   bool has_ended() const { return ended_ms != 0; }
   TermEnd why_ended() const;
@@ -66,8 +69,8 @@ struct Pause {
   std::string key{};  // the leader's queue key, once the leader has confirmed the pause
   LeaseId lease = 0;  // the long lease that keeps `key` during the pause; 0 if the store lost it
   bool resuming = false;
-  // True if --resume ran without --force. If an operator has restored a backup on the leader,
-  // failover must then stay paused, so that a replica's data does not overwrite the backup.
+  // True if --resume ran without --force. In that case failover stays paused if an operator has
+  // restored a backup on the leader, so that a replica's data does not overwrite the backup.
   bool spares_restore = false;
 
   Pause with_resuming(bool value) const { return {since_ms, key, lease, value}; }
@@ -93,7 +96,8 @@ struct Memory {
   const Term* last_promoted(std::size_t skipped = 0) const;
   const Term* last_of(std::string_view candidate) const;
   const Term* paused_term() const;
-  // The leader's term, if the store lost its key during a failover pause and it is not back yet.
+  // If failover is paused and the leader's key has vanished from the store, returns that leader's
+  // term until the leader has recreated its key. Otherwise returns null.
   const Term* awaited_term() const;
 
   // The replication position of the latest leader that had one. Leaders without a position, such as
@@ -101,7 +105,8 @@ struct Memory {
   std::optional<std::int64_t> leader_position() const;
   // The id of the latest term if that term has ended, so that nobody leads. Otherwise 0.
   TermId vacant_after() const;
-  // Whether the leader of `term` may still be promoted: it was not demoted, and has not led since.
+  // Whether the service that led in `term` still has to be demoted: no demotion is recorded, and
+  // its candidate has had no later term. False if the leader keeps no state in the store.
   bool awaits_demotion(const Term& term) const {
     return !term.demoted && !term.candidate.empty() && last_of(term.candidate) == &term;
   }
@@ -123,7 +128,7 @@ struct Memory {
 
 // --copies needs a maximum lag. This value, which means no limit, is used if --max-lag is not set.
 inline constexpr std::int64_t kAnyLag = std::numeric_limits<std::int64_t>::max();
-// The highest allowed --copies. The store keeps the state of at most this many stopped candidates.
+// The highest allowed --copies. It is also the number of stopped candidates whose status is kept.
 inline constexpr std::int64_t kCopiesMax = 50;
 
 // How far `position` is below `leader_position`. The result is never negative and cannot overflow.

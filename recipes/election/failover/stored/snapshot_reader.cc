@@ -73,9 +73,10 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
   return {};
 }
 
-// Combines the queue with the candidates' status keys. If one of our candidates has no status key,
-// the store may have been wiped between the two reads, so the queue is read again. Otherwise that
-// candidate would pass for a plain client like etcdctl, and be followed before it is promoted.
+// Builds the snapshot from the queue and the candidates' status keys. If a Conclave candidate in
+// the queue has no status key, the store might have been wiped between the two reads, so the queue
+// is read again. Without that check, the candidate would be mistaken for a client like etcdctl,
+// which counts as leader without a promotion, and replicas would follow it too early.
 void SnapshotReader::join(Instant now, const std::vector<KeyValue>& own_kvs) {
   const GetResult& queue = queue_.value();
   Snapshot snapshot = Snapshot::of(keys_, queue.revision, queue.kvs, own_kvs);
