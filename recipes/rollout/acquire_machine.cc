@@ -184,8 +184,10 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   queue_up(clocks, reading);
 }
 
-// Returns the refusal to the caller, unless the host has upgraded and must still pass a second
-// health check. Such a host waits until the check is due, or stores the check's result.
+// Handles a host that will get no permit. Normally this ends the request with `refusal`. But a host
+// that has upgraded might still have to repeat its health check before the next wave. If the
+// request carries that check's result, the result is stored. Otherwise the caller is told to run
+// the check once it is due, and a request that cannot wait for that ends with `refusal`.
 void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
@@ -208,8 +210,9 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
-// Derives the host's zone and queue priority from the plan. Returns false if the store must be read
-// again, because either has changed, or because the instances of the protected services are needed.
+// Derives the host's zone and queue priority from the plan. Returns false if the caller must read
+// the store again. That is the case if the zone or the priority has changed, or if the last read
+// lacks the instances of the services that must keep a minimum up.
 bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
@@ -229,9 +232,9 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   return false;
 }
 
-// Writes a key that makes the rollout's status show this host even if it is in no queue. This is
-// needed while the host waits for a maintenance window, and on the first request of a host that the
-// plan names. Returns false if there is nothing to write.
+// Writes a key that makes the rollout's status show this host even if it is in no queue. The key is
+// needed while the host waits for a maintenance window. If the plan has a list of hosts, the key
+// also shows that this host has made a request. Returns false if there is nothing to write.
 bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
@@ -305,7 +308,8 @@ void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   actions_.emplace_back(Fact(std::move(refusal)));
 }
 
-// `is_first` says that no host is ahead, so this host must wake up when the rollout's timers end.
+// Waits for a change to the plan or to the key `watched`. If `is_first` is true, no host is ahead
+// in the queue, so this host also wakes up when a deadline or the wait between waves ends.
 void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::string& watched,
                           bool is_first) {
   end_outage();
@@ -409,7 +413,8 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
   const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
   if (!refusal) {
-    // The maintenance window may have closed while the caller was reading the groups' state.
+    // The maintenance window might have closed while the caller was checking the health of the
+    // cluster and the elections.
     const bool is_late =
         reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
     if (has_left_queue || is_late || had_outage_) return read(clocks);
@@ -454,7 +459,8 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   if (answer || !current) return;
   had_outage_ = true;
   if (answer.error().code == Errc::not_found) drop_lease(clocks);
-  // Read now, because only a failed transaction reports an outage to the caller, not a renewal.
+  // The renewal has failed. Read the store now, because only a failed transaction makes us report
+  // an outage to the caller.
   is_read_stale_ = true;
   if (pending_ == Request::none) read(clocks);
 }
@@ -511,8 +517,9 @@ void AcquireMachine::on_timer(Clocks clocks) {
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
-  // If the health of the cluster and the elections has just been read, still try for the permit.
-  // With a dead member, each such read may outlast a short timeout, and we would never upgrade.
+  // If the caller has just delivered the health of the cluster and the elections, try for the
+  // permit despite the timeout. Reading that health is slow while a member is dead, so a host with
+  // a short timeout would otherwise never upgrade.
   if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) apply_survey(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
@@ -535,8 +542,8 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
   return Error{Errc::unavailable, "no answer from the cluster in time"};
 }
 
-// Unless a new permit was granted, reports the result only after the lease is revoked, so that the
-// host leaves no key behind in a queue.
+// Ends the request. The result is delivered only after the lease is revoked, so that the host
+// leaves no key in a queue. A new permit is delivered at once, as granting it deleted those keys.
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   phase_ = Phase::ended;
   if (answer) answer->done_as_other_machine = done_as_other_machine_;

@@ -40,13 +40,13 @@ class AcquireMachine {
   using Value = RolloutAdmission;
   // Tells the caller to read a GroupSurvey (groups.h), and to pass it to on_survey().
   struct SurveyWanted {};
-  // A RolloutRefusal says why the host is waiting, and is reported whenever the reason changes.
+  // Notifications for the caller. A RolloutRefusal is sent whenever the reason for waiting changes.
   using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
                             machine::Ended<Value>>;
   using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
                               machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
 
-  // `seed` must be unique to this request. If `waits` is false, a host that cannot be admitted at
+  // `seed` must be unique to this request. If `waits` is false, a host that cannot get a permit at
   // once is refused instead of queued.
   AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
                  bool surveys = false);
@@ -86,28 +86,30 @@ class AcquireMachine {
     survey,
     admission
   };
-  // The latest transaction that was sent to admit the host.
+  // The latest transaction that this host has sent to take a permit.
   struct Attempt {
     SavedPermit permit{};
-    // The mod_revision of Keys::tally that the transaction requires.
+    // The transaction succeeds only if the count of started hosts still has this mod_revision.
     std::int64_t tally_revision = 0;
-    bool is_in_doubt = false;  // No reply came, so the transaction may have succeeded.
+    bool is_in_doubt = false;  // The transaction got no reply, so it may have succeeded.
   };
-  // The caller has given up, but we wait until `by` to learn whether an admission has succeeded.
+  // The caller has given up, but we wait until `by` to learn whether we were granted a permit.
   struct GivingUp {
     Instant by;
     bool is_cancelled = false;
   };
-  // The result of one read of the store, and the obstacles to admission that follow from it.
+  // The result of one read of the store, and the reasons why the host cannot have a permit yet.
   struct Reading {
     Snapshot snapshot;
     QueueTicket::Place gate;
     QueueTicket::Place zone{};
     std::vector<RolloutRefusal> obstacles{};
-    std::optional<Capacity> capacity{};  // Set if the read included the protected services.
-    // When the maintenance window next opens or closes, or 0 if not soon. See Windows::Span.
+    // The instances of the services that must keep a minimum up, if this read included them.
+    std::optional<Capacity> capacity{};
+    // When a maintenance window next opens or closes, or 0 if that is far in the future.
     std::int64_t window_changes_ms = 0;
-    bool follows_note = false;  // Prevents write_note() from writing twice in a row.
+    // True if the host has just tried to write the key that shows it as waiting. Do not try again.
+    bool follows_note = false;
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -141,7 +143,7 @@ class AcquireMachine {
   const bool surveys_;
   Random random_;
   std::string token_;
-  // The zone that the caller passed. The plan's host list may replace `request_.zone`.
+  // The zone in the caller's request. It applies unless the plan assigns the host another zone.
   std::string own_zone_;
   std::int64_t since_ms_ = 0;
 
@@ -153,7 +155,7 @@ class AcquireMachine {
   bool done_as_other_machine_ = false;
   std::optional<RolloutRefusal> refusal_{};
   std::int64_t refused_round_ = 0;
-  // The refusal to return if the caller gives up while waiting for the second health check.
+  // While an upgraded host waits for its second health check, the answer to return on a timeout.
   std::optional<RolloutRefusal> done_refusal_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;
@@ -176,11 +178,11 @@ class AcquireMachine {
   LeaseId lease_ = 0;
   LeaseId renewing_ = 0;
   int revoking_ = 0;
-  std::string rank_ = "0";  // The host's priority in the queues, from queue_rank().
+  std::string rank_ = "0";
   QueueTicket gate_{keys_.gate};
   QueueTicket zone_{keys_.zone_queue(own_zone_)};
   std::map<std::size_t, std::string> watched_{};  // The watched key for each watch id.
-  std::vector<std::string> zone_permits_{};       // The keys of the permits in the host's zone.
+  std::vector<std::string> zone_permits_{};
 
   Instant read_at_ = Instant::max();
   Instant renew_at_ = Instant::max();

@@ -24,8 +24,9 @@ class Aliases {
   std::map<std::string, std::string> machines_;
 };
 
-// Decides whether enough instances of each protected service stay up if a machine upgrades. Does no
-// I/O. An instance is up if its status is `up` and its weight is above 0, after any override.
+// Decides whether each service keeps its required minimum of instances up if a machine upgrades.
+// Does no I/O. An instance is up if its status is `up` and its weight is above 0. An operator or a
+// rollout can override what the instance reports, and the overriding value is the one that counts.
 class Capacity {
  public:
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
@@ -38,9 +39,11 @@ class Capacity {
   std::vector<std::int64_t> instances_up() const;
   // Returns a refusal if too few instances would stay up without the machine `drain_host`.
   std::optional<RolloutRefusal> obstacle(const std::string& drain_host) const;
-  // Returns a refusal if some service would have too few instances whichever of its machines left.
+  // Returns why no machine of some service can upgrade: whichever one went down, too few instances
+  // would stay up. Returns nullopt if there is no such service.
   std::optional<RolloutRefusal> obstacle_for_all() const;
-  // Whether one of the services has an instance (in any status) or a drain on this machine.
+  // Whether one of the services has an instance on this machine, whatever the instance's status. A
+  // stopped instance also counts, if its mark as out of service is still in the store.
   bool knows(const std::string& drain_host) const;
   // Returns the key prefix of one instance that is up on this machine. Returns "" if there is none,
   // in which case upgrading the machine cannot cause a shortage.
@@ -78,18 +81,18 @@ class Capacity {
 };
 
 // Limits how often a waiting host reads the services that must keep a minimum of instances up. The
-// first host in the queue reads them every time. Other hosts read them once and then watch one of
-// their own instances, because the minimum does not block a host that has no instance up.
+// first host in the queue reads the services every time. Every other host reads them once, and then
+// watches one of its own instances, because the minimum does not block a host with no instance up.
 class CapacityReader {
  public:
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
-  // Parses the reply to request(). Returns nullopt if that did not read the services which the
-  // current plan protects.
+  // Parses the reply to request(). Returns nullopt if the request read no services, or if the plan
+  // has since changed which services must keep how many instances up.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
                                const RolloutRequest& request);
   // Whether the host must read the instances of `services` before it can decide. If so, the next
-  // request() reads them. `is_next` says that the host is first in the queue, and `is_stale` that a
-  // watch has fired since the last request.
+  // request() reads them. `is_next` is true if the host is first in the queue. `is_stale` is true
+  // if a watch has fired since the last request(), in which case a planned read is not cancelled.
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
   void on_instance_changed() { wanted_ = known_; }
 
@@ -100,7 +103,7 @@ class CapacityReader {
  private:
   std::vector<RolloutPlan::KeepUp> wanted_{};
   std::vector<RolloutPlan::KeepUp> requested_{};
-  std::vector<RolloutPlan::KeepUp> known_{};  // The services that were last read.
+  std::vector<RolloutPlan::KeepUp> known_{};
   std::string own_instance_{};
   std::int64_t revision_ = 0;
 };

@@ -24,7 +24,7 @@ std::vector<const Holder*> uncounted_late(const Snapshot& snapshot, std::int64_t
     if (holder.is_late(now_ms) && !holder.is_counted()) late.push_back(&holder);
   }
   if (!are_rechecks_late(snapshot, now_ms)) return late;
-  // A snapshot normally holds only the first few pending health checks, so count no more.
+  // Count only the first few late health checks, because most snapshots contain no more than that.
   std::int64_t read = 0;
   for (const Holder& owed : snapshot.owed_rechecks) {
     if (read++ <= kRechecksNamed && !owed.overdue) late.push_back(&owed);
@@ -89,7 +89,7 @@ void Change::start_soak(const RolloutPlan& plan) {
   session::Fields ended;
   ended.set("ended_ms", now_ms_);
   if (const std::chrono::milliseconds length = soak_of(plan); length.count() != 0) {
-    // Compare Keys::ended, so that a delayed transaction cannot overwrite a newer timer.
+    // Fail if another host has finished since our read, so that we do not replace its newer timer.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     ended.set("timer", keys_.soak_timer);
     ended.set("timer_ms", length.count());
@@ -129,8 +129,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                      std::vector<std::string> groups) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
-  // A host that has already upgraded gets here only after it was reinstalled. Its wave has counted
-  // it once, so it must not open the next wave.
+  // A host that has already upgraded gets a new permit only if its machine was reinstalled. The
+  // host already counts towards a wave, so this permit must not start the next wave.
   if (snapshot_.record.state == HostState::done) {
     Record record = snapshot_.record;
     std::vector<std::string>& former = record.former_machines;
@@ -190,8 +190,8 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
 
 void Change::record(const Holder& holder, HostState state, const std::string& reason) {
   if (state == HostState::done || state == HostState::skipped) pass_canary(holder.id);
-  // A plan without a version lets a host upgrade any number of times, so it stores only failures.
-  // Delete the host's previous result, which works even if the store is out of space.
+  // A plan without a version lets a host upgrade any number of times, so only failures are stored.
+  // For any other result, just delete the host's key. That works even if the store is out of space.
   if (holder.version.empty() && (state == HostState::done || state == HostState::due)) {
     return erase(Keys::of(keys_.records, holder.id));
   }
@@ -211,14 +211,14 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
                                                             : std::vector<std::string>()});
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
-    // This host returns its permit without having upgraded. The other hosts could not run their
-    // second health check while it held the permit, so restart their deadline.
+    // This host returns its permit without having upgraded. The wave's second health checks cannot
+    // begin while any of its hosts holds a permit, so restart the deadline for those checks.
     start_recheck_deadline(plan);
     return;
   }
   start_soak(plan);
-  // Require a second health check only if the request identified its machine. Other requests come
-  // through a proxy such as `conclave fleetlock`, which cannot run the check.
+  // Require a second health check only if the request named its machine. A request without one can
+  // come from a proxy such as `conclave fleetlock`, which cannot check the host's health.
   if (state == HostState::done && !holder.machine.empty() && wave_needs_rechecks(plan, tally_)) {
     owes_recheck_ = true;
   }
@@ -313,8 +313,8 @@ void Change::end_recheck(const std::string& failure) {
     // health check counts only if it ran after that wait.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     owes_recheck_ = false;
-    // A check that passes after its deadline still counts as a failure, because the rollout's
-    // status has shown it as one since the deadline.
+    // A health check that passes after its deadline still counts as a failure, because the
+    // rollout's status has been showing that failure since the deadline.
     if (!owed->overdue && are_rechecks_late(snapshot_, now_ms_)) {
       return count_recheck_failure(snapshot_.id, kLateRecheckReason);
     }
@@ -330,8 +330,8 @@ void Change::end_recheck(const std::string& failure) {
 
 void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
   const std::string reason = "the store had lost what " + permit.holder.id + " was admitted for";
-  // The store has lost the plan too, so pause the rollout by writing the plan, if we may. Hosts of
-  // release 0.2.0 ignore the separate pause key that the other branch writes.
+  // If the store has lost the plan or has only an older one, and we have permission, put the pause
+  // into the plan itself. Otherwise use a separate pause key, which hosts of release 0.2.0 ignore.
   if (may_write_plan && (!snapshot_.plan || round_ < permit.holder.round)) {
     StoredPlan plan = snapshot_.plan.value_or(permit.plan);
     round_ = plan.round;
@@ -352,8 +352,8 @@ void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
 void Change::record_late(const Holder& holder, const RolloutResult& result) {
   txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
   const bool good = result.kind == ResultKind::success;
-  // Pause the rollout if the store has no trace of this permit, since it was then restored from a
-  // backup. A revoked permit would have left a marker key (`receipt`) or a higher attempt count.
+  // A revoked permit leaves a marker key (`receipt`), and an ended attempt is counted in the host's
+  // result. If neither trace exists, the store was restored from a backup, so pause the rollout.
   if (!holder.machine.empty() && !snapshot_.receipt && snapshot_.record.attempts < holder.attempt) {
     pause_after_restore(std::max(holder.round, holder.approval),
                         "the store had lost the result of " + holder.id);

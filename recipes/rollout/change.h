@@ -18,20 +18,22 @@ class Change {
  public:
   Change(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
 
-  // Grants a permit and returns it. The caller must have checked that no rule forbids this.
+  // Grants a permit and returns it. The caller must have checked that the plan allows the upgrade.
   Holder admit(const RolloutRequest& request, const std::string& token,
                std::vector<std::string> groups = {});
-  // Rewrites Keys::tally, so that any admission that is still in flight fails its compare.
+  // Makes every transaction fail that is still in flight and would grant a permit.
   void cancel_admissions() { rewrites_tally_ = true; }
   void finish(const Holder& holder, const RolloutResult& result);
   // Counts an overdue host as a failure, and frees its permit if the plan has release_overdue. A
-  // host that is late with its second health check also counts as a failure, but may still report.
+  // host that is late with its second health check counts as a failure too, but can still report
+  // it.
   void settle_overdue(const Holder& holder);
   // Deletes the permit, but keeps its key below Keys::receipts. From that leftover key, the host
   // learns that the permit was revoked and not lost.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
-  // Rewrites a permit that the store has lost, and pauses the rollout. This may exceed the limits,
-  // because the host is already upgrading. With `may_write_plan`, a lost plan is rewritten too.
+  // Writes back a permit that the store has lost, and pauses the rollout. The plan's limits are not
+  // checked, because the host is already upgrading. If the store has lost the plan too, the plan is
+  // written back only if `may_write_plan` is true.
   void reinstate(const SavedPermit& permit, bool may_write_plan = true);
   // Records a host's result although its permit is missing from the store.
   void record_late(const Holder& holder, const RolloutResult& result);

@@ -17,10 +17,10 @@ namespace conclave::rollout {
 struct Drain {
   std::string host{};  // The drained machine, as registry::canonical_host() spells it.
   std::string rollout{};
-  std::string id{};  // The host id under which the machine held its permit.
-  // True if the upgrade need not wait for this instance to come back. Either the instance
-  // registered after the drain began, or it was not up then while another instance of its service
-  // on the machine was.
+  std::string id{};  // The id under which the machine takes part in the rollout.
+  // True if the upgrade need not wait for this service instance to come back. That is the case if
+  // the instance registered after the machine was taken out of service. It is also the case if the
+  // instance was not up at that time, while another instance of its service on the machine was up.
   bool is_late = false;
 
   std::string permit_key() const;
@@ -32,7 +32,6 @@ struct Drain {
 
 // Returns the drains that are stored in an instance's override key, newest first.
 std::vector<Drain> drains_in(const KeyValue& override_kv);
-// Returns the new value for the key `override_kv`, with `drain` added.
 std::string with_drain(const KeyValue& override_kv, const Drain& drain);
 // Returns the new value with `drain` removed. "" means that the key should be deleted.
 std::string without_drain(const KeyValue& override_kv, const Drain& drain);

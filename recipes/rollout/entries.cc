@@ -21,8 +21,8 @@ using session::Fields;
 
 namespace {
 
-// A host refuses a plan whose format it does not know. So a plan is stored in the lowest format
-// whose readers enforce all its rules. Format 2 adds keep_up, recheck and the list of hosts.
+// The format number stored with a plan. Format 2 adds keep_up, recheck and the list of hosts. Older
+// releases refuse format 2, so a plan that uses none of these settings is stored as format 1.
 constexpr std::int64_t kFirstPlanFormat = 1;
 constexpr std::int64_t kPlanFormat = 2;
 // The host list is written in one transaction, in which etcd allows 128 operations by default.
@@ -47,8 +47,8 @@ std::string_view installation_of(std::string_view machine) {
   const std::string_view identity = machine.substr(before);
   const bool is_hexadecimal =
       identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
-  // A UUID also ends in two hexadecimal groups, but these may be the same in all UUIDs that one
-  // computer generates. So only the whole UUID identifies a machine.
+  // A UUID looks like HOST-CRC-NUMBER, because it also ends in two hexadecimal groups. But
+  // different UUIDs can share those two groups, so a UUID is returned whole.
   const bool is_uuid = last - before == 5 && machine.size() - last == 13;
   if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
   const std::string_view checksum = machine.substr(before + 1, last - before - 1);

@@ -20,10 +20,11 @@
 namespace conclave::rollout {
 
 // The keys of a rollout, below "+rollout/<name>/". KEYS.md describes their values. Only operators
-// write `plan`, `holds`, `list` and `deleted`. A new key that hosts write must be in host_ranges().
+// write `plan`, `holds`, `list` and `deleted`. If you add a key that hosts write, make sure that
+// host_ranges() covers it, because hosts' write permissions come from there.
 //
-// Each new version gets a new plan id, called `round`. Stored values that carry another plan's id
-// count as absent, except for permits.
+// Each new version gets a new plan id, called `round`. A stored value that carries another plan's
+// id is ignored, unless the value is a permit.
 struct Keys {
   explicit Keys(std::string_view rollout);
 
@@ -32,7 +33,7 @@ struct Keys {
   std::string shared = root + "s/";
   // Stores the plan, and whether it is paused or aborted. Each operator command rewrites this key.
   std::string plan = shared + "plan";
-  std::string tally = shared + "tally";        // Counts started hosts. Each admission rewrites it.
+  std::string tally = shared + "tally";  // Counts started hosts. Each new permit rewrites this key.
   std::string failures = shared + "failures";  // Counts failures, which may stop the rollout.
   // Stores when a host last finished. The wait before the next wave (the soak) starts at that time.
   std::string ended = shared + "ended";
@@ -55,11 +56,11 @@ struct Keys {
   std::string serials = root + "m/";
   // Keys that let Rollout::status() show hosts that have requested a permit but are in no queue.
   std::string notes = root + "n/";
-  // The next three prefixes are for display: each host's activity, postponement and last success.
+  // What each host is doing now. This is only for display.
   std::string reports = root + "p/";
-  std::string postponements = root + "q/";
-  std::string successes = root + "l/";
-  std::string warnings = root + "w/";  // The warning, if any, from each host's last success.
+  std::string postponements = root + "q/";  // Each host's postponed upgrade, only for display.
+  std::string successes = root + "l/";      // Each host's last success, only for display.
+  std::string warnings = root + "w/";       // The warning, if any, from each host's last success.
   // One queue of waiting hosts for each zone. Each waiting host's key is attached to its lease.
   std::string zones = root + "z/";
   std::string gate = root + "g/";   // The main queue. A host joins it once it is first in its zone.
@@ -121,8 +122,8 @@ std::map<std::string, std::string> list_parts(const std::string& prefix,
 std::optional<std::string> listed_zone(std::string_view parts, std::string_view id);
 std::vector<RolloutPlan::Host> listed_hosts(std::string_view parts);
 
-// Counts the hosts that have started to upgrade to the current version. Granting a permit fails if
-// this value changes concurrently, so a successful upgrade leaves it alone, except for a canary.
+// Counts the hosts that have started to upgrade to the current version. Every change to this value
+// makes concurrent attempts to take a permit fail. So a success changes it only for a canary.
 struct Tally {
   std::int64_t begun = 0;
   std::int64_t first = 0;   // How many hosts of the first wave are upgrading or done.
@@ -151,24 +152,25 @@ struct Holder {
   std::string zone{};
   std::string version{};
   std::string machine{};
-  std::string token{};  // A random value that identifies this admission.
+  std::string token{};  // A random value that identifies this permit.
   std::int64_t round = 0;
   std::int64_t attempt = 0;
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
-  bool fresh = false;  // Granting this permit raised the count of started hosts.
+  bool fresh = false;  // True if granting this permit added the host to the count of started hosts.
   bool first_wave = false;
   bool overdue = false;  // The deadline has passed, and was counted as a failure.
   // Why the upgrade failed midway, if it did. If this is set, the failure has been counted.
   std::string failure{};
   std::int64_t mod_revision = 0;
-  std::int64_t approval = 0;  // The time of the last `start` or `resume` before this permit.
+  // When an operator had last started or resumed the rollout, as of this permit's grant.
+  std::int64_t approval = 0;
   // Increases with each permit of this host, even across versions. It is 0 if `machine` is empty.
   std::int64_t serial = 0;
   std::string drain_host{};
   std::string address{};
-  std::string timer{};         // The key that expires at the deadline, if there is one.
-  std::int64_t timer_ms = 0;   // The duration of the deadline's timer.
+  std::string timer{};  // The key that expires at the deadline, if there is one.
+  std::int64_t timer_ms = 0;
   bool timer_running = false;  // Snapshot::read() computes this field, which is not stored.
   bool is_recheck = false;     // A pending health check, not a real permit. Not stored.
   std::vector<std::string> drain_aliases{};
@@ -241,7 +243,7 @@ struct SavedPermit {
   static Result<SavedPermit> decode(std::string_view saved);
 };
 
-// The most hosts that a refusal's message lists as still needing their second health check.
+// How many hosts are named in the message that lists the pending second health checks.
 inline constexpr std::int64_t kRechecksNamed = 5;
 
 // The state of a rollout at one revision: the keys common to all hosts, and the keys of host `id`.
@@ -257,9 +259,10 @@ struct Snapshot {
   std::optional<std::string> hold{};  // The operator's reason, if `hold` has excluded the host.
   std::int64_t noted_until_ms = 0;
   bool receipt = false;
-  // The mod_revision of each of these keys, or 0 if the key is absent.
+  // The mod_revision of the key that each field is named after, or 0 if that key is absent.
   std::int64_t plan_revision = 0, tally_revision = 0, failures_revision = 0, record_revision = 0;
-  // Admissions also compare these raw values, because a restored store may reuse a revision.
+  // The transaction that grants a permit compares these raw values as well as the mod_revisions,
+  // because a store that was restored from a backup can reuse a revision number.
   std::string plan_value{}, tally_value{}, failures_value{};
   std::int64_t latest_serial = 0;  // The serial number of the host's latest permit.
   std::int64_t deleted_round = 0;
@@ -267,9 +270,10 @@ struct Snapshot {
   std::int64_t ended_revision = 0, restored_revision = 0;
   std::int64_t soak_timer_ms = 0;  // The length of the wait between waves, or 0 if it has no timer.
   bool soak_timer_running = false;
-  bool noted = false;  // The host has a key that shows it as waiting in the status.
-  // The first few hosts that still have to pass their second health check. If this snapshot's own
-  // host is such a host, it is always included.
+  // True if the host has a key that makes the status show it while it is in no queue.
+  bool noted = false;
+  // The ids of the first few hosts that still have to pass their second health check. The host `id`
+  // is included whenever it still has to pass that check, even if it is not among the first.
   std::set<std::string> rechecks{};
   // Hosts that have upgraded but still have to pass their second health check. They are represented
   // like permits, so that the same code handles the missed deadlines of both.
@@ -301,7 +305,7 @@ struct Snapshot {
 // Detects a restore from a backup, by comparing successive snapshots.
 class RestoreDetector {
  public:
-  // Whether `snapshot` is older than the one seen before. Only lost_approval() remembers snapshots.
+  // Whether `snapshot` is older than the last snapshot that was passed to lost_approval().
   bool has_gone_back(const Snapshot& snapshot) const;
   // If the store was restored from a backup and the rollout is not yet paused for that, returns the
   // time of the last `start` or `resume` command seen before the restore.

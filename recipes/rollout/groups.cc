@@ -63,10 +63,10 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
-// Refuses to upgrade an election's leader for an hour after its upgrade script has answered "not
-// now". The leader steps down before the script runs, so each futile attempt costs a failover. The
-// hour ends early if an operator starts or resumes the rollout, or another host finishes, because
-// the script may then answer differently.
+// A host's upgrade script can postpone the upgrade. If the host leads an election, each such
+// attempt costs a failover, because the leader steps down before the script runs. So this returns a
+// reason to wait for an hour after a postponement, and otherwise nullopt. The wait ends early if an
+// operator starts or resumes the rollout, or if another host finishes.
 std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& snapshot,
                                               const GroupSurvey& survey, std::int64_t now_ms) {
   const std::int64_t since_ms = survey.not_now_ms;

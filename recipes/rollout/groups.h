@@ -21,7 +21,7 @@ struct Group {
     bool is_healthy = false;
     bool may_lead = true;
     bool leads = false;
-    bool is_drained = false;  // A failed upgrade left the member drained, so it cannot take over.
+    bool is_drained = false;  // A rollout marked it as out of service, so it cannot take over.
   };
   std::string election{};  // The election's name, or empty if the group is the cluster.
   std::vector<Member> members{};
@@ -37,24 +37,25 @@ struct Group {
   bool cannot_spare_host() const;
 };
 
-// The state of the groups that a host belongs to. Read the rollout's snapshot first, then the
-// permits of other rollouts, and the members' health last. In another order, a machine that fails
-// and loses its permit between two reads would count as healthy.
+// The state of the cluster and of the elections that a host belongs to. The caller must read this
+// rollout first, then the permits of other rollouts, and the members' health last. If health came
+// first, a machine could fail and lose its permit between the reads, and still count as healthy.
 struct GroupSurvey {
   std::vector<Group> groups{};
-  std::vector<Holder> other_permits{};  // The permits of other rollouts.
-  std::vector<Compare> guards{};        // These compares fail once another rollout admits a host.
+  std::vector<Holder> other_permits{};
+  std::vector<Compare> guards{};  // These compares fail once another rollout admits a host.
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
 
-  // Returns one line of text for each membership of this host, to be stored in its permit.
+  // Returns one line for each group that this host belongs to. The lines are stored in its permit.
   std::vector<std::string> lines() const;
 };
 
 std::vector<std::string> elections_in(const std::vector<std::string>& lines);
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts);
 
-// Returns the refusal if a group cannot spare the snapshot's host. The snapshot must have a plan.
+// Returns why the host must wait, if the cluster or an election cannot do without it now. Returns
+// nullopt otherwise. The snapshot must have a plan.
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
                                              const GroupSurvey& survey, std::int64_t now_ms);
 

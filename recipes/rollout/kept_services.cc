@@ -94,8 +94,8 @@ RolloutShortage shortage_of(const KeptServices::Service& service) {
     shortage.causes.push_back(name->service + "/" + name->id + " " +
                               why_no_requests(*instance, decided));
   }
-  // The caller has found a shortage, so if no instance is down, report at least one as missing. One
-  // spare instance is not always enough, because a machine may run several.
+  // The caller has found a shortage, so if no instance is down, report at least one as missing. The
+  // count above can be too low, because upgrading one machine can take several instances down.
   shortage.unregistered =
       std::max<std::int64_t>(shortage.unregistered, shortage.causes.empty() ? 1 : 0);
   return shortage;
@@ -124,8 +124,8 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
     const Result<GetResult> then = session::read(store, keys);
     if (!then) break;
     const std::map<std::string, std::string> earlier = machines_by_id(*then);
-    // An instance that came back under a new id is not lost. So report only as many vanished ids
-    // for each machine as it had more instances at that revision than we know of.
+    // An instance that came back under a new id is not lost. So compare each machine's number of
+    // instances then and now, and report only as many vanished ids as that number has dropped.
     std::map<std::string, std::int64_t> surplus;
     for (const auto& [id, machine] : earlier) ++surplus[machine];
     for (const auto& [id, machine] : known) --surplus[machine];

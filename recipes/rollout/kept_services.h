@@ -20,15 +20,15 @@ struct KeptServices {
     TxnResult keys;  // The keys of the service's instances, as read from the store.
   };
   std::vector<Service> readable{};
-  // The machines that run an instance of any service. It is empty until the caller fills it from
-  // read_machines(), and nullopt if the user may not read all services.
+  // The machines that run an instance of any service. The caller fills this in from
+  // read_machines(). It is nullopt if the user lacks permission to read all services.
   std::optional<std::set<std::string>> machines{std::in_place};
 };
 
-// The next two functions block on the store. Missing read permission is not an error: the first
-// function omits that service, and the second returns nullopt.
+// Reads the services in `terms`, omitting those that the user has no permission to read. Blocks.
 Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms);
+// Returns the machines that run any service, or nullopt if read permission is missing. Blocks.
 Result<std::optional<std::set<std::string>>> read_machines(Store& store);
 
 // Explains why the service has too few instances, naming those that receive no traffic.

@@ -35,8 +35,8 @@ bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t 
   if (snapshot.soak_timer_ms == soak_ms && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
     return snapshot.soak_timer_running;
   }
-  // No timer in the store has the configured length of the wait between waves, so use the wall
-  // clock. Release 0.2.0 causes this: it starts no timer, not even when the length is changed.
+  // The store has no timer of the length that the plan sets for the wait between waves, so use the
+  // wall clock. This happens if release 0.2.0, which starts no timers, began or changed the wait.
   const bool was_lengthened = snapshot.soak_timer_ms != 0 && snapshot.soak_timer_ms < soak_ms;
   if (was_lengthened && snapshot.soak_timer_running) return true;
   return now_ms < snapshot.ended_ms + plan.soak.count();
@@ -62,8 +62,8 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
                                             const Windows& windows, std::int64_t now_ms) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   const Tally& tally = snapshot.tally;
-  // A host that upgrades again was already counted, so a full wave does not block it. The first
-  // wave is the exception: it stops counting a host whose attempt did not succeed.
+  // A full wave does not block a host that it already counts. The first wave counts a past attempt
+  // only if it succeeded. Later waves count a host once it has started, whatever the result.
   const bool has_place =
       tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
   if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;

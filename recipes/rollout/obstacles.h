@@ -11,7 +11,8 @@
 
 namespace conclave::rollout {
 
-// The rules that decide whether a host is admitted. "The host" is Snapshot::id. They do no I/O.
+// The rules that decide whether a host gets a permit. These functions do no I/O. In their comments,
+// "the host" is the one for which the snapshot was read (Snapshot::id).
 
 // Returns the refusal if the host will never be admitted, however long it waits. Returns nullopt if
 // waiting may help, or if the host already holds a permit that it may use.
@@ -42,7 +43,7 @@ bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms);
 
 // Returns the canaries that have neither succeeded nor been skipped.
 std::vector<std::string> canaries_due(const Snapshot& snapshot);
-// Returns the index, from 0, of the wave in which the latest host has started.
+// Returns the index of the current wave, counted from 0. `sizes` is the plan's wave_sizes().
 std::size_t present_wave(const std::vector<std::int64_t>& sizes, const Tally& tally);
 // Returns a host that has missed the deadline of its upgrade or second health check, and that must
 // still be counted as failed or have its permit revoked. Returns null if there is none.

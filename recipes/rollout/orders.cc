@@ -99,7 +99,7 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
   record.reason = order.reason;
   change.write(snapshot.id, record);
   change.pass_canary(snapshot.id);
-  // An admission of this host may be in flight, and must not succeed after the skip.
+  // The host might be taking a permit right now. Make that transaction fail.
   change.cancel_admissions();
   return {};
 }
@@ -213,8 +213,8 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
 
 }  // namespace
 
-// Keeps the marker key of each permit (its receipt). A host that finds the marker knows that its
-// permit was revoked and not lost, even if the store was too full to record the deletion.
+// Each permit has a marker key (its receipt), which is not deleted here. A host that finds its
+// marker knows that its permit was revoked, not lost, even if a full store refused the put below.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   Txn txn;
   txn.success = {Delete{.key = keys.root, .range_end = keys.deleted},
@@ -281,17 +281,18 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();
   }
-  // Always rewrite the plan. That makes admissions in flight fail, and wakes the waiting hosts.
+  // Always rewrite the plan. That wakes the waiting hosts, and keeps any host from taking a permit
+  // on the basis of a read from before this command.
   change.write(plan);
   change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
                    plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
-  // When creating a plan, fail if another plan was created and deleted since the read. Hosts treat
-  // all plan ids up to the last deleted one as deleted, and that range could include our id.
+  // When creating a plan, fail if another plan was created and deleted since our read. If that
+  // plan's id were as high as ours, hosts would take our plan for deleted too.
   if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
-  // A conditional command, or one that sets the failure limit, was decided from the failure count
-  // that we read. Fail if that count has changed.
+  // Fail if the failure count has changed since our read. A command with `if_revision` requires
+  // that, and `start` and `set` have checked their failure limit against the count that we read.
   if (order.if_revision != 0 || order.kind <= OrderKind::set) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }

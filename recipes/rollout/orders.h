@@ -20,8 +20,8 @@ RolloutPlan terms_of(const Snapshot& snapshot);
 Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                       std::int64_t now_ms);
 
-// Deletes the rollout unconditionally, even if its plan is unreadable. The last operation is the
-// only put. It tells hosts that all plans with an id up to `round` were deleted on purpose.
+// Returns a transaction that deletes the rollout, even if its plan is unreadable. Its only put
+// comes last, and tells hosts that the plans with ids up to `round` were deleted on purpose.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round);
 
 }  // namespace conclave::rollout

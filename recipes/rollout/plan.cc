@@ -12,7 +12,7 @@ namespace {
 
 // Limits each list in a plan, because every host reads and evaluates the whole plan.
 constexpr std::size_t kLongestPlanList = 100;
-// Limits how many services a plan may protect, because the first waiting host watches each of them.
+// Limits the services that must keep instances up, because the first waiting host watches them all.
 constexpr std::size_t kMostKeptServices = 10;
 // The host list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
 constexpr std::size_t kLargestHostListBytes = 1'400'000;

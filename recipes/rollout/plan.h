@@ -14,9 +14,10 @@ namespace conclave {
 
 // The settings of a rollout. They are kept in the store, so hosts need only the rollout's name.
 //
-// Caveats: each host checks maintenance windows against its own clock and tzdata. The store
-// measures `soak` and `deadline`, so they can end a few seconds late, but never early. Hosts of
-// release 0.2.0 refuse a plan with `keep_up`, `recheck` or `hosts`.
+// Caveats: each host checks maintenance windows against its own clock and time zone database. The
+// wait between waves (`soak`) and the time limit of an upgrade (`deadline`) are timed by leases in
+// the store. So both can end a few seconds late, but never early. A host that runs Conclave 0.2.0
+// refuses a plan that sets `keep_up`, `recheck` or `hosts`.
 //
 //   RolloutPlan plan{.version = "2026-12", .fleet = 40, .limit = {10, true},
 //                    .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),

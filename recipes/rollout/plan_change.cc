@@ -9,9 +9,9 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
   return plan;
 }
 
-// A new version copies the previous plan's safety settings if failures stopped that rollout. If the
-// same version is started twice, the first start has already cleared the failures. So the second
-// one reuses the stored decision, and produces the same plan.
+// Settings are inherited if failures stopped the previous version. Starting a version clears those
+// failures. So if the operator repeats the same `rollout start`, use the answer that the first
+// command stored, to produce the same plan again.
 bool PlanChange::inherits_from(const RolloutTerms& stored) const {
   const std::string version = named().version;
   if (resets_ || version.empty() || stored.plan.is_standing()) return false;
@@ -45,7 +45,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                      std::to_string(plan.fleet) +
                      " hosts: leave --fleet out, or change the list with --hosts"};
   }
-  // A plan without a version is let through here, because check() rejects it with a better message.
+  // --soak without a version is also wrong, but RolloutPlan::check() has a better message for that.
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }

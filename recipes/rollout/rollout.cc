@@ -60,7 +60,7 @@ Result<void> run_keeper(Store& store, const std::string& name, const RolloutPerm
 // A transaction for edit() to commit. If it has no operations, there is nothing left to do.
 struct Edit {
   Txn txn{};
-  bool is_last = true;  // If false, edit() reads again and makes another transaction.
+  bool is_last = true;  // If false, edit() commits `txn`, and then asks for another transaction.
 };
 
 Edit overdue_edit(const Keys& keys, const Snapshot& snapshot, const Holder& holder,
@@ -84,8 +84,9 @@ Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timer
   return snapshot_in(store, keys, order.host, *read, timers);
 }
 
-// Reads a snapshot and commits the transaction that `make` builds from it, retrying on conflicts.
-// `make` may first return preparatory transactions; `counted` gets the revision of the last one.
+// Reads a snapshot, and commits the transaction that `make` builds from it, retrying on conflicts.
+// If `make` clears Edit::is_last, its transaction only records an overdue host, and `make` is
+// called again. `counted` receives the revision at which an overdue host was last recorded.
 Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr) {
@@ -114,9 +115,9 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   return order;
 }
 
-// Executes an operator's command. status() already shows a missed deadline as a failure, so such
-// failures are written first, and the command applies to what the operator saw. When deleting a
-// rollout, set `is_store_full` to omit the only put, which a store that is out of space refuses.
+// Executes an operator's command. It first stores every overdue host as failed, because the
+// operator has already seen that failure in status(). Set `is_store_full` only to delete a rollout
+// from a store that is out of space. The transaction then omits its put, which would fail.
 Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
                        const RolloutOrder& order, bool is_store_full) {
   std::int64_t counted = 0;
@@ -186,9 +187,9 @@ class EventReader {
              loaded.revision}};
   }
 
-  // Returns the events of one revision. Most events are written to a key (`news`), but a success is
-  // not, so that it works even when the store is out of space. So a permit that is deleted without
-  // such a write means that its host has succeeded.
+  // Returns the events of one revision. A transaction normally describes its event in the key
+  // `news`. A plain success does not, so that it can be recorded while the store is out of space.
+  // So if a permit is deleted and `news` is not written, the permit's host has succeeded.
   std::vector<RolloutEvent> take(const machine::Advanced& advanced) {
     const std::string stop_before = stop();
     may_have_late_recheck_ = true;
@@ -221,8 +222,8 @@ class EventReader {
     return events;
   }
 
-  // Returns failure events for hosts past their deadline, for a watcher that may not write those
-  // failures to the store. Each event is reported only once, even if another process writes it.
+  // Returns failure events for overdue hosts. A watcher uses this if it lacks permission to store
+  // the failures. If another process stores one of them later, that event is not reported again.
   std::vector<RolloutEvent> predict_overdue(const Snapshot& snapshot, std::int64_t now_ms) {
     std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
     std::erase_if(events, [this](const RolloutEvent& event) {
@@ -231,8 +232,8 @@ class EventReader {
     return events;
   }
 
-  // Call this after reading the store to look for late health checks. The watch does not cover
-  // pending health checks, so that read is needed once after each change to the rollout.
+  // Call this after reading the store to look for overdue health checks. The watch does not see the
+  // keys of pending checks, so each change to the rollout makes another such read necessary.
   void on_counted() { may_have_late_recheck_ = false; }
 
   bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
@@ -255,7 +256,8 @@ class EventReader {
 
  private:
   bool was_predicted(const RolloutEvent& event) {
-    // The host has begun a new attempt, so a further failure is not a duplicate of the last one.
+    // If the host starts a new attempt, forget the failures that we have reported for it. Otherwise
+    // its next failure would be dropped as a duplicate.
     if (event.kind == kStartEvent) {
       std::erase_if(predicted_,
                     [&event](const auto& one) { return std::get<1>(one) == event.host; });
@@ -429,8 +431,8 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;
   }
-  // The store is full, so retry without the put. etcd may have applied the first deletion despite
-  // its error, so a rollout that no longer exists counts as a success.
+  // The store is out of space, so delete the rollout again, this time without writing any key. etcd
+  // might have applied the first attempt despite its error, so not_found counts as a success.
   done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/true);
   return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }

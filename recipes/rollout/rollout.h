@@ -82,9 +82,9 @@ struct RolloutPermit {
   static Result<RolloutPermit> restore(const std::string& saved);
   // Whether a maintenance window is open at this Unix time. Uses the plan saved with the permit.
   bool is_in_window(std::int64_t time_ms) const;
-  // Whether this permit is for the same upgrade as `earlier`: the version has not been started
-  // anew, and this is not a retry. If `earlier` succeeded, that means the store was restored from a
-  // backup and has lost the result. Then skip the upgrade, and finish() this permit as a success.
+  // Whether this permit is for the same attempt as `earlier`, with no new version or retry between
+  // them. If so, and the upgrade under `earlier` succeeded, the store has lost that result in a
+  // restore. Do not upgrade again in that case, but pass this permit to finish() as a success.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
@@ -120,8 +120,8 @@ struct RolloutResult {
 struct RolloutTerms {
   RolloutPlan plan{};
   std::int64_t revision = 0;  // Increases with each operator command and each host failure.
-  bool stopped = false;       // True if failures have stopped the rollout.
-  bool inherited = false;     // True if the plan copied settings from the previous version.
+  bool stopped = false;
+  bool inherited = false;  // True if the plan copied settings from the previous version.
   // The time zone of the machine that last set the plan's maintenance windows, or started the plan.
   // It is empty if that zone is unknown.
   std::string local_zone{};
@@ -132,12 +132,12 @@ struct RolloutOrder {
   enum class Kind : std::uint8_t {
     // Creates the rollout, or begins a new version. A new version clears the hosts' results and
     // failures. Running upgrades keep their permits, excluded hosts stay excluded, and a paused
-    // rollout stays paused. Starting the same plan again only undoes an `abort`. All settings come
-    // from the new plan, including the maintenance windows and blackouts.
+    // rollout stays paused. No setting is kept from the old plan, not even the maintenance windows.
+    // Starting the current plan again has no effect, except that it undoes an `abort`.
     start,
     set,      // Replaces the plan. The version and the canaries must not change.
     pause,    // Admits no host until `resume`.
-    resume,   // Ends a pause, including the automatic pause after a restore. Failures remain.
+    resume,   // Ends a pause, even one caused by restoring a backup. Failures are not cleared.
     forgive,  // Clears failures and warnings, so a stopped rollout continues. A pause remains.
     hold,     // Keeps the host out of this and all later versions, until `unhold`.
     unhold,
@@ -157,10 +157,11 @@ struct RolloutOrder {
   Kind kind = Kind::pause;
   std::string host{};    // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`.
   std::string reason{};  // One line of text, which status() shows.
-  RolloutPlan plan{};    // The new plan, for `start` and `set`.
-  // With `erase`, this deletes the rollout even if hosts hold permits. It also matters if the store
-  // has lost the plan's host list. The rollout then admits no host, even after a `set` (or a
-  // `start` with `inherited`) that has no list. With `force`, such a command admits all hosts.
+  RolloutPlan plan{};
+  // For `erase`: deletes the rollout even if hosts hold permits.
+  // For `set`, and for `start` with `inherited`: this matters only if the store has lost the plan's
+  // host list and the new plan has no list. With `force`, every host can then upgrade. Without
+  // `force`, no host can.
   bool force = false;
   // If not 0, the order fails with Errc::mismatch unless RolloutState::revision has this value.
   std::int64_t if_revision = 0;
@@ -213,10 +214,11 @@ class Rollout {
 
   const std::string& name() const { return name_; }
 
-  // Requests a permit without queueing. Blocks for at most 5 s, or 8 s if the reply to an admission
-  // is lost. An id that holds a permit gets it again, even after a pause, a stop or an abort.
+  // Requests a permit without queueing. Blocks for at most 5 s, plus 3 s if the store's reply to
+  // the transaction that takes the permit is lost. A host that already holds a permit gets that
+  // permit again, even if the rollout has been paused, stopped or aborted.
   // Errors: unavailable; resource_exhausted if the store is full; refused if this machine lacks the
-  // plan's time zone; unknown_outcome if the id may now hold a permit, so ask again.
+  // plan's time zone; unknown_outcome if the host might now hold a permit, so call again.
   Result<RolloutAdmission> try_acquire(const RolloutRequest& request) const;
   // Waits for a permit or a final refusal, even through outages. At the deadline it returns the
   // latest refusal, or an error of try_acquire() if the store is unreachable. If `wait.stop` is
@@ -254,7 +256,8 @@ class Rollout {
   Result<RolloutState> status() const;
   // Returns the plan. Unlike status(), this does not read the hosts that are waiting or done.
   Result<RolloutTerms> terms() const;
-  // Executes an operator's command. After any error but unknown_outcome, nothing has changed.
+  // Executes an operator's command. After any error but unknown_outcome, the command has had no
+  // effect, except that `retire` can be half done.
   // Errors: invalid_argument (see RolloutPlan::check()); refused if the rollout's state forbids the
   // command; mismatch (see RolloutOrder::if_revision).
   Result<void> order(const RolloutOrder& order) const;

@@ -43,9 +43,9 @@ bool RolloutKeeper::is_held_elsewhere() const {
   return other != nullptr && (other->machine != permit_.holder.machine || !snapshot_.plan);
 }
 
-// Whether this host has received a newer permit since. Permits carry rising serial numbers, except
-// those written by release 0.2.0, for which the grant time is compared instead. That works because
-// a serial number is never below its own grant time in ms, by the same host's clock.
+// Whether this host has received a newer permit than ours. Normally the permits' serial numbers
+// decide. A permit from release 0.2.0 has no serial number, so its grant time in ms stands in. The
+// two are comparable, because a serial number is at least the time in ms at which it was issued.
 bool RolloutKeeper::has_later_admission() const {
   const Holder& holder = permit_.holder;
   if (holder.serial != 0) return snapshot_.latest_serial > holder.serial;
@@ -54,7 +54,8 @@ bool RolloutKeeper::has_later_admission() const {
          (other != nullptr && other->since_ms > holder.since_ms);
 }
 
-// Whether the permit is missing because it has ended, and not because a restore has lost it.
+// Given that our permit is missing from the store, returns true if the permit has ended or the
+// rollout was deleted. Returns false if the store seems to have lost the permit in a restore.
 bool RolloutKeeper::is_outdated() const {
   if (CONCLAVE_PLANTED(old_file_admits)) return false;
   const Holder& holder = permit_.holder;
@@ -63,10 +64,11 @@ bool RolloutKeeper::is_outdated() const {
   return snapshot_.round() == holder.round && snapshot_.record.attempts >= holder.attempt;
 }
 
-// Whether to give up the permit because a newer version has started. A failed host does so at once.
-// A host that is not healthy yet may only be slow, and freeing its permit would let another host go
-// down as well. So it waits for its deadline (an hour if it has none), unless it is the last canary
-// that the new version is waiting for.
+// Whether to give up the permit because a newer version has started. A host whose upgrade has
+// failed gives it up at once. A host that has upgraded but is not healthy yet might only be slow,
+// and freeing its permit would let a second host go down. That host keeps the permit until its
+// deadline, or for an hour if there is no deadline. The exception is the last canary that the new
+// version is waiting for, which gives up the permit at once.
 bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
   constexpr std::int64_t kTimeWithoutDeadlineMs = 3'600'000;
   const Holder& own = *snapshot_.own();
@@ -88,7 +90,8 @@ void RolloutKeeper::on_held(machine::Clocks clocks) {
   }
   permit_.holder = own;
   if (snapshot_.round() == own.round) permit_.plan = snapshot_.plan.value();
-  // status() may already show a missed deadline as a failure, so write that before any result.
+  // If the host has missed its deadline, store that failure before the host's own result, because
+  // status() might already have shown the failure to an operator.
   if (own.is_late(clocks.wall_ms) && !own.is_counted()) {
     change.settle_overdue(own);
     return send(clocks.now, Request::update, change.txn());
@@ -117,8 +120,9 @@ bool RolloutKeeper::lacks_result() const {
   const Holder& holder = permit_.holder;
   if (holder.version.empty() || snapshot_.round() != holder.round) return false;
   if (snapshot_.record.state == RolloutHost::State::done || is_held_elsewhere()) return false;
-  // Write nothing if the host has had a newer permit since, or if this one ended normally. A normal
-  // end deletes the permit's second key (`receipt`), so it is ruled out while that key exists.
+  // Write nothing if the host has received a newer permit, or if our permit has already ended. If
+  // the permit's marker key (`receipt`) still exists, the host has not reported its result yet, so
+  // only a newer permit prevents the write.
   const bool is_pinned = !holder.machine.empty();
   if (is_pinned && (snapshot_.receipt ? has_later_admission() : is_outdated())) return false;
   if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
@@ -126,8 +130,8 @@ bool RolloutKeeper::lacks_result() const {
 }
 
 bool RolloutKeeper::conclude(machine::Clocks clocks) {
-  // The permit is not in the store. A host that failed midway must keep its permit, so return false
-  // for it too: the caller then writes the permit back, or reports that it was revoked.
+  // Our permit is not in the store. Return false if the host is still upgrading or has failed
+  // midway. The caller then writes the permit back, or reports that the permit was revoked.
   if (goal() != Goal::record || result_.kind == RolloutResult::Kind::broken) return false;
   const Holder& holder = permit_.holder;
   const bool lacks = lacks_result();

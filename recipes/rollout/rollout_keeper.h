@@ -29,16 +29,17 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
                 result.warning.substr(0, kLongestReason)},
         has_gone_back_(was_recorded) {}
 
-  // These three accessors reflect the latest read. Call them only after the keeper has ended.
+  // Call plan(), stop() and has_yielded() only after this state machine has ended.
   const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
-  // Returns why the host should not begin its upgrade: failures have stopped the rollout, it is
-  // paused, or the host is on hold. Returns "" otherwise. Valid only if the goal was `confirm`.
+  // Returns why the host should not begin its upgrade, or "" if it can begin. The possible reasons
+  // are too many failures, a pause, or an operator's hold on the host. Valid only after `confirm`.
   std::string stop() const;
   // Whether the keeper has given up the permit because a later version has started.
   bool has_yielded() const { return has_yielded_; }
 
-  // Lets a host whose upgrade has failed give up its permit once a later version starts. Call it
-  // before start(). Set `is_checking` if the host has upgraded and is waiting to become healthy.
+  // Makes a host whose upgrade has failed give up its permit once a later version starts. Set
+  // `is_checking` to do the same for a host that has upgraded but stays unhealthy; see
+  // should_yield() for how long such a host waits. Call this before start().
   void yield_to_later_version(bool is_checking) {
     yields_ = true;
     is_checking_ = is_checking;
@@ -65,8 +66,8 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   Keys keys_;
   SavedPermit permit_;
   RolloutResult result_;
-  // True if the store's revision fell, or our result was already stored once. Finding the permit in
-  // the store after that proves a restore from a backup, so the rollout must be paused.
+  // True if the store's revision has decreased, or if our result was stored before. If we then find
+  // our permit in the store, the store was restored from a backup, and we must pause the rollout.
   bool has_gone_back_;
   bool yields_ = false;
   bool is_checking_ = false;

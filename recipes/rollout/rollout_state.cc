@@ -27,8 +27,8 @@ using ShownState = RolloutHost::State;
 
 // The end of a rollout is not estimated if it lies more than this many maintenance windows ahead.
 constexpr int kMostWindowsAhead = 2000;
-// How long a host has to repeat its health check after a wave, if the plan has no deadline. A host
-// may do so only when its systemd timer fires, which is every 10 minutes, so this is longer.
+// How long a host has to repeat its health check after a wave, if the plan has no deadline. This
+// exceeds the 10 minutes of the systemd timer, because some hosts check only when that timer fires.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
@@ -78,9 +78,9 @@ void add_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
   }
 }
 
-// Marks the upgraded hosts that must repeat their health check before the next wave. If the store
-// has no timer for that check, our wall clock decides whether a host is shown as late, and lateness
-// does not count as a failure.
+// Marks the upgraded hosts that must repeat their health check before the next wave. Normally a
+// timer in the store decides whether they are late. Without that timer, this machine's wall clock
+// decides, and a late host is only displayed as late and does not count as a failure.
 void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   const bool has_deadline = plan.deadline.count() != 0;
@@ -100,9 +100,9 @@ void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_m
 }
 
 // Adds the hosts that are waiting, and those that an operator has put on hold. A host that waits
-// for a maintenance window leaves a key without a lease, which would outlive the host. So it is
-// shown as waiting only until that window opens. If the window's time zone is "local" or unknown
-// here, the opening time that the host has stored is trusted.
+// for a maintenance window writes a key without a lease, so the key remains if the host dies. The
+// host is therefore shown as waiting only until the window opens. If this machine cannot compute
+// the opening time in the host's time zone, it uses the time that the host has stored.
 void add_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>& kvs,
                  const Result<Windows>& windows, std::int64_t now_ms, const StoredPlan& plan) {
   const bool hosts_know = !windows || windows->is_local();
@@ -310,8 +310,8 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
   return found;
 }
 
-// Adds how many instances of each protected service are up, and whether a shortage blocks any
-// host. `services` omits the services that the user has no permission to read.
+// For each service that must keep a minimum of instances up, adds how many are up, and whether a
+// shortage blocks any host. `services` omits the services that the user has no permission to read.
 void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
                       const KeptServices& services) {
   const bool sees_all = services.readable.size() == state.plan.keep_up.size();
@@ -348,7 +348,8 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
     if (!host.uncovered) continue;
-    // The host seems to run no service. Flag that only if the user could read all services.
+    // No known service instance has this host's address. Keep the warning flag only if the user
+    // could read every service, because an unreadable service might have an instance there.
     host.uncovered = services.machines.has_value();
     if (!host.note.empty()) continue;
     host.note = host.uncovered
@@ -445,7 +446,8 @@ class AdmissibleHostFinder {
     }
   }
 
-  // Describes the hosts that may be exempt from this refusal, or returns "" if `host` cannot be.
+  // Returns a phrase for the hosts that `reason` might not block, such as "hosts in other zones".
+  // Returns "" if `reason` certainly blocks `host`.
   std::string_view who_may_pass(const RolloutHost& host, RolloutReason reason) const {
     if (reason == RolloutReason::keep_up && !table_.drain_hosts.contains(host.id)) {
       return "hosts that keep-up can spare";

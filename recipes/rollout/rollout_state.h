@@ -14,7 +14,7 @@ namespace conclave {
 // The types in which a rollout reports its state. Times are milliseconds since 1970, by the clock
 // of the machine that recorded them, and 0 means unset. Later releases may add enumerators.
 
-// Why a host is not admitted.
+// The reasons why a host does not get a permit.
 enum class RolloutReason : std::uint8_t {
   // These refusals are final: waiting does not help.
   no_plan,
@@ -25,17 +25,17 @@ enum class RolloutReason : std::uint8_t {
   failed,  // The host has failed, and no operator has asked for a retry.
   aborted,
   // These refusals are temporary.
-  stopped,  // Failures have stopped the rollout.
+  stopped,
   paused,
   held,
   window_closed,
   canaries_first,
   wave_at_work,  // The wave is full, and some of its hosts are still upgrading.
   soaking,
-  waves_over,  // All waves have been used up, but they do not cover the whole fleet.
+  waves_over,  // The last wave is full, and the plan's waves do not cover the whole fleet.
   full,
   zone_full,
-  queued,      // Other hosts are ahead in the queue.
+  queued,
   rechecking,  // Hosts of the previous wave still have to pass their second health check.
   keep_up,     // Too few instances of a service would stay up.
   // These refusals are final too.
@@ -46,12 +46,11 @@ enum class RolloutReason : std::uint8_t {
   group_busy,   // For example, another machine of the group holds a permit.
   group_short,  // Another machine of the group is unhealthy.
 };
-// Returns the enumerator's name, such as "window_closed".
 std::string_view name_of(RolloutReason reason);
 
 struct RolloutRefusal {
   RolloutReason reason = RolloutReason::no_plan;
-  std::string text{};         // The reason as a message for display.
+  std::string text{};
   std::int64_t until_ms = 0;  // When the maintenance window opens or RolloutPlan::soak ends.
 
   bool is_final() const {
@@ -141,11 +140,11 @@ struct RolloutState {
   // requesting or holding a permit, or still has to pass its second health check.
   std::vector<RolloutHost> hosts{};
   std::string local_zone{};  // The time zone of the machine that set the plan's schedule.
-  // How many instances are up for each service that the plan protects, in the order of
-  // `plan.keep_up`. Empty unless the user has read permission for all those services.
+  // How many instances are up for each service in `plan.keep_up`, in the same order. Empty unless
+  // the user has read permission for all those services.
   std::vector<std::int64_t> instances_up{};
-  // The hosts to which none of `obstacles` applies, such as canaries, hosts that are retrying, and
-  // hosts whose upgrade would leave enough service instances up. Empty if there are no obstacles.
+  // The hosts that can start despite `obstacles`. Examples are canaries, hosts that are retrying,
+  // and hosts whose upgrade would leave enough service instances up. Empty if `obstacles` is empty.
   std::vector<std::string> admissible{};
   struct Warning {
     std::string host{};
@@ -156,7 +155,7 @@ struct RolloutState {
   std::vector<Warning> warnings{};
   // Describes other hosts that might get a permit on request, as in "hosts in other zones".
   std::string also_admissible{};
-  // How many instances are up, for each service that the plan protects and the user may read.
+  // How many instances are up, for each service in `plan.keep_up` that the user can read.
   std::map<std::string, std::int64_t> instances_up_by_service{};
   std::optional<RolloutShortage> shortage{};
   struct Success {

@@ -12,7 +12,7 @@ namespace {
 
 using session::Fields;
 
-// `snapshot.plan` must be set first, because values that belong to another plan are ignored.
+// Set `snapshot.plan` first. It is needed to ignore values that were stored under an earlier plan.
 void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   if (kv.key.starts_with(keys.holders)) {
     snapshot.holders.push_back(

@@ -82,8 +82,9 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
       out.problem("waves_over",
                   obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
     }
-    // Too few service instances are up. That is only a notice, not a problem, if no host is waiting
-    // and no instance is unhealthy, because the remaining hosts may not run that service.
+    // Too few service instances are up. Report a problem if a host is waiting or an instance is
+    // down or gone. Otherwise report a notice, because the remaining hosts might not run the
+    // service.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
@@ -172,8 +173,8 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                  {"overdue", rollout.overdue()}},
       .gauges = {rollout.overdue(), state.outcome == Outcome::stopped ? 1 : 0, state.paused ? 1 : 0,
                  state.failed, state.done},
-      // Refresh even if the rollout's keys do not change: the estimated end moves with time, and
-      // the instances of the services that the plan protects can go up or down.
+      // Refresh even if the rollout's keys do not change. The estimated end moves with time, and
+      // the service instances that the plan requires can go up or down.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
   if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout, now_ms);
   if (!state.warnings.empty()) {

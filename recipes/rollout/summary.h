@@ -18,15 +18,15 @@ struct RolloutRecord {
   std::string window_closes{};  // Set only while a maintenance window is open.
   std::string next_window{};
   std::int64_t next_window_ms = 0;
-  // Lets the next read continue to measure the rollout's deadlines on this process's clock.
+  // When this process first saw each of the rollout's timers. The next read reuses these times.
   std::shared_ptr<rollout::SeenTimers> timers{};
 
   std::int64_t overdue() const {
     return std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state);
   }
 
-  // Sets `window_closes`, `next_window` and `next_window_ms`. Returns when a maintenance window
-  // next opens or closes, or 0 if not soon.
+  // Fills in the fields above that describe maintenance windows. Returns when a window next opens
+  // or closes, or 0 if that time is unknown or far away.
   std::int64_t find_windows(std::int64_t now_ms);
 };
 

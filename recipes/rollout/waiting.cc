@@ -8,9 +8,10 @@
 
 namespace conclave::rollout {
 
-// Canaries and retrying hosts go first, because other hosts may be waiting for them. So does a host
-// with no service instance up, because its upgrade may repair one. Higher keys go first, and digits
-// follow this prefix, so "1x" is ahead of all keys of rank "1", and "0-" is behind those of "0".
+// Canaries and retrying hosts go first, because other hosts might be waiting for them. A host with
+// no service instance up also goes early, because its upgrade might repair an instance. A key is
+// this prefix followed by digits, and higher keys go first. So a letter puts a host ahead of the
+// others with the same first digit, and "-" puts it behind them.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
   const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0 &&
                       !CONCLAVE_PLANTED(canary_queues_last);
@@ -19,8 +20,8 @@ std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
   return canary ? "2" : (snapshot.record.begun ? "1" : "0");
 }
 
-// Older keys in a queue sort later, so the host ahead of us has the next higher key. A host that
-// has not joined the queue yet reads only the keys that would be ahead of its own.
+// Queues are ordered by descending key, so the host ahead of us has the next higher key. Before we
+// have joined, read from the prefix `rank`, which finds the host that we would queue behind.
 Get QueueTicket::request(const std::string& rank) const {
   return {.key = key.empty() ? queue + rank : key,
           .range_end = prefix_end(queue),

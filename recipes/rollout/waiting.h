@@ -9,13 +9,13 @@
 // Helpers for a waiting host: its place in a queue, and an alarm for a time of day. They do no I/O.
 namespace conclave::rollout {
 
-// Returns the host's priority as a prefix for its queue keys; higher prefixes go first. The flags
-// matter if the plan keeps a minimum of service instances up. `is_exempt` says that the host has no
-// instance up, so upgrading it does no harm. `yields` says that the host lets others pass, because
-// it would leave too few instances up even while no other host is upgrading.
+// Returns the host's priority as a prefix for its queue keys; higher prefixes go first. Set
+// `is_exempt` if the plan keeps a minimum of service instances up, but none of those instances is
+// up on this host. Set `yields` to let other hosts pass, because upgrading this host would leave
+// too few instances up even while no other host is upgrading.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields);
 
-// A host's key in one queue for a permit. A host passes its zone's queue, and then the main queue.
+// A host's place in one queue. A host waits first in its zone's queue, and then in the main queue.
 struct QueueTicket {
   struct Place {
     bool taken = false;

@@ -284,7 +284,7 @@ struct Windows::Calendar {
     return found == windows.end() ? nullptr : &*found;
   }
 
-  // Returns when the maintenance windows next close, or at least `limit` if they stay open so long.
+  // Returns when no maintenance window is open any more. The search stops once it passes `limit`.
   absl::Time closing(absl::Time time, absl::Time limit) const {
     while (time < limit) {
       const Window* window = open_at(time);
@@ -336,8 +336,8 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
       !read_calendar_list("blackout", blackouts, blackout_of, {}, closed)) {
     return {};
   }
-  // A window without a time zone is read in UTC. Warn about that only if this machine, or another
-  // window or blackout, uses a different zone.
+  // A maintenance window that names no time zone is interpreted as UTC. Warn about that default
+  // only if this machine, or another window or blackout, uses a zone other than UTC.
   const auto is_not_utc = [](const absl::TimeZone& zone) {
     return !has_same_clocks(zone, absl::UTCTimeZone());
   };
