@@ -158,7 +158,7 @@ void add_report(RolloutHost& host, const HostReport& report, bool is_postponemen
   if (is_postponement) host.postponed_since_ms = report.since_ms;
   const bool is_idle = host.state == ShownState::due;
   if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
-  // The host still reports being on hold until it next runs. Ignore that if the hold was lifted.
+  // A host updates its report only when it runs, so the report may still say "held" after an operator has lifted the hold. Ignore such a report.
   if (report.kind == name_of(RolloutReason::held) && !host.held) return;
   host.activity = report.kind;
   host.activity_since_ms = report.since_ms;

@@ -116,8 +116,7 @@ struct CandidateConfig {
   std::function<bool(std::int64_t pid)> is_absent_here{};
   bool never_leads = false;
   std::optional<FailsafeConfig> failsafe{};
-  // How far a candidate's position may lag behind the last leader's if it is to be elected. If this
-  // is set, the rank must be a replication position that only grows.
+  // A candidate is not elected if its replication position is more than this far behind the last leader's. If this is set, `rank` must hold that position, and must only grow.
   std::optional<std::int64_t> max_lag{};
   // How many candidates must have a write before the service acknowledges it, or 0 if unknown. This
   // needs `max_lag`, which may be unlimited, and a service that can be told to stop replicating.

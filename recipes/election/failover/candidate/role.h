@@ -113,8 +113,7 @@ struct Provenance {
   // An id for the replication history that the position belongs to. Positions from different
   // histories cannot be compared. Empty if the service does not report one.
   std::string history{};
-  // True if the service wrote its data rather than replicated it, and would keep the data across a
-  // restart. A drop in the service's position then means that an operator has restored a backup.
+  // True if the service's data was written on it as a primary, not copied from another server, and survives a restart. A drop in its position then suggests a restored backup.
   bool is_own = false;
 };
 
