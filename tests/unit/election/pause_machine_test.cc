@@ -16,10 +16,9 @@ namespace {
 // What an operator is told by a pause whose key belongs to a candidate with this reason.
 std::optional<PauseChange> pause_with(Reason leaders_reason) {
   const Keys keys("db");
-  const KeyValue turn{
-      .key = session::contender_key("db", 1, session::TurnKind::election, 2),
-      .value = "a",
-      .lease = 9};
+  const KeyValue turn{.key = session::contender_key("db", 1, session::TurnKind::election, 2),
+                      .value = "a",
+                      .lease = 9};
   Entry entry;
   entry.settings.may_pause = entry.pause.is_confirmed = true;
   entry.pause.kept_key = turn.key;
