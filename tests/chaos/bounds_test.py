@@ -4,7 +4,7 @@ The TTL is 6 s, and the drain time is 3 s. Where a test varies no number, it var
 """
 import dataclasses
 
-from .checks import CHECKS, CLOSED
+from .checks import CHECKS, CLOSED, is_hindered, may_force_hand_over
 from .checks_test import ASYNCHRONOUS, COPIES, SERVERS, SYNCHRONOUS, MadeUpHistory
 from .history import Effect, Health, Kind, Request, Status
 
@@ -148,7 +148,45 @@ class FailedRequests(MadeUpHistory):
         self.event(Kind.ROUTINE, "web-1 web-2 web-3 web-4", 35, 60, Effect.DRAINS)
         self.fail_at(50)
 
-    @bound(17.1, 16.9)
+    @bound("gateway-1 gateway-2", "gateway-2", TWO_BRIDGES)
+    def test_only_if_all_bridges_were_cut_off(self, hosts):
+        self.fail_after_outage(hosts, 15, 50)
+
+    @bound(Kind.SILENT, Kind.LOUD)
+    def test_and_not_if_the_bridge_has_only_crashed(self, kind):
+        self.event(kind, "gateway-1", 15, 16)
+        self.event(Kind.SILENT, "web-1", 20, 99)
+        self.fail_at(50)
+
+    @bound(14.1, 13.9, FOUR_BACKENDS)
+    def test_three_instances_must_be_gone_at_once(self, ended):
+        self.event(Kind.LOUD, "web-2 web-3", 10, ended)
+        self.event(Kind.SILENT, "web-1", 20, 99)
+        self.fail_at(50)
+
+    @bound(60.1, 59.9, TWO_BRIDGES)
+    def test_the_gateway_is_blind_from_the_loss_of_its_last_bridge(self, drained):
+        self.event(Kind.SILENT, "gateway-1", 10, 90)
+        self.event(Kind.ROUTINE, "web-1", 50, drained, Effect.DRAINS)
+        self.event(Kind.SILENT, "gateway-2", 60, 90)
+        self.fail_at(80)
+
+    @bound(48.1, 47.9, TWO_BRIDGES)
+    def test_or_of_the_first_if_it_had_no_time_to_turn_to_the_other(self, began):
+        self.event(Kind.SILENT, "gateway-1", began, 90)
+        self.event(Kind.ROUTINE, "web-1", 50, 55, Effect.DRAINS)
+        self.event(Kind.SILENT, "gateway-2", 60, 90)
+        self.fail_at(80)
+
+    @bound(60.1, 59.9)
+    def test_or_from_the_loss_of_the_majority(self, drained):
+        self.event(Kind.CLUSTER, "member-a", 10, 90)
+        self.event(Kind.ROUTINE, "web-1", 50, drained, Effect.DRAINS)
+        self.event(Kind.CLUSTER, "member-b", 60, 90)
+        self.cluster_is_down(62, 90)
+        self.fail_at(80)
+
+    @bound(20.1, 19.9)
     def test_a_blind_gateway_misses_only_the_drains_that_it_could_not_hear_of(self, drained):
         self.event(Kind.ROUTINE, "web-1", 10, drained, Effect.DRAINS)
         self.event(Kind.SILENT, "gateway-1", 20, 40)
@@ -176,6 +214,12 @@ class FailedRequests(MadeUpHistory):
         for number in range(count):
             self.fail_at(28 + 0.3 * number, CLOSED)
 
+    @bound(8, 9, NGINX)
+    def test_nginx_reloads_four_times_for_each_instance(self, count):
+        self.event(Kind.ROUTINE, "web-1 web-2", 25, 60, Effect.DRAINS)
+        for number in range(count):
+            self.fail_at(28 + number, CLOSED)
+
 
 class Routing(MadeUpHistory):
     check = 3
@@ -196,29 +240,48 @@ class Routing(MadeUpHistory):
     test_and_when_it_returns = bound(58.6, 58.4)(misroute_to_silent_host)
     test_for_a_ttl_and_a_drain_time = bound(69, 69.1)(misroute_to_silent_host)
 
+    def drain(self, hosts="web-1", began=22, ended=90):
+        self.event(Kind.ROUTINE, hosts, began, ended, Effect.DRAINS)
+
     @bound(42, 42.1)
     def test_the_gateway_is_blind_for_two_ttls_after_an_outage_of_the_cluster(self, time):
+        self.drain()
         self.event(Kind.CLUSTER, "member-a member-b", 20, 30)
         self.cluster_is_down(20, 35)
         self.misroute(time)
 
     @bound("member-a", "db-1")
     def test_an_outage_of_the_cluster_needs_a_fault_of_a_member(self, host):
+        self.drain()
         self.event(Kind.SILENT, host, 20, 30)
         self.cluster_is_down(20, 30)
         self.misroute(25)
 
     @bound(42, 42.1)
     def test_the_gateway_is_blind_for_two_ttls_after_a_wipe(self, time):
+        self.drain(began=6, ended=8)
         self.event(Kind.CLUSTER, MEMBERS, 20, 30, Effect.FORGETS)
         self.misroute(time)
 
-    def misroute_without_bridge(self, time):
+    def misroute_without_bridge(self, time, **drain):
+        self.drain(**drain)
         self.event(Kind.SILENT, "gateway-1", 20, 50)
         self.misroute(time)
 
     test_the_gateway_is_blind_for_two_ttls_after_a_fault_of_its_only_bridge = bound(62, 62.1)(misroute_without_bridge)
     test_the_gateway_turns_to_a_second_bridge_within_two_ttls = bound(32, 32.1, TWO_BRIDGES)(misroute_without_bridge)
+
+    @bound("web-1", "web-2")
+    def test_a_blind_gateway_misses_only_a_change_of_that_host(self, hosts):
+        self.misroute_without_bridge(30, hosts=hosts)
+
+    @bound(11.1, 10.9)
+    def test_which_it_has_had_no_time_to_hear_of(self, began):
+        self.misroute_without_bridge(30, began=began)
+
+    @bound(20.1, 19.9)
+    def test_a_rollout_may_change_the_host_for_as_long_as_it_lasts(self, ended):
+        self.misroute_without_bridge(30, hosts="web-1 web-2", began=6, ended=ended)
 
     @bound(32.9, 33.1, dataclasses.replace(ASYNCHRONOUS, new_id_grace_s=3))
     def test_a_new_id_is_drained_within_its_grace(self, time):
@@ -253,6 +316,11 @@ class Recovery(MadeUpHistory):
     def test_an_instance_gets_requests_ten_ttls_after_its_drain(self, until):
         self.event(Kind.ROUTINE, "web-1", 10, 20, Effect.DRAINS)
         self.starve("web-1", 10, until)
+
+    @bound("web-1", "web-2")
+    def test_the_drain_must_be_its_own(self, host):
+        self.event(Kind.ROUTINE, host, 10, 80, Effect.DRAINS)
+        self.starve("web-1", 10, 90)
 
     @bound(72, 73)
     def test_an_application_writes_again_within_ten_ttls(self, until):
@@ -418,20 +486,9 @@ class Progress(MadeUpHistory):
         self.stop_writes(10, until)
 
     @bound(63.9, 64.1)
-    def test_so_they_do_after_a_member_s_slow_disk(self, until):
-        self.strike("member-a", Effect.BLOCKS)
-        self.stop_writes(10, until)
-
-    @bound(63.9, 64.1)
-    def test_after_two_members_in_turn(self, until):
+    def test_so_they_do_after_two_members_in_turn(self, until):
         self.strike("member-a", began=9, ended=10)
         self.strike("member-b")
-        self.stop_writes(10, until)
-
-    @bound(63.9, 64.1)
-    def test_after_a_fault_that_meets_a_hand_over(self, until):
-        self.event(Kind.ROUTINE, "db-1", 9, 10, Effect.MEDDLES)
-        self.strike("db-1")
         self.stop_writes(10, until)
 
     @bound(63.9, 64.1)
@@ -445,14 +502,139 @@ class Progress(MadeUpHistory):
         self.strike("db-1")
         self.stop_writes(10, until)
 
-    @bound(8.1, 7.9)
-    def test_faults_meet_if_one_has_ended_within_two_ttls(self, ended):
-        self.strike("db-2", began=6, ended=ended)
-        self.strike("db-1", began=20)
-        self.stop_writes(20, 45)
+    @bound(29.4, 29.6)
+    def test_a_member_s_slow_disk_costs_at_most_a_failover_and_a_ttl(self, until):
+        self.strike("member-a", Effect.BLOCKS)
+        self.stop_writes(10, until)
+
+    @bound(33.9, 34.1)
+    def test_the_loss_of_members_counts_once(self, until):
+        self.strike("db-1")
+        for began in 8, 11, 14:
+            self.strike("member-a", began=began, ended=began)
+        self.stop_writes(10, until)
+
+    @bound(43.9, 44.1)
+    def test_no_sum_exceeds_four_ttls_after_the_faults(self, until):
+        self.strike("db-1", Effect.HANGS, ended=20)
+        self.strike("member-a", ended=11)
+        self.stop_writes(10, until)
+
+    @bound(49.4, 49.6)
+    def test_a_failover_counts_from_one_ttl_after_the_end_of_a_replica_s_fault(self, until):
+        self.strike("db-1", ended=90)
+        self.strike("db-2", began=12, ended=30)
+        self.stop_writes(10, until)
+
+    @bound(33.9, 34.1)
+    def test_or_of_a_hand_over_whose_time_is_added(self, until):
+        self.event(Kind.ROUTINE, "db-2", 9, 10, Effect.MEDDLES)
+        self.strike("db-1")
+        self.stop_writes(10, until)
+
+    @bound(25.4, 25.6)
+    def test_or_from_the_primary_s_second_fault(self, until):
+        self.strike("db-1", ended=10)
+        self.strike("db-1", began=12)
+        self.stop_writes(10, until)
+
+    @bound(53.9, 54.1, FAILSAFE)
+    def test_it_waits_for_the_cluster_but_not_for_the_former_primary(self, until):
+        self.strike("db-1", ended=90)
+        self.strike(MEMBERS, ended=30)
+        self.stop_writes(10, until)
+
+    def miss_failover(self):
+        """The primary is away from 30 s to 45 s, and the writes wait for its return."""
+        self.strike("db-1", began=30, ended=45)
+        self.stop_writes(30, 47)
+
+    def after(kind, hosts, *effects):
+        def change(self, ended):
+            self.event(kind, hosts, 20, ended, *effects)
+            self.miss_failover()
+        return change
+
+    test_a_replica_s_fault_meets_a_failover_for_one_ttl = bound(27.6, 27.4)(after(Kind.LOUD, "db-3"))
+    test_so_does_a_hand_over = bound(24.1, 23.9)(after(Kind.ROUTINE, "db-3", Effect.MEDDLES))
+    test_a_bulk_load = bound(24.1, 23.9)(after(Kind.ROUTINE, "db-1", Effect.LOADS))
+    test_a_new_machine = bound(24.1, 23.9)(after(Kind.SILENT, "db-3", Effect.ERASES))
+    test_a_restart_without_a_disk = bound(24.1, 23.9, dataclasses.replace(ASYNCHRONOUS, is_durable=False))(
+        after(Kind.LOUD, "db-3", Effect.RESTARTS))
+    test_and_the_loss_of_a_member = bound(24.1, 23.9)(after(Kind.LOUD, "member-a"))
+
+    @bound(26, 25)
+    def test_an_earlier_fault_counts_only_while_the_primary_is_new(self, promoted):
+        self.strike("db-1", began=19, ended=19)
+        self.history.writes = [dataclasses.replace(write, server="db-2") if write.ended < promoted - 2 else write
+                               for write in self.history.writes]
+        self.miss_failover()
+
+    @bound(30.5, 29)
+    def test_or_while_a_replica_has_not_caught_up(self, current):
+        self.strike("db-3", began=19, ended=19)
+        self.history.reads = [read for read in self.history.reads if read.server != "db-3" or not 19 < read.ended < current]
+        self.miss_failover()
+
+    @bound(22.1, 21.9)
+    def test_the_majority_is_lost_only_if_members_are_down_together(self, ended):
+        self.strike("member-a", began=20, ended=ended)
+        self.strike("member-b", began=28, ended=45)
+        self.stop_writes(30, 47)
+
+    @bound("db-2", "db-3")
+    def test_two_faults_stop_a_healthy_primary_only_on_two_replicas(self, host):
+        self.strike(host, began=9, ended=9)
+        self.strike("db-3")
+        self.stop_writes(10, 40)
+
+    @bound(24.1, 23.9, FAILSAFE)
+    def test_the_failsafe_mode_fails_only_beside_a_fault_of_a_candidate(self, ended):
+        self.strike("db-3", began=20, ended=ended)
+        self.strike(MEMBERS, began=30, ended=45)
+        self.stop_writes(30, 47)
+
+    @bound("db-3", "member-a", FAILSAFE)
+    def test_and_not_of_a_member(self, host):
+        self.strike(host, began=9, ended=9)
+        self.strike(MEMBERS)
+        self.stop_writes(10, 40)
 
     @bound(23.4, 23.6)
-    def test_or_has_begun_before_the_failover_was_due(self, began):
+    def test_a_fault_meets_a_failover_if_it_begins_before_that_is_due(self, began):
         self.strike("db-1")
         self.strike("db-2", began=began)
         self.stop_writes(10, 45)
+
+
+class OperatorsWork(MadeUpHistory):
+    def may_force(self, time, wiped=(20, 22), other="db-1"):
+        """The writes stop at 30 s, and the other fault ends at 40 s."""
+        self.setUp()
+        self.event(Kind.CLUSTER, MEMBERS, *wiped, Effect.FORGETS)
+        self.event(Kind.SILENT, other, 30, 40)
+        self.stop_writes(30, 99)
+        return may_force_hand_over(self.history, ASYNCHRONOUS, time)
+
+    def test_a_hand_over_is_forced_only_within_six_ttls_after_the_faults(self):
+        self.assertEqual([self.may_force(time, (28, 30)) for time in (31, 33, 75.9, 76.1)], [False, True, True, False])
+
+    def test_only_if_the_writes_have_stopped_within_two_ttls_after_the_wipe(self):
+        self.assertEqual([self.may_force(35, (10, ended)) for ended in (18.1, 17.9)], [True, False])
+
+    def test_and_only_if_that_has_met_an_event_of_a_candidate(self):
+        self.assertEqual([self.may_force(35, other=host) for host in ("db-3", "web-1")], [True, False])
+
+    def test_work_may_fail_for_two_ttls_after_an_event_on_what_it_needs(self):
+        for host, ended, is_excused in ("member-a", 18.1, True), ("member-a", 17.9, False), ("db-3", 30, True), ("web-1", 30, False):
+            self.setUp()
+            self.event(Kind.SILENT, host, 10, ended)
+            self.event(Kind.ROUTINE, "db-1", 30, 31, Effect.MEDDLES)
+            self.assertEqual(is_hindered(self.history, ASYNCHRONOUS, self.history.events[-1]), is_excused, (host, ended))
+
+    def test_or_during_a_query_on_the_same_host(self):
+        for ended, is_excused in (30.1, True), (29.9, False):
+            self.setUp()
+            self.event(Kind.ROUTINE, "db-2", 10, ended)
+            self.event(Kind.ROUTINE, "db-2", 30, 31, Effect.MEDDLES)
+            self.assertEqual(is_hindered(self.history, ASYNCHRONOUS, self.history.events[-1]), is_excused)

@@ -6,6 +6,7 @@ import bisect
 import collections
 import dataclasses
 import itertools
+import math
 from collections.abc import Iterator
 
 from .history import Effect, Event, History, Kind, Request, Status, Write
@@ -20,6 +21,8 @@ MISSING_COUNT, MISSING_S = 3, 60
 # The test notes an event's time up to this long before or after the event takes effect.
 SLACK_S = 1.5
 WEB_CLIENTS = 3
+# An instance is drained, leaves, returns, and is put back into service.
+RELOADS_PER_INSTANCE = 4
 CLOSED = "ProtocolError"  # as urllib3 calls it
 NO_PRIMARY = "no server accepts writes"
 
@@ -50,6 +53,11 @@ class Rules:
     def switch_s(self) -> float:
         """The time for the hooks of a change of roles, and for the clients to notice it."""
         return 0.75 * self.ttl_s
+
+    @property
+    def failover_s(self) -> float:
+        """The primary's lease runs out or its checks fail, and the roles change."""
+        return self.ttl_s + FAILED_CHECKS_S + self.switch_s
 
     @property
     def settle_s(self) -> float:
@@ -88,12 +96,34 @@ def faults(history: History, since: float, until: float, on: tuple[str, ...] = (
 
 def can_cause(rules: Rules, event: Event, impairment: str) -> bool:
     """Everything depends on the cluster, but the database and the web service do not depend on each other."""
+    if not event.is_fault and impairment.endswith("gets no requests"):
+        return event.disturbs and impairment.split()[0] in event.hosts
     own = rules.backends + rules.bridges if "requests" in impairment else () if impairment.endswith("is unhealthy") else rules.servers
     return event.disturbs and bool(set(event.hosts) & {*own, *rules.members})
 
 
 def lacks_majority(rules: Rules, members: frozenset[str] | set[str]) -> bool:
     return 2 * len(members & set(rules.members)) > len(rules.members)
+
+
+def hosts_of(events: list[Event]) -> set[str]:
+    return {host for event in events for host in event.hosts}
+
+
+def in_force(rules: Rules, events: list[Event], time: float) -> list[Event]:
+    """An event is in force for one TTL after its end, while its service starts again and its lease runs out."""
+    return [event for event in events if event.touches(time - rules.ttl_s, time)]
+
+
+def cluster_outages(rules: Rules, events: list[Event]) -> list[Event]:
+    """The events by which a majority of the members is down together. An upgrade takes out one of them at a time."""
+    events = [event for event in events if set(event.hosts) & set(rules.members) and (event.is_fault or Effect.DRAINS in event.effects)]
+    found = []
+    for together in (in_force(rules, events, event.began) for event in events):
+        down = hosts_of([event for event in together if event.is_fault]) & set(rules.members)
+        if 2 * (len(down) + any(not event.is_fault for event in together)) > len(rules.members):
+            found += together
+    return found
 
 
 def impairments(history: History, rules: Rules, time: float) -> set[str]:
@@ -185,16 +215,31 @@ def check_writes(history: History, rules: Rules) -> Iterator[Finding]:
 
 # Checks 2 and 3: requests
 
-def blinding_faults(history: History, rules: Rules, request: Request) -> list[Event]:
-    """The faults that keep the gateway from learning of changes. Its promises hold only while a bridge reaches the cluster."""
+def majority_lost_at(history: History, rules: Rules, request: Request) -> list[float]:
+    """When the fault began that has taken the cluster's majority, if that was missing within two TTLs before the request."""
     since = request.began - rules.settle_s
-    on_members, on_bridges = (faults(history, since, request.ended, hosts) for hosts in (rules.members, rules.bridges))
-    healths = between(history.healths, since, request.ended + rules.window_s)
-    is_down = any(lacks_majority(rules, one.unhealthy_members & next_one.unhealthy_members) for one, next_one in itertools.pairwise(healths))
-    has_no_bridge = {host for event in on_bridges for host in event.hosts} >= set(rules.bridges)
+    if not (on_members := faults(history, since, request.ended, rules.members)):
+        return []
+    healths = between(history.healths, 0, request.ended + rules.window_s)
+    for is_down, pairs in itertools.groupby(
+            itertools.pairwise(healths), lambda pair: lacks_majority(rules, pair[0].unhealthy_members & pair[1].unhealthy_members)):
+        times = [one.ended for one, _ in pairs]
+        if is_down and times[-1] > since:
+            return [max((event.began for event in on_members if event.began <= times[0]), default=times[0])]
+    return []
+
+
+def blind_since(history: History, rules: Rules, request: Request) -> float | None:
+    """Since when the gateway cannot have learned of changes. Its promises hold only while a bridge reaches the cluster."""
+    since = request.began - rules.settle_s
+    on_bridges = faults(history, since, request.ended, rules.bridges)
     # With a second bridge that is well, the gateway has two TTLs to turn to that one.
-    return ([event for event in on_members if is_down or Effect.FORGETS in event.effects]
-            + [event for event in on_bridges if has_no_bridge or event.began > since])
+    starts = [event.began for event in on_bridges if event.began > since]
+    if hosts_of(on_bridges) >= set(rules.bridges):
+        losses = [min(event.began for event in on_bridges if bridge in event.hosts) for bridge in rules.bridges]
+        starts += [began for began in losses if began > max(losses) - rules.settle_s]
+    starts += [event.began for event in faults(history, since, request.ended) if Effect.FORGETS in event.effects]
+    return min(starts + majority_lost_at(history, rules, request), default=None)
 
 
 def listed_until(history: History, rules: Rules, fault: Event) -> float:
@@ -203,16 +248,20 @@ def listed_until(history: History, rules: Rules, fault: Event) -> float:
     unlisting_s = max(rules.ttl_s, HUNG_CHECKS_S) + rules.drain_s
     until = fault.began + unlisting_s
     nearby = faults(history, fault.began - rules.settle_s, until)
-    if len({host for event in nearby for host in event.hosts} & set(rules.backends)) >= MISSING_COUNT:
+    moments = [in_force(rules, nearby, max(event.began, fault.began)) for event in nearby]
+    if any(len(hosts_of(together) & set(rules.backends)) >= MISSING_COUNT for together in moments):
         until += MISSING_S
-    for event in nearby:
-        if lacks_majority(rules, set(event.hosts)) or set(event.hosts) & set(rules.bridges):
-            # A bridge keeps any instance that vanishes after an outage as missing.
-            until = max(until, max(event.ended, fault.began) + unlisting_s + MISSING_S)
-        elif set(event.hosts) & set(rules.members):
-            # A new Raft leader gives each lease its time again.
-            until += rules.ttl_s
-    return until
+    if hosts_of(nearby) & set(rules.members):
+        # A new Raft leader gives each lease its time again.
+        until += rules.ttl_s
+    outages = cluster_outages(rules, nearby)
+    # A bridge that has crashed is back too soon to take that for an outage.
+    lasting = [event for event in nearby if event.kind is not Kind.LOUD]
+    for together in (in_force(rules, lasting, event.began) for event in lasting):
+        if hosts_of(together) >= set(rules.bridges):
+            outages += [event for event in together if set(event.hosts) & set(rules.bridges)]
+    # A bridge keeps any instance that vanishes after an outage as missing.
+    return max([until, *(max(event.ended, fault.began) + unlisting_s + MISSING_S for event in outages)])
 
 
 def web_drains(history: History, rules: Rules, since: float, until: float) -> list[Event]:
@@ -222,9 +271,20 @@ def web_drains(history: History, rules: Rules, since: float, until: float) -> li
 
 def has_met_reload(history: History, rules: Rules, request: Request) -> bool:
     """nginx reloads when the instances change, and that closes one connection of each client."""
-    closed = [each for each in between(history.requests, request.ended - 1, request.ended) if each.error == CLOSED]
-    return rules.closes_connections and request.error == CLOSED and len(closed) <= WEB_CLIENTS and any(
-        can_cause(rules, event, "web requests fail") and event.touches(request.began - rules.settle_s, request.ended) for event in history.events)
+    def closed_since(time: float) -> list[Request]:
+        return [each for each in between(history.requests, time, request.ended) if each.error == CLOSED]
+
+    def causes_since(time: float) -> list[Event]:
+        return [event for event in history.events
+                if can_cause(rules, event, "web requests fail") and event.touches(time - rules.settle_s, request.ended)]
+
+    if not (rules.closes_connections and request.error == CLOSED and (causes := causes_since(request.began))):
+        return False
+    began = min(event.began for event in causes)
+    # A fault of the cluster or a bridge can change all instances.
+    instances = sum(len(set(event.hosts) & set(rules.backends) or rules.backends) for event in causes_since(began))
+    reloads = len({int(each.ended) for each in closed_since(began)})
+    return len(closed_since(request.ended - 1)) <= WEB_CLIENTS and reloads <= RELOADS_PER_INSTANCE * instances
 
 
 def may_fail(history: History, rules: Rules, request: Request) -> bool:
@@ -232,9 +292,9 @@ def may_fail(history: History, rules: Rules, request: Request) -> bool:
         return True
     since = request.began - rules.settle_s
     on_backends = faults(history, since, request.ended, rules.backends)
-    if blinding := blinding_faults(history, rules, request):
+    if (blind := blind_since(history, rules, request)) is not None:
         # The gateway has not heard that an instance has left.
-        if on_backends or web_drains(history, rules, min(event.began for event in blinding) - rules.drain_s, request.ended):
+        if on_backends or web_drains(history, rules, blind, request.ended):
             return True
     if len(on_backends) == 1 and on_backends[0].kind is Kind.LOUD and len(on_backends[0].hosts) == 1:
         # After one crash, the gateway tries another instance. Only the requests that were under way fail.
@@ -243,7 +303,7 @@ def may_fail(history: History, rules: Rules, request: Request) -> bool:
     if any(request.began <= listed_until(history, rules, event) for event in on_backends):
         return True
     # No instance may be left. Routine work takes out at most half of them at a time.
-    struck = {host for event in on_backends for host in event.hosts} & set(rules.backends)
+    struck = hosts_of(on_backends) & set(rules.backends)
     drained = sum(min(len(event.hosts), len(rules.backends) // 2) for event in web_drains(history, rules, since, request.ended))
     return bool(struck) and len(struck) + drained >= len(rules.backends)
 
@@ -269,11 +329,25 @@ def is_listed_by_fault(history: History, rules: Rules, request: Request) -> bool
         for event in faults(history, since, request.ended, (request.host,)))
 
 
+def has_missed_change(history: History, rules: Rules, request: Request) -> bool:
+    """Whether something has happened to the host that answered, and the gateway cannot have heard of it."""
+    if (blind := blind_since(history, rules, request)) is None:
+        return False
+    if any(Effect.FORGETS in event.effects for event in faults(history, request.began - rules.settle_s, request.ended)):
+        # The store has forgotten the changes since its backup.
+        blind = 0
+    heard = blind - rules.ttl_s - rules.drain_s
+    # Work on one host drains it at the start. Work on several may come to this one at any time.
+    return any(event.touches(heard, request.ended) if event.is_fault else
+               Effect.DRAINS in event.effects and event.touches(blind, request.ended) and (len(event.hosts) > 1 or event.began >= heard)
+               for event in history.events if request.host in event.hosts)
+
+
 def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
     for request in between(history.requests, history.began, history.ended):
         if request.error or request.service == "web" and not request.out_of_service:
             continue
-        if blinding_faults(history, rules, request) or is_listed_by_fault(history, rules, request):
+        if has_missed_change(history, rules, request) or is_listed_by_fault(history, rules, request):
             continue
         if (request.service, request.out_of_service) == ("web", "upgrading") and has_just_returned(history, rules, request):
             continue
@@ -282,6 +356,14 @@ def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
 
 
 # Checks 4 and 5
+
+def is_hindered(history: History, rules: Rules, work: Event) -> bool:
+    """Whether routine work that has failed has met an event on the cluster, or on the machines that it needs."""
+    needs = "web requests fail" if set(work.hosts) <= set(rules.backends) else NO_PRIMARY
+    return any(can_cause(rules, event, needs) and event.touches(work.began - rules.settle_s, work.ended)
+               or set(event.hosts) & set(work.hosts) and event.touches(work.began, work.ended)
+               for event in history.events if event is not work)
+
 
 def check_recovery(history: History, rules: Rules) -> Iterator[Finding]:
     for remark in history.unmended:
@@ -349,16 +431,30 @@ def check_status(history: History, rules: Rules) -> Iterator[Finding]:
 
 # Check 6: progress
 
+def cuts_off_all(rules: Rules, event: Event) -> bool:
+    """Whether all candidates lose the cluster, but still reach each other."""
+    servers, members = set(event.hosts) & set(rules.servers), set(event.hosts) & set(rules.members)
+    return event.is_fault and (lacks_majority(rules, members) and not servers
+                               or Effect.SEVERS in event.effects and len(servers) > 1 and not members)
+
+
+def slows_member(rules: Rules, event: Event) -> bool:
+    return Effect.BLOCKS in event.effects and not set(event.hosts) & set(rules.servers)
+
+
 def longest_outage_s(history: History, rules: Rules, event: Event, since: float) -> float | None:
     """For how long this event alone may stop the writes at `since`. None: the manual promises nothing while it lasts."""
     servers, members = set(event.hosts) & set(rules.servers), set(event.hosts) & set(rules.members)
     if not event.is_fault:
         # A hand-over or a resumed election waits up to one TTL for a candidate that is starting.
         return rules.switch_s + rules.ttl_s * bool(event.effects & {Effect.PAUSES, Effect.DRAINS})
-    if lacks_majority(rules, members) and not servers or Effect.SEVERS in event.effects and len(servers) > 1 and not members:
+    if cuts_off_all(rules, event):
         return rules.switch_s if rules.has_failsafe else None
-    if len(servers) > 1 or Effect.BLOCKS in event.effects and members:
+    if len(servers) > 1:
         return None
+    if slows_member(rules, event):
+        # At worst, that costs the leader its lease, and the cluster its Raft leader.
+        return rules.failover_s + rules.ttl_s
     if not any(write.server in servers for write in between(history.writes, min(event.began, since) - rules.window_s, since)):
         # The primary needs neither one member nor one replica.
         return rules.switch_s
@@ -367,42 +463,110 @@ def longest_outage_s(history: History, rules: Rules, event: Event, since: float)
     if Effect.HANGS in event.effects:
         return PATIENCE_S + rules.ttl_s + rules.switch_s
     # A new Raft leader gives each lease its time again.
-    return (1 + bool(members)) * rules.ttl_s + FAILED_CHECKS_S + rules.switch_s
+    return rules.failover_s + rules.ttl_s * bool(members)
+
+
+def stale_replicas(history: History, rules: Rules, primary: str, time: float) -> set[str]:
+    """Those that may not have followed the primary by that time. After a change of roles, that is all of them."""
+    replicas, found = set(rules.servers) - {primary}, impairments(history, rules, time)
+    earlier = between(history.writes, time - rules.switch_s - rules.window_s, time - rules.switch_s)
+    if NO_PRIMARY in found or {write.server for write in earlier} != {primary}:
+        return replicas
+    return {name for name in replicas if f"{name} is not current" in found}
+
+
+def may_lack_successor(rules: Rules, event: Event, limit_s: float | None) -> bool:
+    """Whether a primary that fails during this event may be the only server that can lead."""
+    on_servers = bool(set(event.hosts) & set(rules.servers)) and not cuts_off_all(rules, event)
+    return (bool(event.effects & {Effect.FORGETS, Effect.ERASES}) or Effect.LOADS in event.effects and not rules.counts_copies
+            or on_servers and (limit_s is None or not rules.is_durable and bool(event.effects & {Effect.RESTARTS, Effect.PAUSES})))
+
+
+def promised_at(history: History, rules: Rules, events: list[Event], since: float) -> float:
+    """When the manual lets the writes go on. That is infinite if they may have to wait until every fault has ended."""
+    def limit_s(event: Event) -> float | None:
+        return longest_outage_s(history, rules, event, since)
+
+    primary = "".join(write.server for write in between(history.writes, 0, since)[-1:])
+    active = [event for event in events if event.ended >= since - rules.ttl_s]
+    on_servers = [event for event in active if set(event.hosts) & set(rules.servers) and not cuts_off_all(rules, event)]
+    own = [event for event in on_servers if event.is_fault and event.hosts == [primary] and limit_s(event) is not None]
+    others = [event for event in on_servers if event not in own and Effect.LOADS not in event.effects]
+    outages = [event for event in active if cuts_off_all(rules, event)] + cluster_outages(rules, events)
+    if rules.has_failsafe and not own + others:
+        outages = []
+    outages += [event for event in active if limit_s(event) is None]
+    changes_roles = bool(own or outages or any(not event.is_fault for event in others))
+
+    struck = hosts_of(others) & set(rules.servers) - {primary}
+    onset = min(since, max((event.began for event in own), default=since))
+    stale = stale_replicas(history, rules, primary, onset) if len(events) > 1 else set()
+    if len(struck | stale) > 1 or changes_roles and stale - struck:
+        return math.inf
+    if changes_roles and any(may_lack_successor(rules, event, limit_s(event)) and any(each is not event for each in own + others)
+                             for event in active if event not in own):
+        return math.inf
+
+    # Each fault has its own time. Of one that is no longer in force, only the time from its end is left.
+    due = max([since + rules.switch_s, *(event.ended + 4 * rules.ttl_s if (own_s := limit_s(event)) is None else
+                                         max(since, event.began * (event in own)) + own_s for event in events if event.is_fault)])
+    routine_s = sum(limit_s(event) or 0 for event in active if not event.is_fault)
+    if not changes_roles:
+        return due + routine_s
+    if outages:
+        due = max(due, max(since, *(event.ended for event in outages + others)) + 4 * rules.ttl_s)
+    elif own or any(event.is_fault for event in others):
+        # The failover can begin when the other events are no longer in force.
+        obstacles = others + [event for event in active if slows_member(rules, event)]
+        due = max([due, *(event.ended + rules.ttl_s + rules.failover_s for event in obstacles)])
+    # The loss of a member delays a change of roles by the TTL that a new Raft leader gives to each lease.
+    has_lost_member = any(event.is_fault and event not in own + outages and set(event.hosts) & set(rules.members) for event in active)
+    return due + routine_s + (rules.ttl_s + rules.switch_s) * has_lost_member
+
+
+def needs_operator(rules: Rules, events: list[Event]) -> bool:
+    """The election may ask for a person if a wipe or a restore meets an event on a candidate's machine."""
+    return any(Effect.FORGETS in wipe.effects and other is not wipe and set(other.hosts) & set(rules.servers)
+               for wipe in events for other in events)
 
 
 def deadline_of(history: History, rules: Rules, events: list[Event], since: float) -> float:
     """When the writes must go on that have stopped at `since`."""
-    limits = [longest_outage_s(history, rules, event, since) for event in events]
     struck = [event for event in events if event.is_fault]
     if not struck:
-        return since + sum(limits)
-    # Under --copies, a lag keeps nobody from leading.
-    company = [event for event in events if not (rules.counts_copies and Effect.LOADS in event.effects)]
-    on_servers = [event for event in company if set(event.hosts) & set(rules.servers)]
-    members = {host for event in company for host in event.hosts} & set(rules.members)
-    if None not in limits and len(company) == 1:
-        return since + sum(limits)
-    if None not in limits and len(on_servers) <= 1 and not lacks_majority(rules, members):
-        # The loss of one member only delays a failover, by the TTL that a new Raft leader gives to each lease.
-        return since + sum(limits) + rules.ttl_s * bool(on_servers)
-    # The manual promises no leader until the machines are back. Then the old leases run out, the election waits for its
-    # candidates and for a demotion, and the hooks run. Each of the four takes up to one TTL.
-    deadline = max(since, *(event.ended for event in struck)) + 4 * rules.ttl_s
-    if len(events) > 1 and any(Effect.FORGETS in event.effects for event in struck):
-        # The election may need the operator, who comes within one TTL, and whose hand-over takes up to another.
-        return deadline + 2 * rules.ttl_s
-    return deadline
+        return since + sum(longest_outage_s(history, rules, event, since) or 0 for event in events)
+    # When all machines are back, the old leases run out, the election waits for its candidates and for a demotion, and the
+    # hooks run. Each of the four takes up to one TTL.
+    latest = max(since, *(event.ended for event in struck)) + 4 * rules.ttl_s
+    if needs_operator(rules, events):
+        # The operator comes within one TTL, and the hand-over takes up to another.
+        latest += 2 * rules.ttl_s
+    return min(latest, promised_at(history, rules, events, since))
+
+
+def stop_of_writes(history: History, rules: Rules, since: float, until: float) -> tuple[list[Event], float]:
+    """The events that can have stopped the writes in that span, and when the writes must go on."""
+    deadline, causes = since + rules.switch_s, []
+    for event in sorted(history.events, key=lambda event: event.began):
+        # An event that has begun after the time was up excuses nothing.
+        if event.touches(since - rules.settle_s, min(until, deadline)) and can_cause(rules, event, NO_PRIMARY):
+            causes.append(event)
+            deadline = max(deadline, deadline_of(history, rules, causes, since))
+    return causes, deadline
+
+
+def may_force_hand_over(history: History, rules: Rules, time: float) -> bool:
+    """Whether the operator may end a stop of the writes at that time. Anywhere else, that would hide an election that is stuck."""
+    since = between(history.writes, 0, time)[-1].ended
+    causes, deadline = stop_of_writes(history, rules, since, time)
+    return needs_operator(rules, causes) and since + rules.window_s < time <= deadline
 
 
 def check_progress(history: History, rules: Rules) -> Iterator[Finding]:
-    events = sorted((event for event in history.events if can_cause(rules, event, NO_PRIMARY)), key=lambda event: event.began)
     for since, until in pauses(history):
-        deadline, causes = since + rules.switch_s, []
-        for event in events:
-            # An event that has begun after the time was up excuses nothing.
-            if event.touches(since - rules.settle_s, min(until, deadline)):
-                causes.append(event)
-                deadline = max(deadline, deadline_of(history, rules, causes, since))
+        if until <= since + rules.switch_s:
+            continue
+        causes, deadline = stop_of_writes(history, rules, since, until)
         if until > deadline:
             names = " and ".join(event.name for event in causes) or "nothing"
             yield Finding(f"after {names}, writes stop for {until - since:.0f} s instead of {deadline - since:.0f} s", since, until)

@@ -107,6 +107,7 @@ class Checks(MadeUpHistory):
     def test_a_drain_must_hold_while_a_majority_is_there(self):
         self.answer(30, service="web", host="web-1", out_of_service="upgrading")
         self.event(Kind.CLUSTER, "member-a", 25, 35)
+        self.event(Kind.ROUTINE, "web-1", 26, 35, Effect.DRAINS)
         self.history.healths = [Health(frozenset({"member-a"} if time < 30 else ()), time) for time in (27, 28, 30)]
         self.assertEqual(self.failed(), [3])
         self.history.healths[:2] = [Health(frozenset({"member-a", "member-b"}), time) for time in (27, 28)]

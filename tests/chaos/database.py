@@ -99,5 +99,5 @@ class Database(abc.ABC):
         """Leaves a host that is off as a new machine would be."""
 
     @abc.abstractmethod
-    def change_setting(self, site, chance: random.Random) -> None:
-        """Changes one setting on all servers, as the database's own manual says."""
+    def change_setting(self, site, chance: random.Random) -> bool:
+        """Changes one setting on all servers, as the database's own manual says. The result is whether that has worked."""

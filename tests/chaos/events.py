@@ -3,6 +3,7 @@ import contextlib
 import dataclasses
 import itertools
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -20,12 +21,17 @@ from .network import both_ways, dropping, one_way
 from .rollout import MARK
 
 
+class Missed(Exception):
+    """The event has found nothing to strike, and has changed nothing."""
+
+
 @dataclasses.dataclass
 class Act:
     """One occurrence of an event."""
     hosts: list[Host]
     duration_s: float
     chance: random.Random
+    failures: list[str] = dataclasses.field(default_factory=list)
 
     @property
     def host(self) -> Host:
@@ -37,6 +43,17 @@ class Act:
 
     def hold(self) -> None:
         time.sleep(self.duration_s)
+
+    def expect(self, has_succeeded: bool, step: str) -> bool:
+        """Notes a step that has failed. Unlike an event that has missed, it may have been half done."""
+        if not has_succeeded:
+            self.failures.append(f"{step} has failed")
+        return has_succeeded
+
+
+def strike(pids: list[int], number: signal.Signals) -> None:
+    if not send(pids, number):
+        raise Missed("there is no such process")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -64,33 +81,36 @@ def event(kind: Kind, targets: str, *effects: Effect, lane: str = "", weight: in
 
 @event(Kind.ROUTINE, "primary", Effect.MEDDLES, lane="database")
 def step_down(site, act):
-    site.operator.do(f"elect {site.database.name} --step-down")
+    act.expect(site.operator.do(f"elect {site.database.name} --step-down"), "--step-down")
 
 
 @event(Kind.ROUTINE, "replica", Effect.MEDDLES, lane="database")
 def hand_over(site, act):
-    site.operator.do(f"elect {site.database.name} --hand-over {site.database.value(act.host)}")
+    act.expect(site.operator.do(f"elect {site.database.name} --hand-over {site.database.value(act.host)}"), "--hand-over")
 
 
 @event(Kind.ROUTINE, "primary replica", Effect.PAUSES, lane="database")
 def restart_database(site, act):
-    site.restart_database(act.host)
+    act.expect(site.restart_database(act.host), "the restart")
 
 
 @event(Kind.ROUTINE, "databases", Effect.PAUSES, lane="database")
 def change_setting(site, act):
-    site.database.change_setting(site, act.chance)
+    act.expect(site.database.change_setting(site, act.chance), "the change")
 
 
 @event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database", database="postgresql")
 def change_password(site, act):
-    site.database.change_password(site, f"password-{act.chance.getrandbits(32)}")
+    act.expect(site.database.change_password(site, f"password-{act.chance.getrandbits(32)}"), "ALTER ROLE")
 
 
 @event(Kind.ROUTINE, "databases", database="postgresql")
 def vacuum(site, act):
     """It needs a lock that the replicas' queries hold up. The table is not the one that the clients use."""
-    site.database.sql(site.primary(), "SET synchronous_commit = local; VACUUM FULL reports")
+    # VACUUM refuses to share a query with another statement.
+    has_run, said = site.database.sql(site.primary(), "VACUUM FULL reports", options="-c synchronous_commit=local")
+    site.note(f"VACUUM: {said or 'done'}")
+    act.expect(has_run, "VACUUM")
 
 
 @event(Kind.ROUTINE, "replica", database="postgresql")
@@ -108,6 +128,7 @@ def bulk_load(site, act):
 @event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database")
 def restart_replicas_in_pause(site, act):
     with site.paused() as is_paused:
+        act.expect(is_paused, "--pause")
         for host in [host for host in act.hosts if is_paused and host is not site.primary()]:
             host.restart(site.database.unit)
             site.await_database()
@@ -132,6 +153,7 @@ def upgrade_conclave(site, act):
     for host in site.hosts:
         host.install(site.programs.upgrade)
     with site.paused() as is_paused:
+        act.expect(is_paused, "--pause")
         for host in site.cluster.members if is_paused else ():
             with site.cluster.maintenance:
                 host.restart("conclaved")
@@ -162,7 +184,9 @@ def give_address_away(site, act):
 def take_out(site, act):
     mark = act.host.folder / "var/lib/out-of-service/overridden"
     # The command drains only an instance that is listed.
-    if site.await_request(act.host) and site.operator.do(f"override --host {act.host.address} --reason repair"):
+    if not site.await_request(act.host):
+        raise Missed("the instance gets no requests")
+    if act.expect(site.operator.do(f"override --host {act.host.address} --reason repair"), "override"):
         time.sleep(site.web.drain_s)
         mark.touch()
         act.hold()
@@ -175,8 +199,7 @@ def take_out(site, act):
 @event(Kind.ROUTINE, "webs web", lane="web", weight=2, registration="agent")
 def kill_agent(site, act):
     """It counts as routine, because gateways must notice nothing of an agent that is soon back."""
-    for host in act.hosts:
-        send(host.main_process("agent"), signal.SIGKILL)
+    strike([pid for host in act.hosts for pid in host.main_process("agent")], signal.SIGKILL)
     time.sleep(site.ttl_s)
 
 
@@ -209,36 +232,38 @@ def abort_rollout(site, act):
 
 @event(Kind.ROUTINE, "members", lane="cluster")
 def back_up(site, act):
-    site.note(f"conclave snapshot save: {site.cluster.back_up()[1]}")
+    has_saved, said = site.cluster.back_up()
+    site.note(f"conclave snapshot save: {said}")
+    act.expect(has_saved, "snapshot save")
 
 
 # Loud faults
 
 @event(Kind.LOUD, "primary replica web member bridge", Effect.RESTARTS, weight=2)
 def kill_service(site, act):
-    send(site.service_of(act.host), signal.SIGKILL)
+    strike(site.service_of(act.host), signal.SIGKILL)
 
 
 @event(Kind.LOUD, "primary replica", database="postgresql")
 def kill_child(site, act):
     """The kernel does that when memory is short."""
     children = site.service_of(act.host)[1:]
-    send(act.chance.sample(children, min(1, len(children))), signal.SIGKILL)
+    strike(act.chance.sample(children, min(1, len(children))), signal.SIGKILL)
 
 
 @event(Kind.LOUD, "primary replica web")
 def kill_conclave(site, act):
-    send(site.conclave_of(act.host), signal.SIGKILL)
+    strike(site.conclave_of(act.host), signal.SIGKILL)
 
 
 @event(Kind.LOUD, "primary replica")
 def kill_guardian(site, act):
-    send(act.host.processes("hook-guardian"), signal.SIGKILL)
+    strike(act.host.processes("hook-guardian"), signal.SIGKILL)
 
 
 @event(Kind.LOUD, "primary replica")
 def kill_monitor(site, act):
-    send(act.host.processes("monitor"), signal.SIGKILL)
+    strike(act.host.processes("monitor"), signal.SIGKILL)
 
 
 @event(Kind.LOUD, "primary replica web member", Effect.RESTARTS)
@@ -294,16 +319,16 @@ def power_off(site, act):
         host.boot()
 
 
-@event(Kind.SILENT, "replica", Effect.RESTARTS, lane="database")
+@event(Kind.SILENT, "replica", Effect.RESTARTS, Effect.ERASES, lane="database")
 def replace_machine(site, act):
     """The new machine has the name and the address of the old one."""
     site.await_database()
-    is_spare = act.host is not site.primary() and not any(text.startswith(("no server", "db-")) for text in site.impairments())
+    if act.host is site.primary() or any(text.startswith(("no server", "db-")) for text in site.impairments()):
+        raise Missed("the database cannot spare the machine's data")
     with act.host.lock:
         act.host.power_off()
-        if is_spare:
-            site.database.erase(act.host)
-            act.host.make_identity()
+        site.database.erase(act.host)
+        act.host.make_identity()
     act.hold()
     act.host.boot()
     site.await_database()
@@ -379,7 +404,7 @@ def close_port(site, act):
 
 @contextlib.contextmanager
 def stopped(pids: list[int]) -> Iterator[None]:
-    send(pids, signal.SIGSTOP)
+    strike(pids, signal.SIGSTOP)
     try:
         yield
     finally:
@@ -410,14 +435,25 @@ def freeze_host(site, act):
         act.hold()
 
 
+def is_traced(pid: int) -> bool:
+    with contextlib.suppress(OSError):
+        return "TracerPid:\t0\n" not in pathlib.Path(f"/proc/{pid}/status").read_text()
+    return False
+
+
 @event(Kind.SILENT, "primary replica member", Effect.BLOCKS, Effect.UNSEEN, lane="disk")
 def slow_disk(site, act):
     calls = "fsync,fdatasync,pwrite64,pwritev"
     delay = f"--trace={calls} --inject={calls}:delay_enter={act.chance.choice((50, 500))}ms"
-    attach = [f"--attach={pid}" for pid in site.service_of(act.host)]
+    pids = site.service_of(act.host)
+    attach = [f"--attach={pid}" for pid in pids]
     with subprocess.Popen(["strace", "-f", "-o/dev/null", *delay.split(), *attach], stderr=subprocess.DEVNULL) as tracer:
-        act.hold()
-        tracer.terminate()
+        try:
+            if not site.wait_until(lambda: any(map(is_traced, pids)), ttls=1):
+                raise Missed("strace has not attached")
+            act.hold()
+        finally:
+            tracer.terminate()
 
 
 @event(Kind.SILENT, "primary replica databases", Effect.BLOCKS, database="postgresql")

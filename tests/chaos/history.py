@@ -18,6 +18,7 @@ class Effect(enum.Enum):
     RESTARTS = "the hosts' services lose what they had only in memory"
     FREEZES = "the hosts stop with everything on them, and go on later"
     FORGETS = "the store loses what was written to it"
+    ERASES = "the host comes back without its data"
     DRAINS = "web servers are taken out of service"
     UNSEEN = "the manual says that no check notices it"
     BLOCKS = "the manual promises no failover, so writes may stop for as long as it lasts"

@@ -52,10 +52,14 @@ def enter_pid_namespace(path: str) -> None:
             raise OSError(ctypes.get_errno(), f"cannot enter {path}")
 
 
-def send(pids: list[int], number: signal.Signals) -> None:
+def send(pids: list[int], number: signal.Signals) -> bool:
+    """Whether any process has got the signal."""
+    has_arrived = False
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)
+            has_arrived = True
+    return has_arrived
 
 
 class Host:

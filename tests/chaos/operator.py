@@ -49,14 +49,19 @@ class Operator:
     def host_at(self, address: str) -> Host:
         return next(host for host in self.site.hosts if host.address == address)
 
+    def force_hand_over(self, texts: tuple[str, ...]) -> None:
+        """Does that if one of these findings of `status` asks for it."""
+        name = self.site.database.name
+        if any(re.match(rf"elections? {name}:.*wiped or restored.*--force", text) for text in texts):
+            self.do(f"elect {name} --hand-over {self.site.database.value(self.site.primary())} --force")
+
     def take_steps(self) -> None:
         """Does what the manual says for each finding that asks for a person."""
         name, status = self.site.database.name, self.status()
+        self.force_hand_over(status.problems + status.notices)
         for text in status.problems + status.notices:
             if re.match(rf"elections? {name}:.*paused", text) and not self.pauses:
                 self.do(f"elect {name} --resume")
-            elif re.match(rf"elections? {name}:.*wiped or restored.*--force", text):
-                self.do(f"elect {name} --hand-over {self.site.database.value(self.site.primary())} --force")
             elif "program that has been replaced; restart" in text:
                 self.do(f"elect {name} --step-down")
             elif found := re.search(r"(10\.0\.0\.\d+).*runs with max_connections", text):

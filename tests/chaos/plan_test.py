@@ -1,12 +1,14 @@
 """What the seeds pick: a week brings every event, and no setting vanishes unnoticed."""
+import dataclasses
 import datetime
 import pathlib
 import re
 import unittest
 
-from . import plan, weekly
+from . import checks, plan, weekly
+from .checks_test import COPIES, SERVERS
 from .events import EVENTS
-from .history import Kind
+from .history import Event, History, Kind, Write
 from .manual import Manual, NotInManual
 
 TREE = pathlib.Path(__file__).resolve().parents[2]
@@ -53,6 +55,20 @@ class Weeks(unittest.TestCase):
                     if step.target != "member" or settings["members"] == "apart":
                         brought |= {(step.name, step.target, None), (step.name, step.target, settings["database"])}
             self.assertEqual(wanted - brought, set(), week)
+
+    def test_each_week_would_notice_a_missing_failover_of_an_isolated_or_frozen_primary(self):
+        # The limit is longest if the primary is also a member, and goes on writing for a TTL.
+        rules = dataclasses.replace(COPIES, ttl_s=8, members=SERVERS)
+        for week in WEEKS:
+            found = [(step, steps) for _, steps in (run_of(week, seed) for seed in weekly.DEALT_SEEDS) for step in steps
+                     if step.name in ("isolate", "freeze_host", "freeze_service") and step.target == "primary"]
+            self.assertEqual(len(found), 6)
+            for step, steps in found:
+                kind, ended = EVENTS[step.name], step.start_s + step.duration_s
+                self.assertEqual([each for each in steps if each.start_s < ended and each.start_s + each.duration_s > step.start_s - 16], [step])
+                history = History([Event(step.name, kind.kind, ["db-1"], set(kind.effects), step.start_s, ended)],
+                                  [Write(1, "db-1", True, 0, step.start_s + 8)], began=step.start_s + 8, ended=ended)
+                self.assertTrue(list(checks.check_progress(history, rules)), step)
 
     def test_some_seeds_have_only_routine_work(self):
         for seed in weekly.ROUTINE_SEEDS:

@@ -79,8 +79,9 @@ class PostgreSQL(Database):
             (host.folder / "var/lib/archive").mkdir()
             mount("--bind", ROOT / "archive", host.folder / "var/lib/archive")
 
-    def sql(self, host: Host, text: str, timeout_s: float = 20) -> tuple[bool, str]:
-        return host.run(f"cd /; exec setpriv --reuid postgres --regid postgres --init-groups psql -XAtq -d app -c \"{text}\"", timeout_s)
+    def sql(self, host: Host, text: str, timeout_s: float = 20, options: str = "") -> tuple[bool, str]:
+        return host.run(f"cd /; PGOPTIONS='{options}' exec setpriv --reuid postgres --regid postgres --init-groups "
+                        f"psql -XAtq -d app -c \"{text}\"", timeout_s)
 
     def set_up(self, host: Host) -> None:
         lines = [text for (name, value), text in LINES.items() if self.settings[name] == value]
@@ -121,17 +122,19 @@ class PostgreSQL(Database):
         for path in (host.folder / self.directory / str(VERSION)).iterdir():
             shutil.rmtree(path)
 
-    def change_setting(self, site, chance: random.Random) -> None:
+    def change_setting(self, site, chance: random.Random) -> bool:
         """A standby needs at least the primary's value. So the primary is restarted first for less, and last for more."""
         change = chance.choice((-10, 10))
         self.max_connections += change
-        primary = site.primary()
+        primary, has_changed = site.primary(), True
         for host in sorted(self.hosts, key=lambda host: (host is primary) == (change > 0)):
             self.configure(host, "max_connections", self.max_connections)
-            site.restart_database(host)
+            has_changed &= site.restart_database(host)
+        return has_changed
 
-    def change_password(self, site, password: str) -> None:
+    def change_password(self, site, password: str) -> bool:
         has_changed, said = self.sql(site.primary(), f"SET synchronous_commit = local; ALTER ROLE postgres PASSWORD '{password}'")
         site.note(f"ALTER ROLE: {said or 'done'}")
         for host in self.hosts if has_changed else ():
             (host.folder / self.directory / ".pgpass").write_text(f"*:*:*:postgres:{password}\n")
+        return has_changed

@@ -122,7 +122,8 @@ class Redis(Database):
         (host.folder / "root/start-flags").write_text(
             f"--key-load-delay {int(duration_s * 1e6 / BULK_KEYS)} --loading-process-events-interval-bytes 1024")
 
-    def change_setting(self, site, chance: random.Random) -> None:
+    def change_setting(self, site, chance: random.Random) -> bool:
+        has_changed = True
         for host in self.hosts:
             try:
                 client = self.connect(host).client
@@ -130,3 +131,5 @@ class Redis(Database):
                 client.config_rewrite()
             except redis.RedisError as error:
                 site.note(f"CONFIG SET and CONFIG REWRITE on {host.name}: {error}")
+                has_changed = False
+        return has_changed

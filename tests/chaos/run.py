@@ -8,8 +8,8 @@ import threading
 import time
 from collections.abc import Callable
 
-from .checks import NO_PRIMARY, between, faults
-from .events import EVENTS, Act
+from .checks import between, faults, is_hindered, may_force_hand_over
+from .events import EVENTS, Act, Missed
 from .history import Effect, Event, Kind, Remark
 from .plan import Step
 from .site import Site
@@ -19,6 +19,7 @@ class Run:
     def __init__(self, site: Site, say: Callable[[str], None]) -> None:
         self.site, self.history, self.say = site, site.history, say
         self.lanes: dict[str, threading.Lock] = collections.defaultdict(threading.Lock)
+        self.missed: list[Step] = []
 
     def play_all(self, steps: list[Step]) -> None:
         site, history = self.site, self.history
@@ -32,8 +33,12 @@ class Run:
             threads.append(site.start_thread(functools.partial(self.play, step)))
         for thread in threads:
             thread.join()
+        for step in self.missed:
+            self.recover()
+            self.play(step, is_alone=True)
         are_over.set()
         on_call.join()
+        self.tell("the events are over")
         self.recover()
         self.lose_primary()
         history.ended = history.now()
@@ -43,8 +48,9 @@ class Run:
     def attend(self, events_are_over: threading.Event) -> None:
         """After a wipe or a restore, the election may ask for a person. Writes must not have to wait for the last event."""
         while not events_are_over.wait(self.site.ttl_s):
-            if NO_PRIMARY in self.site.impairments() and any(Effect.FORGETS in event.effects for event in self.history.events):
-                self.site.operator.take_steps()
+            if may_force_hand_over(self.history, self.site.rules, self.history.now()):
+                status = self.site.operator.status()
+                self.site.operator.force_hand_over(status.problems + status.notices)
 
     def has_working_primary(self) -> bool:
         now = self.history.now()
@@ -60,7 +66,7 @@ class Run:
         site.wait_until(lambda: site.primary() is not host, ttls=5)
         event.ended = self.history.now()
 
-    def play(self, step: Step) -> None:
+    def play(self, step: Step, is_alone: bool = False) -> None:
         site, kind, chance = self.site, EVENTS[step.name], random.Random(step.seed)
         # Two faults of members would be the loss of the majority, which has its own event.
         lane = kind.lane or ("cluster" if step.target == "member" else "")
@@ -69,19 +75,36 @@ class Run:
         with contextlib.ExitStack() as held:
             for name in filter(None, ["primary" * step.awaits_primary, lane]):
                 held.enter_context(self.lanes[name])
-            if step.awaits_primary:
-                site.wait_until(self.has_working_primary, ttls=10)
+            has_target = not step.awaits_primary or site.wait_until(self.has_working_primary, ttls=10)
             if self.history.unmended:
                 return  # The run has failed, and each further rollout would wait as long.
-            hosts = site.pick(step.target, chance)
-            event = Event(f"{step.number} {step}", kind.kind, [host.name for host in hosts], set(kind.effects), self.history.now())
+            act = Act(site.pick(step.target, chance), step.duration_s, chance)
+            event = Event(f"{step.number} {step}", kind.kind, [host.name for host in act.hosts], set(kind.effects), self.history.now())
             self.history.events.append(event)
-            self.tell(f"event {event.name}" + (f" ({', '.join(event.hosts)})" if len(hosts) < 3 else ""))
+            self.tell(f"event {event.name}" + (f" ({', '.join(event.hosts)})" if len(act.hosts) < 3 else ""))
             try:
-                kind.play(site, Act(hosts, step.duration_s, chance))
+                if not has_target or event.is_fault and not any(host.pid for host in act.hosts):
+                    raise Missed("its target is not running")
+                kind.play(site, act)
+            except Missed as reason:
+                # What has not happened excuses nothing.
+                self.history.events.remove(event)
+                # An earlier release may lack the process that the event is for.
+                self.report(step, str(reason), is_finding=is_alone and not site.manual.is_earlier, is_last=is_alone)
+                return
             finally:
                 event.ended = self.history.now()
                 site.log("chaos", f"event {event.name} is over")
+            if act.failures:
+                self.report(step, act.failures[0], is_finding=is_alone or not is_hindered(self.history, site.rules, event), is_last=is_alone)
+
+    def report(self, step: Step, reason: str, is_finding: bool, is_last: bool) -> None:
+        """An event that others have got in the way of is played once more, alone."""
+        self.tell(text := f"event {step.number} {step} has not happened: {reason}")
+        if is_finding:
+            self.history.add(self.history.unmended, Remark, text)
+        elif not is_last:
+            self.missed.append(step)
 
     def tell(self, text: str) -> None:
         self.site.log("chaos", text)
@@ -106,7 +129,6 @@ class Run:
     def recover(self) -> None:
         """Returns when the site has been whole for long enough to judge `status`, or when its time is up."""
         site, history = self.site, self.history
-        self.tell("the events are over")
         deadline = history.now() + 10 * site.ttl_s
         while found := self.await_whole(history.now() + 2 * site.ttl_s + 2 * site.rules.window_s):
             if history.now() > deadline:

@@ -190,7 +190,7 @@ class Site:
         return host.main_process("elect") + host.main_process("agent" if self.web.has_agents else "web")
 
     @contextlib.contextmanager
-    def paused(self) -> Iterator[None]:
+    def paused(self) -> Iterator[bool]:
         self.operator.pauses += 1
         is_paused = self.operator.do(f"elect {self.database.name} --pause")
         try:
@@ -204,13 +204,14 @@ class Site:
         time.sleep(self.rules.window_s)
         self.wait_until(lambda: not any(text.startswith(("no server", "db-")) for text in self.impairments()), ttls=3)
 
-    def restart_database(self, host: Host) -> None:
-        """As the manual says, a primary is restarted in a pause."""
+    def restart_database(self, host: Host) -> bool:
+        """As the manual says, a primary is restarted in a pause. The result is whether the server was restarted."""
         if not self.database.is_durable and any(text.startswith("no server") for text in self.impairments()):
             self.note(f"does not restart {host.name}, whose memory may have the only copy of the data")
-            return
+            return False
         with self.paused() if host is self.primary() else contextlib.nullcontext(True) as may_restart:
             if may_restart:
                 host.restart(self.database.unit)
                 time.sleep(2)
         self.await_database()
+        return may_restart

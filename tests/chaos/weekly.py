@@ -5,8 +5,9 @@ import functools
 import itertools
 import random
 
+from .checks import PATIENCE_S
 from .events import EVENTS
-from .history import Kind
+from .history import Effect, Kind
 from .manual import Manual
 from .plan import DURATIONS_TTLS, GAPS_TTLS, SETTINGS, Step, pick_settings, pick_steps
 
@@ -18,6 +19,8 @@ LOAD_SETTINGS = {"database": "postgresql", "disk": "real", "members": "apart", "
 DATABASES = SETTINGS[""]["database"]
 # An event on one of these targets comes once for each database.
 DATABASE_TARGETS = ("primary", "replica", "primary-and-replica", "databases", "databases-and-members", "majority", "members", "all")
+# These faults of the primary come first and alone, and last so long that only a failover lets the writes go on in time.
+FAILOVERS = ("isolate", "freeze_host", "freeze_service")
 
 
 @dataclasses.dataclass
@@ -82,12 +85,20 @@ def deal(week: str) -> dict[int, Hand]:
 def schedule(cases: list[Case], chance: random.Random, ttl_s: int) -> list[Step]:
     """All gaps and durations come equally often, so a run takes about as long in any week. Each fault outlasts a lease."""
     def shuffled(values) -> list:
-        return chance.sample(list(itertools.islice(itertools.cycle(values), len(cases))), len(cases))
+        return chance.sample(list(itertools.islice(itertools.cycle(values), len(rest))), len(rest))
 
+    alone = [case for case in cases if case.name in FAILOVERS and case.target == "primary"]
+    rest = [case for case in cases if case not in alone]
+    timed, free_at_s = [], 0.0
+    for case in alone:
+        duration_s = PATIENCE_S + 3 * ttl_s if Effect.HANGS in EVENTS[case.name].effects else 5 * ttl_s
+        timed.append((case, free_at_s + 2.5 * ttl_s, duration_s))
+        free_at_s += 2.5 * ttl_s + duration_s
     starts = itertools.accumulate(shuffled(GAPS_TTLS), initial=0)
     durations = shuffled([ttls for ttls in DURATIONS_TTLS if ttls > 1])
-    return [Step(number, start * ttl_s, case.name, case.target, duration * ttl_s, chance.getrandbits(32), case.target == "primary")
-            for number, (case, start, duration) in enumerate(zip(shuffled(cases), starts, durations), 1)]
+    timed += [(case, free_at_s + start * ttl_s, duration * ttl_s) for case, start, duration in zip(shuffled(rest), starts, durations)]
+    return [Step(number, start_s, case.name, case.target, duration_s, chance.getrandbits(32), case.target == "primary")
+            for number, (case, start_s, duration_s) in enumerate(timed, 1)]
 
 
 def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s: int, length_s: float) -> tuple[dict[str, str], list[Step]]:
