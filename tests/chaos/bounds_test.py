@@ -167,7 +167,7 @@ class FailedRequests(MadeUpHistory):
     @bound(60.1, 59.9, TWO_BRIDGES)
     def test_the_gateway_is_blind_from_the_loss_of_its_last_bridge(self, drained):
         self.event(Kind.SILENT, "gateway-1", 10, 90)
-        self.event(Kind.ROUTINE, "web-1", 50, drained, Effect.DRAINS)
+        self.event(Kind.ROUTINE, "web-1", 55, drained, Effect.DRAINS)
         self.event(Kind.SILENT, "gateway-2", 60, 90)
         self.fail_at(80)
 
@@ -181,14 +181,20 @@ class FailedRequests(MadeUpHistory):
     @bound(60.1, 59.9)
     def test_or_from_the_loss_of_the_majority(self, drained):
         self.event(Kind.CLUSTER, "member-a", 10, 90)
-        self.event(Kind.ROUTINE, "web-1", 50, drained, Effect.DRAINS)
+        self.event(Kind.ROUTINE, "web-1", 55, drained, Effect.DRAINS)
         self.event(Kind.CLUSTER, "member-b", 60, 90)
         self.cluster_is_down(62, 90)
         self.fail_at(80)
 
     @bound(20.1, 19.9)
     def test_a_blind_gateway_misses_only_the_drains_that_it_could_not_hear_of(self, drained):
-        self.event(Kind.ROUTINE, "web-1", 10, drained, Effect.DRAINS)
+        self.event(Kind.ROUTINE, "web-1", 15, drained, Effect.DRAINS)
+        self.event(Kind.SILENT, "gateway-1", 20, 40)
+        self.fail_at(25)
+
+    @bound(11.1, 10.9)
+    def test_not_one_that_has_long_been_in_effect(self, began):
+        self.event(Kind.ROUTINE, "web-1", began, 40, Effect.DRAINS)
         self.event(Kind.SILENT, "gateway-1", 20, 40)
         self.fail_at(25)
 

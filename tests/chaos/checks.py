@@ -269,6 +269,12 @@ def web_drains(history: History, rules: Rules, since: float, until: float) -> li
             if Effect.DRAINS in event.effects and set(event.hosts) & set(rules.backends) and event.touches(since, until)]
 
 
+def missed_drains(history: History, rules: Rules, blind: float, until: float) -> list[Event]:
+    """Work on one host drains it at the start. Work on several may come to each of them at any time."""
+    return [event for event in web_drains(history, rules, blind, until)
+            if len(event.hosts) > 1 or event.began >= blind - rules.ttl_s - rules.drain_s]
+
+
 def has_met_reload(history: History, rules: Rules, request: Request) -> bool:
     """nginx reloads when the instances change, and that closes one connection of each client."""
     def closed_since(time: float) -> list[Request]:
@@ -294,7 +300,7 @@ def may_fail(history: History, rules: Rules, request: Request) -> bool:
     on_backends = faults(history, since, request.ended, rules.backends)
     if (blind := blind_since(history, rules, request)) is not None:
         # The gateway has not heard that an instance has left.
-        if on_backends or web_drains(history, rules, blind, request.ended):
+        if on_backends or missed_drains(history, rules, blind, request.ended):
             return True
     if len(on_backends) == 1 and on_backends[0].kind is Kind.LOUD and len(on_backends[0].hosts) == 1:
         # After one crash, the gateway tries another instance. Only the requests that were under way fail.
@@ -336,11 +342,8 @@ def has_missed_change(history: History, rules: Rules, request: Request) -> bool:
     if any(Effect.FORGETS in event.effects for event in faults(history, request.began - rules.settle_s, request.ended)):
         # The store has forgotten the changes since its backup.
         blind = 0
-    heard = blind - rules.ttl_s - rules.drain_s
-    # Work on one host drains it at the start. Work on several may come to this one at any time.
-    return any(event.touches(heard, request.ended) if event.is_fault else
-               Effect.DRAINS in event.effects and event.touches(blind, request.ended) and (len(event.hosts) > 1 or event.began >= heard)
-               for event in history.events if request.host in event.hosts)
+    changes = faults(history, blind - rules.ttl_s - rules.drain_s, request.ended) + missed_drains(history, rules, blind, request.ended)
+    return request.host in hosts_of(changes)
 
 
 def check_routing(history: History, rules: Rules) -> Iterator[Finding]:
