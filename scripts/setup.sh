@@ -53,7 +53,6 @@ case "$what" in
     packages+=(postgresql iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     packages+=(python3-pip python3-venv python3-pytest) # for the Python package
-    optional+=(tzdata-legacy) # since Debian 13, it has names such as CET
     optional+=(python3-etcd3gw) # for the manual
     packages+=(universal-ctags) # to compare the public headers with those of the releases
     command -v node >/dev/null || optional+=(nodejs)
@@ -103,6 +102,9 @@ case "$what" in
     exit 2
     ;;
 esac
+if [[ " ${packages[*]} " == *" tzdata "* && ! -e /usr/share/zoneinfo/CET ]]; then
+  optional+=(tzdata-legacy) # since Debian 13, it has names such as CET
+fi
 peers_dir=$PWD/build/peers
 programs=$peers_dir/usr/bin
 
