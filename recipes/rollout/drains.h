@@ -30,7 +30,8 @@ struct Drain {
   bool is_same_run(const Drain& other) const;
 };
 
-// Returns the out-of-service marks that rollouts have put on a service instance, newest first. They are stored in the key that overrides the status which the instance reports.
+// Returns the out-of-service marks that rollouts have put on a service instance, newest first. They
+// are stored in the key that overrides the status which the instance reports.
 std::vector<Drain> drains_in(const KeyValue& override_kv);
 std::string with_drain(const KeyValue& override_kv, const Drain& drain);
 // Returns the new value with `drain` removed. "" means that the key should be deleted.

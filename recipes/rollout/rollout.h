@@ -168,7 +168,9 @@ struct RolloutOrder {
   // For `start`: true if the caller copied settings from the previous version's plan. The flag is
   // stored, so that repeating the `conclave rollout start` command can produce the same plan.
   bool inherited = false;
-  // For `start` and `set`: the time zone that "local" means in the plan's schedule. If this is empty, this machine's zone is stored. But a `set` that changes neither windows nor blackouts keeps the stored zone.
+  // For `start` and `set`: the time zone that "local" means in the plan's schedule. If this is
+  // empty, this machine's zone is stored. But a `set` that changes neither windows nor blackouts
+  // keeps the stored zone.
   std::string local_zone{};
 };
 

@@ -158,7 +158,8 @@ void add_report(RolloutHost& host, const HostReport& report, bool is_postponemen
   if (is_postponement) host.postponed_since_ms = report.since_ms;
   const bool is_idle = host.state == ShownState::due;
   if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
-  // A host updates its report only when it runs, so the report may still say "held" after an operator has lifted the hold. Ignore such a report.
+  // A host updates its report only when it runs, so the report may still say "held" after an
+  // operator has lifted the hold. Ignore such a report.
   if (report.kind == name_of(RolloutReason::held) && !host.held) return;
   host.activity = report.kind;
   host.activity_since_ms = report.since_ms;

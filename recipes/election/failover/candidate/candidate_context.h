@@ -116,7 +116,8 @@ struct CandidateConfig {
   std::function<bool(std::int64_t pid)> is_absent_here{};
   bool never_leads = false;
   std::optional<FailsafeConfig> failsafe{};
-  // A candidate is not elected if its replication position is more than this far behind the last leader's. If this is set, `rank` must hold that position, and must only grow.
+  // A candidate is not elected if its replication position is more than this far behind the last
+  // leader's. If this is set, `rank` must hold that position, and must only grow.
   std::optional<std::int64_t> max_lag{};
   // How many candidates must have a write before the service acknowledges it, or 0 if unknown. This
   // needs `max_lag`, which may be unlimited, and a service that can be told to stop replicating.

@@ -227,7 +227,9 @@ void CandidatePosition::load(const Entry& record) {
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
 }
 
-// Whether to treat a drop in the position as data loss. With max_lag, always. Without max_lag, a number that has dropped twice in our term is probably no replication offset, so the answer is no. Otherwise it is yes if the number has dropped once, or if failover is paused.
+// Whether to treat a drop in the position as data loss. With max_lag, always. Without max_lag, a
+// number that has dropped twice in our term is probably no replication offset, so the answer is no.
+// Otherwise it is yes if the number has dropped once, or if failover is paused.
 bool CandidatePosition::is_monotonic() const {
   if (!context_.config.rank_changes) return false;
   const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;

@@ -113,7 +113,8 @@ struct Provenance {
   // An id for the replication history that the position belongs to. Positions from different
   // histories cannot be compared. Empty if the service does not report one.
   std::string history{};
-  // True if the service's data was written on it as a primary, not copied from another server, and survives a restart. A drop in its position then suggests a restored backup.
+  // True if the service's data was written on it as a primary, not copied from another server, and
+  // survives a restart. A drop in its position then suggests a restored backup.
   bool is_own = false;
 };
 

@@ -202,7 +202,8 @@ enum class RequestOutcome : std::uint8_t {
   pending,
   // The successor cannot take over, or the leader's service has refused. Nothing was demoted.
   refused,
-  // The leader's demotion failed, or its service refused a hand-over that another candidate asked for. If an operator asked, that outcome is `refused`.
+  // The leader's demotion failed, or its service refused a hand-over that another candidate asked
+  // for. If an operator asked, that outcome is `refused`.
   cancelled,
   behind,  // the successor has not reached the leader's final position in time
   other,   // an outcome that a later release has stored
