@@ -54,6 +54,9 @@ struct ClientOptions {
   // expires soon, or the member behind an endpoint has been removed. It runs on the loop thread,
   // and must be quick.
   std::function<void(const std::string&)> on_warning{};
+  // Called for the application's log when a connection is made or lost, a request is retried, or a
+  // session changes its state; see store/monitor.h. It runs on the loop thread, and must be quick.
+  std::function<void(const ClientEvent&)> on_event{};
 };
 
 struct CallOptions {
@@ -154,6 +157,8 @@ class Client {
   Store& store();
   operator Store&() & { return store(); }
   const ClientOptions& options() const;
+  // For the application's metrics; see store/monitor.h. Does not block.
+  ClientCounters counters() const;
 
  private:
   friend class RawClient;

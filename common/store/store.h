@@ -9,6 +9,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/store/executor.h"
+#include "conclave/store/monitor.h"
 #include "conclave/store/types.h"
 
 namespace conclave {
@@ -117,6 +118,9 @@ class Store {
   // a notice `compacted` or `failed`.
   virtual std::unique_ptr<WatchHandle> watch(Watch watch,
                                              std::function<void(const WatchNotice&)> sink) = 0;
+
+  // Null if this store collects neither events nor counters.
+  virtual Monitor* monitor() { return nullptr; }
 };
 
 }  // namespace conclave

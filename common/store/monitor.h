@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/base/clock.h"
+#include "conclave/store/types.h"
+
+namespace conclave {
+
+// Something that has happened to a client or to one of its sessions, for the application's log.
+// ClientOptions::on_event receives these. Later releases may add kinds.
+struct ClientEvent {
+  enum class Kind : std::uint8_t {
+    connected,     // an endpoint has answered on a new connection
+    disconnected,  // a connection has broken or could not be made, or the client has given it up
+    retry,         // a request has failed, and is sent again
+    session_opened,
+    session_in_jeopardy,  // no renewal has succeeded for half the TTL
+    session_safe,         // a renewal has ended the jeopardy
+    session_lost,         // not reported for a session that you have closed
+  };
+  Kind kind = Kind::connected;
+  std::string endpoint{};  // empty in a session's event
+  LeaseId lease = 0;       // the session's lease; 0 in other events
+  // One line for people, which says what has happened and why. Its wording may change.
+  std::string message{};
+};
+
+// Totals since a client was made, for the application's metrics. They never decrease.
+struct ClientCounters {
+  std::int64_t calls = 0;  // requests that have ended, including those of recipes, but no renewals
+  std::int64_t failed_calls = 0;
+  std::int64_t retries = 0;        // attempts beyond the first of each request
+  std::int64_t reconnections = 0;  // connections beyond the first to each endpoint
+  std::int64_t lost_sessions = 0;
+  std::int64_t acquisitions = 0;  // locks, permits and leaderships that were granted
+  Duration time_waiting{};        // for those, added when a wait ends in any way
+  Duration time_holding{};        // added at each release or loss
+};
+
+// Where the recipes report to the client on which they run. Only recipes call this, and only in
+// tasks of the store's executor.
+class Monitor {
+ public:
+  virtual ~Monitor() = default;
+  virtual void report(const ClientEvent& event) = 0;
+  virtual void count_wait(Duration waited, bool was_granted) = 0;
+  virtual void count_hold(Duration held) = 0;
+};
+
+}  // namespace conclave
