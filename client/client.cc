@@ -82,6 +82,16 @@ Result<client::Credentials> credentials_of(const ClientOptions& options,
   return credentials;
 }
 
+// Each event becomes a task of its own, even on the loop thread. So events keep their order, and
+// the user's code never runs while the core is in the middle of a change.
+client::ClientMonitor::Listener event_listener_of(const ClientOptions& options,
+                                                  client::LoopExecutor& loop) {
+  if (!options.on_event) return nullptr;
+  return [&loop, &tell = options.on_event](const ClientEvent& event) {
+    loop.post_to_own_thread([&loop, &tell, event] { loop.call_user([&] { tell(event); }); });
+  };
+}
+
 std::unique_ptr<client::ClusterCheck> cluster_check_of(const ClientOptions& options,
                                                        client::LoopExecutor& loop, Store& store,
                                                        ChannelFactory& channels) {
@@ -163,7 +173,8 @@ Result<Client> Client::connect(ClientOptions options) {
                    .dial_timeout = dial_timeout,
                    .credentials = *std::move(credentials),
                    .seed = random_seed(),
-                   .on_answer = [&loop = impl->loop] { loop.silence().answered_at = loop.now(); }};
+                   .on_answer = [&loop = impl->loop] { loop.silence().answered_at = loop.now(); },
+                   .on_event = event_listener_of(given, impl->loop)};
   // The task refers to `core`, so this wait must not end before it.
   const CallOptions no_limit{.timeout = std::chrono::milliseconds::max()};
   const Result<void> opened = impl->await<void>(
@@ -254,6 +265,9 @@ Store& Client::store() {
 }
 const ClientOptions& Client::options() const {
   return impl_->options;
+}
+ClientCounters Client::counters() const {
+  return impl_->core->counters();
 }
 
 struct Watcher::State {

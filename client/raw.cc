@@ -173,11 +173,14 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
 
   void open(Endpoints::Index index) {
     RawStream::State* const raw = state.get();
+    client::Connections& connections = core.dialer().connections();
     state->stream = core.endpoints().channel(index).open(
         method, token,
         {.message = [raw](std::string_view bytes) { raw->came(bytes); },
          .closed =
-             [raw, index, &endpoints = core.endpoints()](const CallStatus& status) {
+             [raw, index, &endpoints = core.endpoints(), &connections,
+              connection = connections.current(index)](const CallStatus& status) {
+               connections.note_failure(connection, status);
                if (status.code != 0 && client::judge(status).fate != client::Fate::refused) {
                  endpoints.failed(index);
                }

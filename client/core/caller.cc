@@ -18,10 +18,6 @@ namespace {
 // there, too. The time doubles with each endpoint that is silent.
 constexpr Duration kPatience = milliseconds(500);
 
-// The Caller treats a server as frozen after this long without a response. An earlier timeout shows
-// only that the deadline was short.
-constexpr Duration kStallTime = milliseconds(1000);
-
 // A write that is under way at its deadline has an unknown outcome, even if it is only refused once
 // more. So after a pause it is sent only if that pause, or this time, is left for the answer.
 constexpr Duration kTimeForAnswer = milliseconds(250);
@@ -141,7 +137,13 @@ void Caller::send(CallId id, Endpoints::Index endpoint) {
   Call& call = calls_.at(id);
   const std::size_t number = ++call.attempts;
   const std::string token = call.authenticates ? std::string() : token_;
-  call.under_way.push_back({number, endpoint, executor_->now(), token});
+  // A call that names its endpoint asks about one member, so another member would be of no use.
+  const ConnectionId connection = call.request.endpoint ? ConnectionId{.endpoint = endpoint}
+                                                        : dialer_->connections().current(endpoint);
+  call.under_way.push_back({number, connection, executor_->now(), token});
+  if (ClientMonitor* monitor = dialer_->monitor(); monitor != nullptr && number > 1) {
+    monitor->retried(call.request.method, endpoints_->name(call.failed_endpoint), call.failure);
+  }
   if (!call.request.endpoint && endpoints_->size() > 1) {
     executor_->cancel(call.silence_timer);
     const Duration patience =
@@ -162,21 +164,28 @@ void Caller::silent(CallId id) {
   Call& call = calls_.at(id);
   call.silence_timer = 0;
   if (call.under_way.empty()) return;
-  endpoints_->failed(call.under_way.back().endpoint);
+  call.failed_endpoint = call.under_way.back().connection.endpoint;
+  call.failure = "no answer yet";
+  endpoints_->failed(call.failed_endpoint);
   if (call.request.kind == CallKind::read && executor_->now() < sending_ends(call)) attempt(id);
 }
 
 bool Caller::is_stall(const Attempt& attempt) const {
-  return executor_->now() - attempt.began >= kStallTime;
+  return executor_->now() - attempt.began >= Connections::kStallTime;
+}
+
+void Caller::timed_out(const Attempt& attempt) {
+  const bool is_given_up = dialer_->connections().note_timeout(attempt.connection, attempt.began);
+  if (is_given_up || is_stall(attempt)) endpoints_->stalled(attempt.connection.endpoint);
 }
 
 void Caller::await_overtaken(CallId id, const Attempt& attempt) {
-  if (is_stall(attempt)) return endpoints_->stalled(attempt.endpoint);
+  if (is_stall(attempt)) return timed_out(attempt);
   const std::pair key(id, attempt.number);
   overtaken_[key] =
-      executor_->run_at(attempt.began + kStallTime, [this, key, endpoint = attempt.endpoint] {
+      executor_->run_at(attempt.began + Connections::kStallTime, [this, key, attempt] {
         overtaken_.erase(key);
-        endpoints_->stalled(endpoint);
+        timed_out(attempt);
       });
 }
 
@@ -194,8 +203,17 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   call.under_way.erase(sent);
   if (call.request.last_status) *call.request.last_status = status;
   const Verdict verdict = judge(status);
-  Error error =
-      verdict.error(describe(status, endpoints_->name(attempt.endpoint), call.request.method));
+  const Endpoints::Index endpoint = attempt.connection.endpoint;
+  Error error = verdict.error(describe(status, endpoints_->name(endpoint), call.request.method));
+  call.failed_endpoint = endpoint;
+  call.failure = status.message;
+  if (verdict.fate != Fate::unknown && verdict.fate != Fate::not_carried_out) {
+    dialer_->connections().note_answer(attempt.connection);
+  } else if (verdict.code == Errc::timed_out) {
+    timed_out(attempt);
+  } else {
+    dialer_->connections().note_failure(attempt.connection, status);
+  }
   switch (verdict.fate) {
     case Fate::succeeded:
       // Move the streams off any endpoint that leaves its attempt unanswered for kStallTime.
@@ -206,11 +224,8 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
     case Fate::token_rejected:
       return token_rejected(id, attempt, std::move(error));
     case Fate::unknown:
-      if (verdict.code == Errc::timed_out && is_stall(attempt)) {
-        endpoints_->stalled(attempt.endpoint);
-      }
       if (call.request.kind == CallKind::write) {
-        endpoints_->failed(attempt.endpoint);
+        endpoints_->failed(endpoint);
         if (is_silence(status)) error.message += ", and may still carry the request out";
         return finish(id, Error{Errc::unknown_outcome, std::move(error.message)});
       }
@@ -218,7 +233,7 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
     case Fate::not_carried_out:
       break;
   }
-  retry_or_fail(id, attempt.endpoint, std::move(error));
+  retry_or_fail(id, endpoint, std::move(error));
 }
 
 void Caller::token_rejected(CallId id, const Attempt& attempt, Error error) {
@@ -279,7 +294,11 @@ void Caller::deadline_passed(CallId id) {
     const std::optional<Error>& last = waiting.last_error ? waiting.last_error : call.last_error;
     return finish(id, last.value_or(Error{Errc::timed_out, unsent + kSilence}));
   }
-  const Endpoints::Index silent = call.under_way.back().endpoint;
+  const Attempt& newest = call.under_way.back();
+  const Endpoints::Index silent = newest.connection.endpoint;
+  if (dialer_->connections().note_timeout(newest.connection, newest.began)) {
+    endpoints_->stalled(silent);
+  }
   const std::string text = endpoints_->name(silent) + ": no answer before the deadline";
   endpoints_->failed(silent);
   const Errc code = call.request.kind == CallKind::write ? Errc::unknown_outcome : Errc::timed_out;
@@ -291,6 +310,9 @@ void Caller::finish(CallId id, Result<std::string> result) {
   Call call = std::move(found->second);
   calls_.erase(found);
   cancel_waits(call);
+  if (ClientMonitor* monitor = dialer_->monitor(); monitor != nullptr && !call.authenticates) {
+    monitor->count_call(/*has_failed=*/!result);
+  }
   if (!result && credentials_.on_failed) credentials_.on_failed(result.error());
   call.done(std::move(result));
 }

@@ -89,7 +89,7 @@ class Caller {
   // can have several attempts in flight.
   struct Attempt {
     std::size_t number = 0;
-    Endpoints::Index endpoint = 0;
+    ConnectionId connection;
     Instant began;
     std::string token;
   };
@@ -103,6 +103,9 @@ class Caller {
     std::size_t attempts = 0;
     Backoff backoff = kRequestBackoff;
     std::optional<Error> last_error;
+    // Where and why the last attempt has failed, for the event that reports the next attempt.
+    Endpoints::Index failed_endpoint = 0;
+    std::string failure;
     Dialer::WaiterId connecting = 0;
     Executor::TimerId deadline_timer = 0;
     Executor::TimerId retry_timer = 0;
@@ -116,6 +119,7 @@ class Caller {
   void send(CallId id, Endpoints::Index endpoint);
   void silent(CallId id);
   bool is_stall(const Attempt& attempt) const;
+  void timed_out(const Attempt& attempt);
   void await_overtaken(CallId id, const Attempt& attempt);
   void answered(CallId id, std::size_t number, const CallStatus& status, std::string_view reply);
   void token_rejected(CallId id, const Attempt& attempt, Error error);

@@ -48,9 +48,14 @@ class Channel {
   // answers true, and connect() is never called.
   virtual bool connected() const { return true; }
   // Connects if there is no connection, and makes a call to see whether the server answers. It
-  // resolves the name again, and does not wait after earlier failures. One call at a time.
+  // resolves the name again, and does not wait after earlier failures. If several calls overlap,
+  // the channel keeps the first connection that answers.
   using ConnectDone = std::function<void(const CallStatus& status)>;
   virtual void connect(ConnectDone done) { static_cast<void>(done); }
+  // Makes later calls and streams use a new connection, to another of the endpoint's addresses if
+  // it has several. Open calls and streams go on, and the old connection closes after them. If no
+  // new connection can be made, the channel may return to the old one.
+  virtual void abandon_connection() {}
 
   using UnaryDone = std::function<void(const CallStatus& status, std::string_view reply)>;
   virtual void unary(std::string_view method, std::string request, std::string_view auth_token,

@@ -8,6 +8,7 @@
 
 #include "conclave/base/random.h"
 #include "conclave/client/core/caller.h"
+#include "conclave/client/core/client_monitor.h"
 #include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/renewer.h"
@@ -23,6 +24,7 @@ struct CoreOptions {
   std::uint64_t seed = 0;  // seeds the backoff jitter
   // Called for each request that the store has carried out. May be empty.
   std::function<void()> on_answer{};
+  ClientMonitor::Listener on_event{};
 };
 
 // Implements Store, and holds all of the client's logic. It has no thread, clock or socket of its
@@ -52,8 +54,12 @@ class StoreCore final : public Store {
   void leases(Instant deadline, Done<std::vector<LeaseId>> done) override;
   std::unique_ptr<WatchHandle> watch(Watch watch,
                                      std::function<void(const WatchNotice&)> sink) override;
+  Monitor* monitor() override { return &monitor_; }
+  // From any thread.
+  ClientCounters counters() const { return monitor_.counters(); }
 
-  // Ends all calls and connections, as the destructor does. Only executor() may be called later.
+  // Ends all calls and connections, as the destructor does. Only executor(), monitor() and
+  // counters() may be called later.
   void close();
 
   void note_answer(std::uint64_t cluster_id);
@@ -69,6 +75,7 @@ class StoreCore final : public Store {
   Executor* executor_;
   Random random_;
   std::function<void()> on_answer_;
+  ClientMonitor monitor_;
   std::unique_ptr<Endpoints> endpoints_;
   // Empty after close().
   std::unique_ptr<Dialer> dialer_;

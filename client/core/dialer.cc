@@ -10,11 +10,11 @@ namespace conclave::client {
 
 namespace {
 
-// Sessions with the usual TTL outlast an outage of this length only if they renew right after it.
-constexpr Duration kShortOutage = std::chrono::seconds(5);
-constexpr Duration kLongestDialPause = std::chrono::seconds(2);
-// Two failures that are further apart belong to different outages.
-constexpr Duration kOutageGap = std::chrono::seconds(30);
+// How long an attempt to connect may be unanswered before a spare attempt begins. A server that is
+// busy with handshakes should not get more of them, so the short time applies only after a member
+// has failed. It leaves a session with the usual TTL about ten attempts.
+constexpr Duration kDialPatience = std::chrono::seconds(1);
+constexpr Duration kShortDialPatience = std::chrono::milliseconds(400);
 
 // Any status from a server shows that it is reachable. The client can produce these three locally.
 bool is_answer(const CallStatus& status) {
@@ -25,8 +25,13 @@ bool is_answer(const CallStatus& status) {
 
 }  // namespace
 
-Dialer::Dialer(Executor& executor, Endpoints& endpoints, Random& random)
-    : executor_(&executor), endpoints_(&endpoints), random_(&random), lines_(endpoints.size()) {}
+Dialer::Dialer(Executor& executor, Endpoints& endpoints, Random& random, ClientMonitor* monitor)
+    : executor_(&executor),
+      endpoints_(&endpoints),
+      random_(&random),
+      monitor_(monitor),
+      connections_(executor, endpoints, random, monitor),
+      lines_(endpoints.size()) {}
 
 Dialer::~Dialer() {
   stop();
@@ -74,39 +79,50 @@ void Dialer::dial_next() {
 
 void Dialer::dial(Endpoints::Index index) {
   Line& line = lines_[index];
-  // An attempt of an earlier search may still be under way.
-  if (std::exchange(line.dialing, true)) return;
-  endpoints_->channel(index).connect(
-      [this, index, alive = std::weak_ptr(alive_)](const CallStatus& status) {
-        if (!alive.expired()) answered(index, status);
-      });
+  const Instant now = executor_->now();
+  // An attempt may still be under way, also one of an earlier search.
+  const bool is_due = !line.dialing || now >= line.spare_at;
+  if (is_due && line.open_dials < kOpenDialsMax) {
+    const Duration patience = connections_.suspects_a_member() ? kShortDialPatience : kDialPatience;
+    line.spare_at = now + std::max(patience, outage_.pause(now, *random_));
+    connections_.note_dial(index, /*is_spare=*/std::exchange(line.dialing, true));
+    ++line.open_dials;
+    endpoints_->channel(index).connect(
+        [this, index, alive = std::weak_ptr(alive_)](const CallStatus& status) {
+          if (!alive.expired()) answered(index, status);
+        });
+  }
+  executor_->cancel(std::exchange(line.spare_timer, 0));
+  // With too many open attempts, the end of one of them leads to the next.
+  if (line.open_dials == kOpenDialsMax) return;
+  line.spare_timer = executor_->run_at(line.spare_at, [this, index] {
+    lines_[index].spare_timer = 0;
+    dial(index);
+  });
 }
 
 void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
   Line& line = lines_[index];
+  --line.open_dials;
   line.dialing = false;
+  executor_->cancel(std::exchange(line.spare_timer, 0));
   if (is_answer(status)) {
     line.backoff.reset();
-    failing_since_.reset();
+    outage_.end();
+    connections_.note_answer(connections_.current(index));
     if (!searching_) return;
     endpoints_->use(index);
     stop();
     return call_waiters();
   }
   last_failure_ = failure_text(endpoints_->name(index), status.message);
+  connections_.note_failed_dial(index, last_failure_);
   if (!searching_) return;
-  line.short_pause_ends_at = executor_->now() + line.backoff.next(*random_);
-  dial_at(std::max(line.short_pause_ends_at, executor_->now() + long_pause()), index);
-  dial_next();
-}
-
-// Notes a failure. The pause grows with the outage, of which it stays a small part.
-Duration Dialer::long_pause() {
   const Instant now = executor_->now();
-  if (now - std::exchange(failed_at_, now) > kOutageGap) failing_since_.reset();
-  if (!failing_since_) failing_since_ = now;
-  const Duration most = std::min((now - *failing_since_ - kShortOutage) / 8, kLongestDialPause);
-  return most > Duration::zero() ? Backoff(most, most).next(*random_) : Duration::zero();
+  line.short_pause_ends_at = now + line.backoff.next(*random_);
+  outage_.note_failure(now);
+  dial_at(std::max(line.short_pause_ends_at, now + outage_.pause(now, *random_)), index);
+  dial_next();
 }
 
 void Dialer::dial_at(Instant when, Endpoints::Index index) {
@@ -130,7 +146,10 @@ void Dialer::call_waiters() {
 void Dialer::stop() {
   searching_ = false;
   executor_->cancel(std::exchange(stagger_timer_, 0));
-  for (Line& line : lines_) executor_->cancel(std::exchange(line.retry_timer, 0));
+  for (Line& line : lines_) {
+    executor_->cancel(std::exchange(line.retry_timer, 0));
+    executor_->cancel(std::exchange(line.spare_timer, 0));
+  }
 }
 
 }  // namespace conclave::client

@@ -5,13 +5,14 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "conclave/base/error.h"
 #include "conclave/base/random.h"
+#include "conclave/client/core/connections.h"
 #include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/outage.h"
 #include "conclave/client/core/retry_delays.h"
 #include "conclave/store/executor.h"
 
@@ -24,6 +25,10 @@ namespace conclave::client {
 // answered for some seconds, since each attempt takes milliseconds of processor time. A new request
 // does not wait for the end of such a longer pause.
 //
+// A load balancer may pass a connection to a frozen member. So while an attempt has no answer, the
+// dialer starts spare attempts to the same endpoint. The earlier attempts go on, since the endpoint
+// may only be far away.
+//
 // Threads: the executor's tasks.
 class Dialer {
  public:
@@ -32,7 +37,12 @@ class Dialer {
   // Long enough to connect within a building, and too short for a person to notice.
   static constexpr Duration kStagger = std::chrono::milliseconds(50);
 
-  Dialer(Executor& executor, Endpoints& endpoints, Random& random);
+  // How many attempts to connect to one endpoint may be unanswered at a time.
+  static constexpr int kOpenDialsMax = 8;
+
+  // `monitor` may be null.
+  Dialer(Executor& executor, Endpoints& endpoints, Random& random,
+         ClientMonitor* monitor = nullptr);
   ~Dialer();
 
   Dialer(const Dialer&) = delete;
@@ -48,9 +58,16 @@ class Dialer {
   // The reason why there is no connection yet.
   Error failure() const;
 
+  // Calls and streams report to these two what has become of their requests.
+  Connections& connections() { return connections_; }
+  ClientMonitor* monitor() { return monitor_; }  // may be null
+
  private:
   struct Line {
-    bool dialing = false;
+    int open_dials = 0;
+    bool dialing = false;  // no attempt has ended since the newest attempt began
+    Instant spare_at{};    // when to start a spare attempt, if `dialing` is still true
+    Executor::TimerId spare_timer = 0;
     Executor::TimerId retry_timer = 0;
     Backoff backoff = kConnectBackoff;
     Instant short_pause_ends_at{};
@@ -60,7 +77,6 @@ class Dialer {
   void dial_next();
   void dial(Endpoints::Index index);
   void answered(Endpoints::Index index, const CallStatus& status);
-  Duration long_pause();
   void dial_at(Instant when, Endpoints::Index index);
   void call_waiters();
   void stop();
@@ -68,6 +84,8 @@ class Dialer {
   Executor* executor_;
   Endpoints* endpoints_;
   Random* random_;
+  ClientMonitor* monitor_;
+  Connections connections_;
 
   bool searching_ = false;
   std::map<WaiterId, std::function<void()>> waiters_;
@@ -77,8 +95,7 @@ class Dialer {
   std::size_t begun_ = 0;  // how many endpoints, from first_ on, this search has tried
   Executor::TimerId stagger_timer_ = 0;
   std::string last_failure_;
-  std::optional<Instant> failing_since_;  // no endpoint has answered from then on
-  Instant failed_at_{};                   // last
+  Outage outage_{std::chrono::seconds(30)};  // no endpoint answers
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -7,6 +7,12 @@
 
 namespace conclave::client {
 
+namespace {
+
+constexpr std::string_view kNoAnswerInTime = "no answer in time";
+
+}  // namespace
+
 ReconnectingStream::ReconnectingStream(Executor& executor, Endpoints& endpoints, Dialer& dialer,
                                        Caller& caller, Random& random, std::string_view method,
                                        Backoff backoff, Owner owner)
@@ -19,7 +25,9 @@ ReconnectingStream::ReconnectingStream(Executor& executor, Endpoints& endpoints,
       backoff_(backoff),
       owner_(std::move(owner)) {
   endpoints.on_stalled(alive_, [this](Endpoints::Index index) {
-    if (stream_ && endpoint_ == index && endpoints_->size() > 1) leave_endpoint();
+    const bool has_choice =
+        endpoints_->size() > 1 || !dialer_->connections().is_current(connection_);
+    if (stream_ && endpoint() == index && has_choice) leave_endpoint(kNoAnswerInTime);
   });
 }
 
@@ -46,7 +54,7 @@ void ReconnectingStream::open() {
         token.error().code == Errc::permission_denied ||
         (token.error().reason == ErrorReason::login_refused && !owner_.waits_for_password);
     if (is_refused) return refuse(token.error());
-    reopen(/*endpoint_failed=*/false);
+    reopen(last_failure_);
   });
 }
 
@@ -61,29 +69,32 @@ void ReconnectingStream::connect_with(const std::string& token) {
 }
 
 void ReconnectingStream::open_with(const std::string& token) {
-  endpoint_ = endpoints_->current();
+  connection_ = dialer_->connections().current(endpoints_->current());
   opened_at_ = executor_->now();
   token_ = token;
-  stream_ = endpoints_->channel(endpoint_).open(
-      method_, token,
-      {.message = owner_.received, .closed = [this](const CallStatus& status) { closed(status); }});
+  stream_ = endpoints_->channel(endpoint())
+                .open(method_, token,
+                      {.message = owner_.received,
+                       .closed = [this](const CallStatus& status) { closed(status); }});
   owner_.opened();
 }
 
 void ReconnectingStream::succeeded() {
+  dialer_->connections().note_answer(connection_);
   failures_ = 0;
   backoff_.reset();
 }
 
 void ReconnectingStream::leave_silent_endpoint() {
-  const Endpoints::Index silent = endpoint_;
-  leave_endpoint();
+  const Endpoints::Index silent = endpoint();
+  dialer_->connections().note_silence(connection_);
+  leave_endpoint(kNoAnswerInTime);
   endpoints_->stalled(silent);
 }
 
 void ReconnectingStream::renew_token() {
   caller_->forget_token(token_);
-  reopen(/*endpoint_failed=*/false);
+  reopen("the member has rejected the token");
 }
 
 void ReconnectingStream::drop() {
@@ -104,10 +115,17 @@ void ReconnectingStream::close() {
   drop();
 }
 
-void ReconnectingStream::reopen(bool endpoint_failed) {
-  if (endpoint_failed) endpoints_->failed(endpoint_);
+void ReconnectingStream::leave_endpoint(std::string_view why) {
+  endpoints_->failed(endpoint());
+  reopen(why);
+}
+
+void ReconnectingStream::reopen(std::string_view why) {
   drop();
   if (!owner_.needs_it() || opening_) return;
+  if (ClientMonitor* monitor = dialer_->monitor()) {
+    monitor->retried(method_, endpoints_->name(endpoint()), why);
+  }
   opening_ = true;
   const bool tried_all = ++failures_ % endpoints_->size() == 0;
   const Duration pause = tried_all ? backoff_.next(*random_) : Duration::zero();
@@ -119,12 +137,16 @@ void ReconnectingStream::reopen(bool endpoint_failed) {
 }
 
 void ReconnectingStream::closed(const CallStatus& status) {
-  last_failure_ = failure_text(endpoints_->name(endpoint_), status.message);
+  last_failure_ = failure_text(endpoints_->name(endpoint()), status.message);
   const Verdict verdict = judge(status);
   if (verdict.fate == Fate::refused && verdict.code != Errc::unavailable) {
     return refuse(verdict.error(status.message));
   }
-  if (verdict.fate != Fate::token_rejected) return leave_endpoint();
+  if (verdict.fate != Fate::token_rejected) {
+    dialer_->connections().note_failure(connection_, status);
+    // A copy, because `status` may belong to the stream that is about to be destroyed.
+    return leave_endpoint(std::string(status.message));
+  }
   if (!caller_->has_credentials()) return refuse(verdict.error(status.message));
   renew_token();
 }

@@ -43,7 +43,7 @@ class ReconnectingStream {
   ReconnectingStream& operator=(const ReconnectingStream&) = delete;
 
   bool is_open() const { return stream_ != nullptr; }
-  Endpoints::Index endpoint() const { return endpoint_; }
+  Endpoints::Index endpoint() const { return connection_.endpoint; }
   const std::string& token() const { return token_; }
   Instant opened_at() const { return opened_at_; }
   // Whether its token is a JWT, which has three parts.
@@ -59,7 +59,7 @@ class ReconnectingStream {
   void succeeded();
 
   // These three end the stream and open another.
-  void leave_endpoint() { reopen(/*endpoint_failed=*/true); }
+  void leave_endpoint() { leave_endpoint("the member's answer is unusable"); }
   void leave_silent_endpoint();  // the client's other streams leave it, too
   void renew_token();
 
@@ -73,7 +73,8 @@ class ReconnectingStream {
  private:
   void connect_with(const std::string& token);
   void open_with(const std::string& token);
-  void reopen(bool endpoint_failed);
+  void leave_endpoint(std::string_view why);
+  void reopen(std::string_view why);
   void closed(const CallStatus& status);
   void refuse(const Error& error);
 
@@ -88,7 +89,7 @@ class ReconnectingStream {
 
   std::unique_ptr<Stream> stream_;
   Instant opened_at_;
-  Endpoints::Index endpoint_ = 0;
+  ConnectionId connection_;
   std::string token_;
   bool opening_ = false;  // waiting for a token, a connection or the end of a pause
   Dialer::WaiterId connecting_ = 0;

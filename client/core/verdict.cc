@@ -140,6 +140,12 @@ Verdict judge(const CallStatus& status) {
   return verdict;
 }
 
+bool is_member_unfit(const CallStatus& status) {
+  const std::string& text = status.message;
+  return text.ends_with("etcdserver: no leader") || text.ends_with("raft proposal dropped") ||
+         text.ends_with("rpc not supported for learner") || text.ends_with("unhealthy cluster");
+}
+
 Verdict judge_text(std::string_view text) {
   return judge_known(text).value_or(Verdict{Fate::refused, Errc::refused});
 }

@@ -37,6 +37,9 @@ struct Verdict {
 // errors with varying codes.
 Verdict judge(const CallStatus& status);
 
+// Whether a member says that it cannot serve clients for now, although another member might.
+bool is_member_unfit(const CallStatus& status);
+
 // For a refusal that has no code but only a text, like a watch's cancel_reason. The text may be
 // wrapped as in "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
 Verdict judge_text(std::string_view text);

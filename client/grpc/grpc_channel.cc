@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -10,11 +11,14 @@
 
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
+#include <netdb.h>
 
 #include "conclave/api/token_text.h"
 #include "conclave/api/txn_stream.h"
+#include "conclave/base/os/random_seed.h"
 #include "conclave/client/core/txn_batcher.h"
 #include "conclave/client/endpoint.h"
+#include "conclave/client/grpc/address_rotation.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/grpc/tls_curves.h"
@@ -267,17 +271,19 @@ class GrpcStream final : public Stream {
 
 class GrpcChannel final : public Channel {
  public:
-  using Make = std::function<std::shared_ptr<grpc::Channel>()>;
+  // Makes a gRPC channel to this address of the endpoint's host. With "", gRPC chooses the address.
+  using Make = std::function<std::shared_ptr<grpc::Channel>(const std::string& ip)>;
 
-  // `tls` is nullptr for a channel without TLS.
+  // `tls` is nullptr for a channel without TLS. `host` is empty for a local socket.
   GrpcChannel(Executor& executor, Completions& completions, Duration dial_timeout,
-              const TlsFiles* tls, Make make)
+              const TlsFiles* tls, std::string host, Make make)
       : executor_(&executor),
         tls_(tls),
         completions_(&completions),
-        connect_timeout_(kAddressesTried * dial_timeout),
+        dial_timeout_(dial_timeout),
+        host_(std::move(host)),
         make_(std::move(make)),
-        channel_(make_()),
+        channel_(make_("")),
         stub_(channel_),
         txn_stream_(executor, completions),
         batcher_(executor, *this, [this](TxnBatcher::Txn txn, std::string_view token) {
@@ -292,18 +298,22 @@ class GrpcChannel final : public Channel {
   GrpcChannel(const GrpcChannel&) = delete;
   GrpcChannel& operator=(const GrpcChannel&) = delete;
 
-  bool connected() const override { return channel_->GetState(false) == GRPC_CHANNEL_READY; }
+  bool connected() const override { return is_ready(*channel_); }
 
   void connect(ConnectDone done) override {
-    if (!connected()) renew();
-    unary(kSignOfLife, {}, {}, executor_->now() + connect_timeout_,
-          [tls = tls_, done = std::move(done)](CallStatus status, std::string_view) {
-            if (status.code == 0) return done(status);
-            const std::string suspicion = tls != nullptr ? tls->suspicion(status.message)
-                                                         : suspicion_without_tls(status.message);
-            if (!suspicion.empty()) status.message += "; " + suspicion;
-            done(status);
-          });
+    const bool wants_next_address = std::exchange(wants_next_address_, false);
+    if (connected() || !wants_next_address) return dial("", std::move(done));
+    rotation_->next([this, done = std::move(done)](const std::string& ip) { dial(ip, done); });
+  }
+
+  // Each call holds its gRPC channel, so the old connection closes when its last call has ended.
+  void abandon_connection() override {
+    if (connected()) abandoned_ = channel_;
+    renew();
+    if (!rotation_ && !host_.empty() && !resolve_host(host_, 0, AI_NUMERICHOST)) {
+      rotation_.emplace(*executor_, host_, dial_timeout_, random_seed());
+    }
+    wants_next_address_ = rotation_.has_value();
   }
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
@@ -340,24 +350,70 @@ class GrpcChannel final : public Channel {
   }
 
  private:
+  static bool is_ready(grpc::Channel& channel) {
+    return channel.GetState(false) == GRPC_CHANNEL_READY;
+  }
+
+  void dial(const std::string& ip, ConnectDone done) {
+    if (!connected()) renew(ip);
+    used_ = true;
+    probe(channel_, [this, done = std::move(done)](CallStatus status) {
+      // Open connections can outlive a name server or a certificate. So if no new connection can be
+      // made, the abandoned connection gets another chance.
+      const std::shared_ptr<grpc::Channel> abandoned = std::exchange(abandoned_, nullptr);
+      if (abandoned && !connected() && is_ready(*abandoned)) {
+        probe(abandoned, [](const CallStatus&) {});
+      }
+      if (status.code == 0) return done(status);
+      const std::string suspicion =
+          tls_ != nullptr ? tls_->suspicion(status.message) : suspicion_without_tls(status.message);
+      if (!suspicion.empty()) status.message += "; " + suspicion;
+      done(status);
+    });
+  }
+
+  // Asks for a sign of life. If `channel` answers while there is no other connection, later calls
+  // use `channel`.
+  void probe(const std::shared_ptr<grpc::Channel>& channel, ConnectDone done) {
+    grpc::GenericStub stub(channel);
+    start_call_on(
+        stub, kSignOfLife, {}, {}, executor_->now() + kAddressesTried * dial_timeout_,
+        [this, channel, done = std::move(done)](const CallStatus& status, std::string_view) {
+          const bool is_silent = status.code == grpc::StatusCode::DEADLINE_EXCEEDED;
+          if (!is_silent && !connected() && is_ready(*channel)) {
+            use(channel);
+            used_ = true;
+          }
+          done(status);
+        });
+  }
+
   void start_call(std::string_view method, const std::string& request, std::string_view auth_token,
                   Instant deadline, UnaryDone done) {
+    renew_if_lost();
+    start_call_on(stub_, method, request, auth_token, deadline, std::move(done));
+  }
+
+  void start_call_on(grpc::GenericStub& stub, std::string_view method, const std::string& request,
+                     std::string_view auth_token, Instant deadline, UnaryDone done) {
     auto call = std::make_shared<UnaryCall>(*completions_, calls_, std::move(done));
     calls_.insert(call);
-    renew_if_lost();
     add_token(call->context(), auth_token);
     call->context().set_deadline(
         std::chrono::system_clock::now() +
         std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
     const OwnConnectionScope scope;
-    call->start(stub_, std::string(method), request);
+    call->start(stub, std::string(method), request);
   }
 
+  void use(std::shared_ptr<grpc::Channel> channel) {
+    channel_ = std::move(channel);
+    stub_ = grpc::GenericStub(channel_);
+  }
   // Replaces the gRPC channel. The old one would back off between attempts, and would not resolve
   // the name again for 30 s.
-  void renew() {
-    channel_ = make_();
-    stub_ = grpc::GenericStub(channel_);
+  void renew(const std::string& ip = "") {
+    use(make_(ip));
     used_ = false;
   }
   void renew_if_lost() {
@@ -374,13 +430,17 @@ class GrpcChannel final : public Channel {
   Executor* executor_;
   const TlsFiles* tls_;
   Completions* completions_;
-  Duration connect_timeout_;
+  Duration dial_timeout_;
+  std::string host_;
   Make make_;
   std::shared_ptr<grpc::Channel> channel_;
   grpc::GenericStub stub_;
   TxnStream txn_stream_;
   TxnBatcher batcher_;
   bool used_ = false;  // since the gRPC channel was made
+  std::shared_ptr<grpc::Channel> abandoned_;  // kept until the next attempt to connect has ended
+  std::optional<AddressRotation> rotation_;   // only for a host name, and only once it is needed
+  bool wants_next_address_ = false;
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;
   std::size_t streams_max_ = 0;  // ended ones are pruned at this size: a proxy has thousands
@@ -414,7 +474,8 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   // from calls with an unknown outcome. Caller decides about all other retries.
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 1);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-  // Otherwise the clients of one process would share connections, and their failures.
+  // Otherwise the clients of one process would share connections, and their failures, and a new
+  // channel would take over the connection that the client has just given up.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
@@ -426,6 +487,15 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   }
   if (tls && !name.empty()) arguments.SetSslTargetNameOverride(name);
   return arguments;
+}
+
+// For a connection to one address of a host name. Certificates and gateways still go by the name.
+void keep_host_name(grpc::ChannelArguments& arguments, const Endpoint& endpoint, bool tls,
+                    const GrpcOptions& options) {
+  if (tls && !options.tls.server_name.empty()) return;
+  if (tls) arguments.SetSslTargetNameOverride(endpoint.host);
+  arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY,
+                      endpoint.host + ":" + std::to_string(endpoint.port));
 }
 
 }  // namespace
@@ -467,17 +537,19 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
       !impl_->options.tls.ca_file.empty() || !impl_->options.tls.cert_file.empty();
   const bool tls = parsed->scheme == Endpoint::Scheme::https ||
                    (parsed->scheme == Endpoint::Scheme::none && has_files);
-  const grpc::ChannelArguments arguments = arguments_for(*parsed, tls, impl_->options);
   const std::string& server_name = impl_->options.tls.server_name;
   if (tls) allow_larger_curves(server_name.empty() ? parsed->host : server_name);
   // Once the files were usable, the client goes on with what it has read of them.
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
       impl_->executor, impl_->completions, impl_->options.dial_timeout,
-      tls ? &impl_->files : nullptr,
-      [impl = impl_.get(), target = target_of(*parsed), tls, arguments] {
+      tls ? &impl_->files : nullptr, parsed->host,
+      [impl = impl_.get(), named = *parsed, tls](const std::string& ip) {
+        grpc::ChannelArguments arguments = arguments_for(named, tls, impl->options);
+        if (!ip.empty()) keep_host_name(arguments, named, tls, impl->options);
         return grpc::CreateCustomChannel(
-            target, tls ? impl->tls_credentials() : grpc::InsecureChannelCredentials(), arguments);
+            target_of(ip.empty() ? named : Endpoint{.host = ip, .port = named.port}),
+            tls ? impl->tls_credentials() : grpc::InsecureChannelCredentials(), arguments);
       }));
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -24,6 +25,7 @@ class FakeNetwork final : public ChannelFactory {
   class Call {
    public:
     std::string endpoint;
+    int connection = 0;  // how many connections to the endpoint the client had abandoned before
     std::string method;
     std::string request;
     std::string token;
@@ -50,6 +52,7 @@ class FakeNetwork final : public ChannelFactory {
   class StreamEnd {
    public:
     std::string endpoint;
+    int connection = 0;  // as for a Call
     std::string method;
     std::string token;
     std::deque<std::string> received;  // the requests of the client
@@ -110,6 +113,10 @@ class FakeNetwork final : public ChannelFactory {
   // All endpoints are connected unless a test disconnects them. A disconnected endpoint waits until
   // the client dials it and the test calls answer_dial().
   void disconnect(const std::string& endpoint) { disconnected_.insert(endpoint); }
+  // From now on, an endpoint is disconnected when the client abandons its connection. Otherwise the
+  // new connection is there at once.
+  void require_dials() { requires_dials_ = true; }
+  int abandoned(const std::string& endpoint) { return abandoned_[endpoint]; }
   std::vector<std::string> dialed() const {
     std::vector<std::string> endpoints;
     for (const auto& [endpoint, done] : dials_) endpoints.push_back(endpoint);
@@ -158,11 +165,16 @@ class FakeNetwork final : public ChannelFactory {
     void connect(ConnectDone done) override {
       network_->dials_.emplace_back(endpoint_, std::move(done));
     }
+    void abandon_connection() override {
+      ++network_->abandoned_[endpoint_];
+      if (network_->requires_dials_) network_->disconnect(endpoint_);
+    }
 
     void unary(std::string_view method, std::string request, std::string_view auth_token,
                Instant deadline, UnaryDone done) override {
       Call call;
       call.endpoint = endpoint_;
+      call.connection = network_->abandoned(endpoint_);
       call.method = method;
       call.request = std::move(request);
       call.token = auth_token;
@@ -177,6 +189,7 @@ class FakeNetwork final : public ChannelFactory {
                                  StreamSink sink) override {
       auto end = std::make_shared<StreamEnd>();
       end->endpoint = endpoint_;
+      end->connection = network_->abandoned(endpoint_);
       end->method = method;
       end->token = auth_token;
       end->executor_ = network_->executor_;
@@ -195,6 +208,8 @@ class FakeNetwork final : public ChannelFactory {
   Executor* executor_;
   std::deque<Call> calls_;
   std::set<std::string> disconnected_;
+  std::map<std::string, int> abandoned_;
+  bool requires_dials_ = false;
   std::vector<std::pair<std::string, Channel::ConnectDone>> dials_;
   std::vector<std::shared_ptr<StreamEnd>> streams_;
 };

@@ -25,16 +25,21 @@ inline CallStatus not_sent() {
 inline CallStatus lost() {
   return {kUnavailable, "Socket closed", true};
 }
+inline CallStatus no_leader() {
+  return {kUnavailable, "etcdserver: no leader", true};
+}
 
 // A client core; the test plays its servers, its clock and its loop.
 class CoreFixture : public ::testing::Test {
  protected:
   void open(std::vector<std::string> endpoints, Credentials credentials = {}) {
+    const auto on_event = [this](const ClientEvent& event) { events_.push_back(event); };
     auto opened = StoreCore::open(executor_, network_,
                                   {.endpoints = std::move(endpoints),
                                    .dial_timeout = 2 * kSecond,
                                    .credentials = std::move(credentials),
-                                   .seed = 7});
+                                   .seed = 7,
+                                   .on_event = on_event});
     ASSERT_TRUE(opened);
     core_ = *std::move(opened);
   }
@@ -50,6 +55,7 @@ class CoreFixture : public ::testing::Test {
     };
   }
 
+  std::vector<ClientEvent> events_;
   test::FakeExecutor executor_;
   test::FakeNetwork network_{executor_};
   std::unique_ptr<StoreCore> core_;

@@ -1,0 +1,114 @@
+#include "conclave/client/core/connections.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/client/core/verdict.h"
+
+namespace conclave::client {
+namespace {
+
+// The least time between two connections that a client gives up, on average over its endpoints.
+// During an election all members refuse all clients, and each new connection costs a handshake.
+constexpr Duration kLeastConnectionLife = std::chrono::milliseconds(200);
+// The same for a connection on which a call has timed out while other calls were answered.
+constexpr Duration kLeastBusyConnectionLife = std::chrono::seconds(10);
+
+constexpr std::string_view kSilentMember = "the member has not answered in time";
+
+}  // namespace
+
+Connections::Connections(const Executor& executor, Endpoints& endpoints, Random& random,
+                         ClientMonitor* monitor)
+    : executor_(&executor),
+      endpoints_(&endpoints),
+      random_(&random),
+      monitor_(monitor),
+      states_(endpoints.size()) {}
+
+ConnectionId Connections::current(Endpoints::Index endpoint) const {
+  return {endpoint, endpoint < states_.size() ? states_[endpoint].number : 0};
+}
+
+bool Connections::is_current(ConnectionId connection) const {
+  return connection.number != 0 && connection.number == states_[connection.endpoint].number;
+}
+
+void Connections::note_answer(ConnectionId connection) {
+  if (!is_current(connection)) return;
+  State& state = states_[connection.endpoint];
+  state.answered_at = executor_->now();
+  state.silent_since = Instant::max();
+  if (std::exchange(state.is_up, true)) return;
+  state.has_reported_failed_dial = false;
+  const bool is_reconnection = std::exchange(state.was_ever_up, true);
+  if (monitor_ != nullptr)
+    monitor_->connected(endpoints_->name(connection.endpoint), is_reconnection);
+}
+
+void Connections::note_failure(ConnectionId connection, const CallStatus& status) {
+  if (!is_current(connection)) return;
+  if (is_member_unfit(status)) {
+    give_up(connection.endpoint, "the member cannot serve requests (" + status.message + ")");
+  } else if (!endpoints_->channel(connection.endpoint).connected()) {
+    note_end(connection.endpoint, "the connection has broken (" + status.message + ")");
+  }
+}
+
+bool Connections::note_timeout(ConnectionId connection, Instant sent_at) {
+  if (!is_current(connection)) return false;
+  State& state = states_[connection.endpoint];
+  const Instant now = executor_->now();
+  // Calls with short deadlines add up, or a client that makes only such calls would never leave.
+  if (sent_at >= state.answered_at) state.silent_since = std::min(state.silent_since, sent_at);
+  const bool is_silent = state.silent_since <= now - kStallTime;
+  // Other calls were answered, so this call is probably just slow. But a member that is cut off
+  // also answers some calls, such as serializable reads.
+  const bool is_worth_a_try =
+      sent_at <= now - kStallTime && state.given_up_at <= now - kLeastBusyConnectionLife;
+  return (is_silent || is_worth_a_try) && give_up(connection.endpoint, kSilentMember);
+}
+
+void Connections::note_silence(ConnectionId connection) {
+  if (is_current(connection)) give_up(connection.endpoint, kSilentMember);
+}
+
+void Connections::note_dial(Endpoints::Index endpoint, bool is_spare) {
+  Channel& channel = endpoints_->channel(endpoint);
+  if (states_[endpoint].is_up && (is_spare || !channel.connected())) {
+    note_end(endpoint, channel.connected() ? kSilentMember : "the connection has broken");
+  }
+  if (is_spare) channel.abandon_connection();
+}
+
+void Connections::note_failed_dial(Endpoints::Index endpoint, const std::string& message) {
+  State& state = states_[endpoint];
+  // A spare attempt may fail after another attempt has succeeded.
+  if (state.is_up || std::exchange(state.has_reported_failed_dial, true)) return;
+  if (monitor_ != nullptr) monitor_->could_not_connect(endpoints_->name(endpoint), message);
+}
+
+// Returns false, and keeps the connection, if the previous connection was given up too recently.
+bool Connections::give_up(Endpoints::Index endpoint, std::string_view why) {
+  State& state = states_[endpoint];
+  const Instant now = executor_->now();
+  bad_members_.note_failure(now);
+  if (now < state.keep_until) return false;
+  state.given_up_at = now;
+  state.keep_until = now + std::max(kLeastConnectionLife * static_cast<int>(states_.size()),
+                                    bad_members_.pause(now, *random_));
+  note_end(endpoint, why);
+  endpoints_->channel(endpoint).abandon_connection();
+  return true;
+}
+
+void Connections::note_end(Endpoints::Index endpoint, std::string_view why) {
+  State& state = states_[endpoint];
+  ++state.number;
+  state.silent_since = Instant::max();
+  if (std::exchange(state.is_up, false) && monitor_ != nullptr) {
+    monitor_->disconnected(endpoints_->name(endpoint), why);
+  }
+}
+
+}  // namespace conclave::client

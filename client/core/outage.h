@@ -1,0 +1,44 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+#include "conclave/base/backoff.h"
+#include "conclave/base/clock.h"
+#include "conclave/base/random.h"
+
+namespace conclave::client {
+
+// Measures how long a series of failures has lasted, so that a client makes fewer connections
+// during a long outage.
+class Outage {
+ public:
+  // Two failures that are more than `gap` apart belong to different outages.
+  explicit Outage(Duration gap) : gap_(gap) {}
+
+  void note_failure(Instant now) {
+    if (!is_under_way(now)) began_ = now;
+    failed_at_ = now;
+  }
+  void end() { failed_at_.reset(); }
+  bool is_under_way(Instant now) const { return failed_at_ && now - *failed_at_ <= gap_; }
+
+  // The pause before the next attempt. It is zero at first, and stays a small part of the outage.
+  Duration pause(Instant now, Random& random) const {
+    if (!is_under_way(now)) return Duration::zero();
+    const Duration most = std::min((now - began_ - kShortOutage) / 8, kLongestPause);
+    return most > Duration::zero() ? Backoff(most, most).next(random) : Duration::zero();
+  }
+
+ private:
+  // Sessions with the usual TTL outlast an outage of this length only if they renew right after it.
+  static constexpr Duration kShortOutage = std::chrono::seconds(5);
+  static constexpr Duration kLongestPause = std::chrono::seconds(2);
+
+  Duration gap_;
+  Instant began_{};
+  std::optional<Instant> failed_at_;  // of the last failure
+};
+
+}  // namespace conclave::client

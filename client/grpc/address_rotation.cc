@@ -1,0 +1,53 @@
+#include "conclave/client/grpc/address_rotation.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/base/os/signal_mask.h"
+
+namespace conclave::client {
+namespace {
+
+constexpr Duration kLookupPollInterval = std::chrono::milliseconds(5);
+
+}  // namespace
+
+AddressRotation::AddressRotation(Executor& executor, std::string host, Duration timeout,
+                                 std::uint64_t first_turn)
+    : executor_(executor), host_(std::move(host)), timeout_(timeout), turn_(first_turn) {}
+
+void AddressRotation::next(Done done) {
+  waiters_.push_back(std::move(done));
+  if (timer_ != 0) return;
+  lookups_.take_answers();  // those of lookups that came too late
+  {
+    // The lookup's thread inherits the mask.
+    const ScopedSignalMask blocked;
+    lookups_.ask(host_);
+  }
+  poll(executor_.now() + timeout_);
+}
+
+void AddressRotation::poll(Instant deadline) {
+  timer_ = executor_.run_at(executor_.now() + kLookupPollInterval, [this, deadline] {
+    const std::vector<HostLookups::Answer> answers = lookups_.take_answers();
+    if (answers.empty() && executor_.now() < deadline) return poll(deadline);
+    timer_ = 0;
+    std::vector<std::string> ips;
+    if (!answers.empty() && answers.back().addresses) {
+      for (const SocketAddress& address : *answers.back().addresses) ips.push_back(address.ip());
+    }
+    for (const Done& done : std::exchange(waiters_, {})) done(address_in_turn(ips, turn_++));
+  });
+}
+
+std::string address_in_turn(std::vector<std::string> ips, std::uint64_t turn) {
+  // An endpoint cannot name an address with an interface, such as "fe80::1%eth0".
+  std::erase_if(ips, [](const std::string& ip) { return ip.find('%') != std::string::npos; });
+  if (ips.size() < 2) return "";
+  std::ranges::sort(ips);
+  return ips[turn % ips.size()];
+}
+
+}  // namespace conclave::client
