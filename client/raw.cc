@@ -153,8 +153,8 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
           self->core.executor().cancel(self->timer);
           if (!given) return self->done(given.error());
           self->token = *given;
-          if (index) return self->open(*index);
-          if (self->core.dialer().connected()) return self->open(self->core.endpoints().current());
+          if (index) return self->open({.endpoint = *index});
+          if (self->core.dialer().connected()) return self->open_at_current();
           self->connect(deadline);
         });
   }
@@ -162,7 +162,7 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
   void connect(Instant deadline) {
     const client::Dialer::WaiterId waiter = core.dialer().wait([self = shared_from_this()] {
       self->core.executor().cancel(self->timer);
-      self->open(self->core.endpoints().current());
+      self->open_at_current();
     });
     timer = core.executor().run_at(deadline, [self = shared_from_this(), waiter] {
       const Error failure = self->core.dialer().failure();
@@ -171,7 +171,12 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
     });
   }
 
-  void open(Endpoints::Index index) {
+  void open_at_current() { open(core.dialer().connections().current(core.endpoints().current())); }
+
+  // A stream that names its endpoint passes no connection number, so it never causes a new
+  // connection.
+  void open(client::ConnectionId connection) {
+    const Endpoints::Index index = connection.endpoint;
     RawStream::State* const raw = state.get();
     client::Connections& connections = core.dialer().connections();
     state->stream = core.endpoints().channel(index).open(
@@ -179,7 +184,7 @@ struct RawClient::Opening : std::enable_shared_from_this<RawClient::Opening> {
         {.message = [raw](std::string_view bytes) { raw->came(bytes); },
          .closed =
              [raw, index, &endpoints = core.endpoints(), &connections,
-              connection = connections.current(index)](const CallStatus& status) {
+              connection](const CallStatus& status) {
                connections.note_failure(connection, status);
                if (status.code != 0 && client::judge(status).fate != client::Fate::refused) {
                  endpoints.failed(index);

@@ -242,7 +242,9 @@ void Caller::token_rejected(CallId id, const Attempt& attempt, Error error) {
   const bool is_outdated = error.reason == ErrorReason::token_outdated;
   const bool is_first =
       !std::exchange(is_outdated ? call.token_was_outdated : call.token_renewed, true);
-  if (!is_first && !is_outdated) return finish(id, std::move(error));
+  // While connections are being replaced, even a fresh token may come from another member.
+  const bool may_pass_later = is_outdated || dialer_->connections().suspects_a_member();
+  if (!is_first && !may_pass_later) return finish(id, std::move(error));
   forget_token(attempt.token);
   if (is_first) return prepare(id);
   // On etcd any change of any account outdates all signed tokens, so a later call may succeed.

@@ -13,6 +13,9 @@ namespace {
 constexpr Duration kLeastConnectionLife = std::chrono::milliseconds(200);
 // The same for a connection on which a call has timed out while other calls were answered.
 constexpr Duration kLeastBusyConnectionLife = std::chrono::seconds(10);
+// A client with several endpoints can try the others, so it keeps its connections for the time that
+// an election usually takes.
+constexpr Duration kElectionTime = std::chrono::seconds(2);
 
 constexpr std::string_view kSilentMember = "the member has not answered in time";
 
@@ -49,6 +52,10 @@ void Connections::note_answer(ConnectionId connection) {
 void Connections::note_failure(ConnectionId connection, const CallStatus& status) {
   if (!is_current(connection)) return;
   if (is_member_unfit(status)) {
+    Outage& refusals = states_[connection.endpoint].refusals;
+    const Instant now = executor_->now();
+    refusals.note_failure(now);
+    if (states_.size() > 1 && refusals.length(now) < kElectionTime) return;
     give_up(connection.endpoint, "the member cannot serve requests (" + status.message + ")");
   } else if (!endpoints_->channel(connection.endpoint).connected()) {
     note_end(connection.endpoint, "the connection has broken (" + status.message + ")");

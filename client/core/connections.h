@@ -68,6 +68,7 @@ class Connections {
     Instant silent_since = Instant::max();
     Instant given_up_at = Instant::min();  // of the previous connection
     Instant keep_until = Instant::min();
+    Outage refusals{std::chrono::seconds(3)};  // by a member that cannot serve requests
   };
 
   bool give_up(Endpoints::Index endpoint, std::string_view why);

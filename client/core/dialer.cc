@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/api/errors.h"
 #include "conclave/client/core/failure_text.h"
+#include "conclave/client/core/verdict.h"
 
 namespace conclave::client {
 
@@ -15,13 +15,6 @@ namespace {
 // has failed. It leaves a session with the usual TTL about ten attempts.
 constexpr Duration kDialPatience = std::chrono::seconds(1);
 constexpr Duration kShortDialPatience = std::chrono::milliseconds(400);
-
-// Any status from a server shows that it is reachable. The client can produce these three locally.
-bool is_answer(const CallStatus& status) {
-  using enum api::StatusCode;
-  const auto code = static_cast<api::StatusCode>(status.code);
-  return code != unavailable && code != deadline_exceeded && code != cancelled;
-}
 
 }  // namespace
 

@@ -23,6 +23,7 @@ class Outage {
   }
   void end() { failed_at_.reset(); }
   bool is_under_way(Instant now) const { return failed_at_ && now - *failed_at_ <= gap_; }
+  Duration length(Instant now) const { return is_under_way(now) ? now - began_ : Duration::zero(); }
 
   // The pause before the next attempt. It is zero at first, and stays a small part of the outage.
   Duration pause(Instant now, Random& random) const {

@@ -11,6 +11,11 @@ namespace {
 
 constexpr std::string_view kNoAnswerInTime = "no answer in time";
 
+constexpr Duration kFirstStay = std::chrono::seconds(1);
+// A stream that outlasts its stay by this time has worked, so the stays begin anew. A delivered
+// message would not prove that, because small messages may precede the large one on every stream.
+constexpr Duration kStayResetTime = std::chrono::minutes(1);
+
 }  // namespace
 
 ReconnectingStream::ReconnectingStream(Executor& executor, Endpoints& endpoints, Dialer& dialer,
@@ -25,10 +30,20 @@ ReconnectingStream::ReconnectingStream(Executor& executor, Endpoints& endpoints,
       backoff_(backoff),
       owner_(std::move(owner)) {
   endpoints.on_stalled(alive_, [this](Endpoints::Index index) {
-    const bool has_choice =
-        endpoints_->size() > 1 || !dialer_->connections().is_current(connection_);
-    if (stream_ && endpoint() == index && has_choice) leave_endpoint(kNoAnswerInTime);
+    if (stream_ && endpoint() == index) endpoint_stalled();
   });
+}
+
+// On a slow link, a large response on this stream may itself be what delays other requests. A new
+// stream would fetch that response again, so with one endpoint each move doubles the next stay.
+void ReconnectingStream::endpoint_stalled() {
+  if (endpoints_->size() == 1) {
+    const Duration age = executor_->now() - opened_at_;
+    if (dialer_->connections().is_current(connection_) || age < least_stay_) return;
+    const bool has_worked = age >= least_stay_ + kStayResetTime;
+    least_stay_ = has_worked ? kFirstStay : std::max(kFirstStay, 2 * least_stay_);
+  }
+  leave_endpoint(kNoAnswerInTime);
 }
 
 ReconnectingStream::~ReconnectingStream() {

@@ -73,6 +73,7 @@ class ReconnectingStream {
  private:
   void connect_with(const std::string& token);
   void open_with(const std::string& token);
+  void endpoint_stalled();
   void leave_endpoint(std::string_view why);
   void reopen(std::string_view why);
   void closed(const CallStatus& status);
@@ -89,6 +90,7 @@ class ReconnectingStream {
 
   std::unique_ptr<Stream> stream_;
   Instant opened_at_;
+  Duration least_stay_{};  // a younger stream does not move when other requests stall
   ConnectionId connection_;
   std::string token_;
   bool opening_ = false;  // waiting for a token, a connection or the end of a pause

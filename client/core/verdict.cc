@@ -140,6 +140,13 @@ Verdict judge(const CallStatus& status) {
   return verdict;
 }
 
+// Any status from a server shows that it is reachable. The client can produce these three locally.
+bool is_answer(const CallStatus& status) {
+  using enum api::StatusCode;
+  const auto code = static_cast<api::StatusCode>(status.code);
+  return code != unavailable && code != deadline_exceeded && code != cancelled;
+}
+
 bool is_member_unfit(const CallStatus& status) {
   const std::string& text = status.message;
   return text.ends_with("etcdserver: no leader") || text.ends_with("raft proposal dropped") ||

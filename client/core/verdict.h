@@ -40,6 +40,9 @@ Verdict judge(const CallStatus& status);
 // Whether a member says that it cannot serve clients for now, although another member might.
 bool is_member_unfit(const CallStatus& status);
 
+// Whether the status proves that a server was reached.
+bool is_answer(const CallStatus& status);
+
 // For a refusal that has no code but only a text, like a watch's cancel_reason. The text may be
 // wrapped as in "rpc error: code = PermissionDenied desc = etcdserver: permission denied".
 Verdict judge_text(std::string_view text);

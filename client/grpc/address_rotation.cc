@@ -10,6 +10,8 @@ namespace conclave::client {
 namespace {
 
 constexpr Duration kLookupPollInterval = std::chrono::milliseconds(5);
+// A renewal may be waiting for the new connection.
+constexpr Duration kLongestLookupWait = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -20,25 +22,29 @@ AddressRotation::AddressRotation(Executor& executor, std::string host, Duration 
 void AddressRotation::next(Done done) {
   waiters_.push_back(std::move(done));
   if (timer_ != 0) return;
-  lookups_.take_answers();  // those of lookups that came too late
-  {
+  take_answers();  // of a lookup that ended after its wait
+  if (!lookups_.is_busy()) {
     // The lookup's thread inherits the mask.
     const ScopedSignalMask blocked;
     lookups_.ask(host_);
   }
-  poll(executor_.now() + timeout_);
+  poll(executor_.now() + std::min(timeout_, kLongestLookupWait));
+}
+
+void AddressRotation::take_answers() {
+  for (const HostLookups::Answer& answer : lookups_.take_answers()) {
+    if (!answer.addresses) continue;
+    ips_.clear();
+    for (const SocketAddress& address : *answer.addresses) ips_.push_back(address.ip());
+  }
 }
 
 void AddressRotation::poll(Instant deadline) {
   timer_ = executor_.run_at(executor_.now() + kLookupPollInterval, [this, deadline] {
-    const std::vector<HostLookups::Answer> answers = lookups_.take_answers();
-    if (answers.empty() && executor_.now() < deadline) return poll(deadline);
+    take_answers();
+    if (lookups_.is_busy() && executor_.now() < deadline) return poll(deadline);
     timer_ = 0;
-    std::vector<std::string> ips;
-    if (!answers.empty() && answers.back().addresses) {
-      for (const SocketAddress& address : *answers.back().addresses) ips.push_back(address.ip());
-    }
-    for (const Done& done : std::exchange(waiters_, {})) done(address_in_turn(ips, turn_++));
+    for (const Done& done : std::exchange(waiters_, {})) done(address_in_turn(ips_, turn_++));
   });
 }
 

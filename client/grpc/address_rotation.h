@@ -16,8 +16,8 @@ namespace conclave::client {
 // Threads: the executor's tasks. Destroying it ends its lookups without a callback.
 class AddressRotation {
  public:
-  // `ip` is empty if there is nothing to choose: the host has one address, or the lookup has failed
-  // or has taken longer than `timeout`.
+  // `ip` is empty if there is nothing to choose: the host has one address, or no lookup has
+  // succeeded yet.
   using Done = std::function<void(const std::string& ip)>;
 
   // Clients should differ in `first_turn`, so that they do not all move to the same member.
@@ -26,10 +26,12 @@ class AddressRotation {
   AddressRotation(const AddressRotation&) = delete;
   AddressRotation& operator=(const AddressRotation&) = delete;
 
-  // Resolves the name again, and calls `done` as a task. `done` must not destroy this object.
+  // Resolves the name again, and calls `done` as a task. If the lookup fails, or takes longer than
+  // `timeout` or 200 ms, the last known addresses are used. `done` must not destroy this object.
   void next(Done done);
 
  private:
+  void take_answers();
   void poll(Instant deadline);
 
   Executor& executor_;
@@ -37,6 +39,7 @@ class AddressRotation {
   Duration timeout_;
   std::uint64_t turn_;
   HostLookups lookups_;
+  std::vector<std::string> ips_;  // from the last lookup that succeeded
   std::vector<Done> waiters_;
   Executor::TimerId timer_ = 0;
 };

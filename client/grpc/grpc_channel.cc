@@ -17,6 +17,7 @@
 #include "conclave/api/txn_stream.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/client/core/txn_batcher.h"
+#include "conclave/client/core/verdict.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/address_rotation.h"
 #include "conclave/client/grpc/completions.h"
@@ -38,6 +39,9 @@ constexpr int kSlowestReconnect_ms = 1'000;
 // The addresses of a name are tried one after another, each for a dial timeout. A connection
 // attempt gets the time for this many.
 constexpr int kAddressesTried = 4;
+// After a connection was given up, this many attempts to make a new one come before the old one is
+// tried again. That is one attempt for each address of a usual cluster.
+constexpr int kDialsBeforeReturn = 3;
 constexpr std::string_view kSignOfLife = "/grpc.health.v1.Health/Check";
 
 grpc::ByteBuffer to_buffer(const std::string& bytes) {
@@ -301,6 +305,11 @@ class GrpcChannel final : public Channel {
   bool connected() const override { return is_ready(*channel_); }
 
   void connect(ConnectDone done) override {
+    // An open connection can outlive a name server, a certificate or a server's room for new
+    // connections. So one of the attempts goes to the abandoned connection.
+    if (!connected() && abandoned_ && ++dials_ > kDialsBeforeReturn && is_ready(*abandoned_)) {
+      return probe(std::exchange(abandoned_, nullptr), std::move(done));
+    }
     const bool wants_next_address = std::exchange(wants_next_address_, false);
     if (connected() || !wants_next_address) return dial("", std::move(done));
     rotation_->next([this, done = std::move(done)](const std::string& ip) { dial(ip, done); });
@@ -308,7 +317,10 @@ class GrpcChannel final : public Channel {
 
   // Each call holds its gRPC channel, so the old connection closes when its last call has ended.
   void abandon_connection() override {
-    if (connected()) abandoned_ = channel_;
+    if (connected() && (has_answered_ || !abandoned_)) {
+      abandoned_ = channel_;
+      dials_ = 0;
+    }
     renew();
     if (!rotation_ && !host_.empty() && !resolve_host(host_, 0, AI_NUMERICHOST)) {
       rotation_.emplace(*executor_, host_, dial_timeout_, random_seed());
@@ -354,15 +366,17 @@ class GrpcChannel final : public Channel {
     return channel.GetState(false) == GRPC_CHANNEL_READY;
   }
 
+  // A proxy may accept a connection although no member is behind it, so being ready is not enough.
+  bool has_working_connection() const { return has_answered_ && connected(); }
+
   void dial(const std::string& ip, ConnectDone done) {
     if (!connected()) renew(ip);
     used_ = true;
     probe(channel_, [this, done = std::move(done)](CallStatus status) {
-      // Open connections can outlive a name server or a certificate. So if no new connection can be
-      // made, the abandoned connection gets another chance.
-      const std::shared_ptr<grpc::Channel> abandoned = std::exchange(abandoned_, nullptr);
-      if (abandoned && !connected() && is_ready(*abandoned)) {
-        probe(abandoned, [](const CallStatus&) {});
+      if (has_working_connection()) {
+        abandoned_.reset();
+      } else {
+        wants_next_address_ = rotation_.has_value();
       }
       if (status.code == 0) return done(status);
       const std::string suspicion =
@@ -372,16 +386,16 @@ class GrpcChannel final : public Channel {
     });
   }
 
-  // Asks for a sign of life. If `channel` answers while there is no other connection, later calls
+  // Asks for a sign of life. If `channel` answers while no other connection works, later calls
   // use `channel`.
   void probe(const std::shared_ptr<grpc::Channel>& channel, ConnectDone done) {
     grpc::GenericStub stub(channel);
     start_call_on(
         stub, kSignOfLife, {}, {}, executor_->now() + kAddressesTried * dial_timeout_,
         [this, channel, done = std::move(done)](const CallStatus& status, std::string_view) {
-          const bool is_silent = status.code == grpc::StatusCode::DEADLINE_EXCEEDED;
-          if (!is_silent && !connected() && is_ready(*channel)) {
+          if (is_answer(status) && !has_working_connection() && is_ready(*channel)) {
             use(channel);
+            has_answered_ = true;
             used_ = true;
           }
           done(status);
@@ -415,6 +429,7 @@ class GrpcChannel final : public Channel {
   void renew(const std::string& ip = "") {
     use(make_(ip));
     used_ = false;
+    has_answered_ = false;
   }
   void renew_if_lost() {
     const grpc_connectivity_state state = channel_->GetState(false);
@@ -438,7 +453,9 @@ class GrpcChannel final : public Channel {
   TxnStream txn_stream_;
   TxnBatcher batcher_;
   bool used_ = false;  // since the gRPC channel was made
-  std::shared_ptr<grpc::Channel> abandoned_;  // kept until the next attempt to connect has ended
+  bool has_answered_ = false;                 // a probe on `channel_` got an answer
+  std::shared_ptr<grpc::Channel> abandoned_;  // kept until it is tried again or a new one answers
+  int dials_ = 0;                             // attempts to connect since `abandoned_` was set
   std::optional<AddressRotation> rotation_;   // only for a host name, and only once it is needed
   bool wants_next_address_ = false;
   UnaryCall::Registry calls_;

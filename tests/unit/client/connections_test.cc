@@ -221,14 +221,45 @@ TEST_F(ConnectionsTest, OpenAttemptsAreFewWhileAllMembersAreFrozen) {
   EXPECT_EQ(executor_.timers(), 0U);
 }
 
-TEST_F(ConnectionsTest, AnEndpointAmongSeveralGetsANewConnectionToo) {
+TEST_F(ConnectionsTest, AnEndpointAmongSeveralGetsANewConnectionOnlyAfterTheTimeOfAnElection) {
   open({"a:1", "b:1"});
-  end(put(), no_leader());
-  end(network_.take_call(), no_leader());
-  executor_.advance(milliseconds(100));
-  const auto third = network_.take_call();
-  EXPECT_EQ(third.endpoint, "a:1");
-  EXPECT_EQ(third.connection, 1);
+  const auto refuse_all = [this] {
+    core_->get({.key = "k"}, in(milliseconds(100)), [](const Result<GetResult>&) {});
+    executor_.run();
+    while (network_.has_call()) network_.take_call().answer(no_leader());
+  };
+  for_each_step(milliseconds(1900), refuse_all);
+  EXPECT_EQ(network_.abandoned("a:1") + network_.abandoned("b:1"), 0);
+  for_each_step(milliseconds(300), refuse_all);
+  EXPECT_EQ(network_.abandoned("a:1"), 1);
+  EXPECT_EQ(network_.abandoned("b:1"), 1);
+}
+
+TEST_F(ConnectionsTest, AWatchThatIsMovedAgainAndAgainStaysLongerEachTime) {
+  watch();
+  // Lets a write time out after `time`, and confirms the watch if it has moved.
+  const auto moves_after = [this](Duration time) {
+    while (network_.has_call()) network_.take_call();  // the watch asks for the version
+    const std::size_t before = network_.streams().size();
+    const auto call = put(time);
+    executor_.advance(time);
+    end(call, timeout());
+    executor_.advance(milliseconds(100));
+    if (network_.streams().size() == before) return false;
+    etcdserverpb::WatchResponse created;
+    created.set_created(true);
+    created.set_watch_id(1);
+    network_.stream().reply(created);
+    executor_.run();
+    return true;
+  };
+  EXPECT_TRUE(moves_after(3 * kSecond));
+  EXPECT_TRUE(moves_after(3 * kSecond));
+  EXPECT_TRUE(moves_after(3 * kSecond));
+  EXPECT_FALSE(moves_after(3 * kSecond)) << "the stream stays for 4 s";
+  EXPECT_TRUE(moves_after(3 * kSecond));
+  EXPECT_TRUE(moves_after(70 * kSecond));
+  EXPECT_TRUE(moves_after(3 * kSecond)) << "the stays have begun anew";
 }
 
 }  // namespace
