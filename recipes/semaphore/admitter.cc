@@ -23,12 +23,15 @@ Result<StoredLimit> Admitter::limit_in_force(const Reading& seen) {
 Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms) {
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
-  terms.has_run = !config_.demand.id.empty() || limit.limit.failure_budget > 0;
+  const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
+  // The record of a run outlives its holder, so a transient semaphore creates none. A record that
+  // exists already is taken up, so that finishing the run removes it.
+  terms.has_run = carries_limit ? previous != nullptr
+                                : !config_.demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
   terms.taken_up = previous != nullptr;
   terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left
   terms.own = new_holder(seen, now_ms, now_ms);
-  const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
   if (carries_limit) terms.own.transient_limit = limit.encode();
   return requests_.admit(seen, limit, terms);
 }

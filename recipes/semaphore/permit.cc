@@ -6,11 +6,25 @@
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_terms.h"
 #include "conclave/semaphore/semaphore_calls.h"
+#include "conclave/session/fields.h"
 #include "conclave/session/turn/claim.h"
 
 namespace conclave {
+namespace {
 
 using semaphore::RunEnd;
+
+// `lease` is 0 for a checkpoint that outlives its holder.
+Result<void> put_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
+                            LeaseId lease, Duration timeout) {
+  if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
+  const Result<TxnResult> answer =
+      txn.then(Put{.key = key, .value = std::move(bytes), .lease = lease}).commit(timeout);
+  if (!answer) return answer.error();
+  return {};
+}
+
+}  // namespace
 
 Permit::Permit(std::shared_ptr<session::Claim> claim, std::shared_ptr<semaphore::PermitTerms> terms)
     : Holding(std::move(claim)), terms_(std::move(terms)) {}
@@ -92,7 +106,9 @@ Result<void> Permit::save_checkpoint(std::string bytes) {
   if (terms_->checkpoint_key.empty()) {
     return Error{Errc::invalid_argument, "id must be given to a permit that has a checkpoint"};
   }
-  return semaphore::write_checkpoint(txn(), terms_->checkpoint_key, std::move(bytes));
+  const bool is_transient = !terms_->own.transient_limit.empty();
+  return put_checkpoint(txn(), terms_->checkpoint_key, std::move(bytes), is_transient ? lease() : 0,
+                        std::chrono::seconds(5));
 }
 
 Result<void> Permit::fail(const std::string& reason) {
@@ -144,11 +160,16 @@ Result<void> check_checkpoint(const std::string& bytes) {
 
 Result<void> write_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
                               Duration timeout) {
-  if (Result<void> good = check_checkpoint(bytes); !good) return good;
-  const Result<TxnResult> answer =
-      txn.then(Put{.key = key, .value = std::move(bytes)}).commit(timeout);
-  if (!answer) return answer.error();
-  return {};
+  const Instant deadline = Timeout(timeout).deadline_from(BootClock::now());
+  // Only the holder's key tells whether the semaphore is transient, and which lease the holder has.
+  const std::string holder_key = txn.build().compares.front().key;
+  const Result<TxnResult> read = GuardedTxn(txn).then(Get{.key = holder_key}).commit(timeout);
+  if (!read) return read.error();
+  LeaseId lease = 0;
+  for (const KeyValue& holder : std::get<GetResult>(read->results.at(0)).kvs) {
+    if (session::Fields::of(holder.value).has("transient_limit")) lease = holder.lease;
+  }
+  return put_checkpoint(std::move(txn), key, std::move(bytes), lease, deadline - BootClock::now());
 }
 
 }  // namespace conclave::semaphore

@@ -1,0 +1,121 @@
+// Nothing stays of a transient semaphore, however its holders end.
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/semaphore_calls.h"
+#include "conclave/session/await.h"
+#include "conclave/session/store_calls.h"
+
+#include "tests/support/forgetful_store.h"
+#include "tests/unit/semaphore/semaphore_fixture.h"
+
+namespace conclave {
+namespace {
+
+using namespace std::chrono_literals;
+
+class TransientSemaphoreTest : public test::SemaphoreTest {
+ protected:
+  static Semaphore transient(Session& session, const std::string& name = "s") {
+    return Semaphore(session, name, {.limit = test::limit_of(1).limit, .transient = true});
+  }
+  // To the store, a revoked lease, an expired lease and a killed process are all the same.
+  void revoke(LeaseId lease) {
+    EXPECT_TRUE(session::await<Result<void>>(
+        store_.executor(), [&](auto done) { store_.revoke(lease, Instant::max(), done); }));
+  }
+  std::vector<std::string> names() { return Semaphore::names(store_).value(); }
+
+  const std::vector<std::string> none_;
+};
+
+TEST_F(TransientSemaphoreTest, LeavesNoKeyHoweverItsHolderEnds) {
+  using End = std::function<void(const std::string& name, Session&, std::optional<Permit>&)>;
+  const std::map<std::string, End> ends{
+      {"released", [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->release()); }},
+      {"unused", [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->release_unused()); }},
+      {"failed",
+       [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->fail("bad") && permit->release()); }},
+      {"dropped", [](auto&, auto&, auto& permit) { permit.reset(); }},
+      {"closed", [](auto&, auto& session, auto&) { EXPECT_TRUE(session.close()); }},
+      {"killed", [&](auto&, auto& session, auto&) { revoke(session.lease()); }},
+      {"taken away", [&](auto& name, auto&, auto&) {
+         EXPECT_TRUE(Semaphore::release_holder(store_, name, "job"));
+       }}};
+  for (const auto& [name, end] : ends) {
+    Session session = open(store_);
+    std::optional<Permit> permit =
+        transient(session, name).acquire({.zone = "a", .id = "job"}).value();
+    ASSERT_TRUE(permit->save_checkpoint("half"));
+    EXPECT_EQ(permit->checkpoint().value(), "half");
+    end(name, session, permit);
+    EXPECT_EQ(names(), none_);
+  }
+}
+
+TEST_F(TransientSemaphoreTest, TheCheckpointOfAChildProcessEndsWithTheHolder) {
+  Session session = open(store_);
+  const Permit brief = transient(session).acquire({.id = "job"}).value();
+  const Permit usual = Semaphore(session, "u", test::limit_of(1)).acquire({.id = "job"}).value();
+  const std::string kept = semaphore::Keys("u").checkpoint("job");
+  ASSERT_TRUE(semaphore::write_checkpoint(usual.txn(), kept, "half"));
+  ASSERT_TRUE(
+      semaphore::write_checkpoint(brief.txn(), semaphore::Keys("s").checkpoint("job"), "half"));
+  EXPECT_EQ(brief.checkpoint().value(), "half");
+  revoke(session.lease());
+  EXPECT_EQ(keys_left(), (std::vector<std::string>{kept, semaphore::Keys("u").run("job")}));
+}
+
+TEST_F(TransientSemaphoreTest, LeavesNoKeyWhenAWaiterGivesUp) {
+  Permit holder = transient(session_).acquire({.id = "first"}).value();
+  const Result<Permit> waiter = transient(session_).acquire(
+      {.zone = "a", .id = "second", .deadline = store_.executor().now() + 20ms});
+  EXPECT_FALSE(waiter);
+  ASSERT_TRUE(holder.release());
+  // The session may still be removing the waiter's keys.
+  while (!names().empty()) std::this_thread::sleep_for(1ms);
+}
+
+TEST_F(TransientSemaphoreTest, LeavesNoKeyAfterALostAnswerAndACrash) {
+  test::ForgetfulStore forgetful(store_);
+  Session session = open(forgetful);
+  forgetful.lose_answers(semaphore::Keys("s").holders);
+  const Result<Permit> permit = transient(session).acquire({.id = "job"});
+  ASSERT_TRUE(permit) << permit.error().message;
+  revoke(session.lease());
+  EXPECT_EQ(names(), none_);
+}
+
+// Release 0.5 leaves these keys when the holder of a transient semaphore dies.
+TEST_F(TransientSemaphoreTest, FinishesARunThatAnEarlierReleaseHasLeft) {
+  const semaphore::Keys keys("s");
+  ASSERT_TRUE(session::commit(
+      store_, {.success = {Put{.key = keys.run("job"), .value = semaphore::Run{}.encode()},
+                           Put{.key = keys.checkpoint("job"), .value = "half"}}}));
+  Permit permit = transient(session_).acquire({.id = "job"}).value();
+  EXPECT_TRUE(permit.taken_up());
+  EXPECT_EQ(permit.checkpoint().value(), "half");
+  ASSERT_TRUE(permit.release());
+  EXPECT_EQ(names(), none_);
+}
+
+TEST_F(TransientSemaphoreTest, KeepsRunsOnceALimitIsStored) {
+  ASSERT_TRUE(Semaphore::set_limit(store_, "s", {.total = {1}}));
+  Session session = open(store_);
+  Permit first = transient(session).acquire({.id = "job"}).value();
+  ASSERT_TRUE(first.save_checkpoint("half"));
+  revoke(session.lease());
+  EXPECT_EQ(transient(session_).acquire({.id = "job"}).value().checkpoint().value(), "half");
+}
+
+}  // namespace
+}  // namespace conclave
