@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/bytes.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/session/planted_bugs.h"
 #include "conclave/store/caller_runs.h"
@@ -118,6 +119,7 @@ void SessionCore::add_state_wait(machine::ChangeWait wait) {
 
 void SessionCore::after_actions() {
   wake_state_waiters();
+  tell_monitor_of_jeopardy();
   if (!has_state_waits_) return;
   executor().cancel(std::exchange(jeopardy_timer_, 0));
   if (state() != SessionState::safe) return;
@@ -138,7 +140,27 @@ void SessionCore::before_actions() {
   catching_up_ = machine_.is_catching_up();
 }
 
+void SessionCore::tell_monitor(ClientEvent::Kind kind, const std::string& what) {
+  Monitor* monitor = store().monitor();
+  if (monitor == nullptr) return;
+  const std::string name = "session " + hex(static_cast<std::uint64_t>(lease()));
+  monitor->report({.kind = kind, .lease = lease(), .message = name + " " + what});
+}
+
+// Jeopardy needs no timer of its own here, because a session whose renewals get no answer sends
+// another one every twelfth of its TTL.
+void SessionCore::tell_monitor_of_jeopardy() {
+  const SessionState present = state();
+  if (present == SessionState::lost || std::exchange(told_state_, present) == present) return;
+  if (present == SessionState::safe) {
+    return tell_monitor(ClientEvent::Kind::session_safe, "is safe again");
+  }
+  tell_monitor(ClientEvent::Kind::session_in_jeopardy,
+               "is in jeopardy: no renewal has succeeded for half its TTL");
+}
+
 void SessionCore::report(const Opened&) {
+  tell_monitor(ClientEvent::Kind::session_opened, "is open");
   if (const Done done = std::exchange(opened_, nullptr)) done({});
 }
 
@@ -150,6 +172,11 @@ void SessionCore::report(const FailedToOpen& failed) {
 
 void SessionCore::report(const Lost& lost) {
   end(lost.reason);
+  // why_lost() has the first cause, so it also shows a loss that came just before close(). A recipe
+  // that closes its own session in good order gives no ErrorReason.
+  const Error cause = why_lost().value_or(lost.reason);
+  if (cause.reason == ErrorReason::none || cause.reason == ErrorReason::session_closed) return;
+  tell_monitor(ClientEvent::Kind::session_lost, "is lost: " + cause.message);
 }
 
 void SessionCore::report(const Closed& closed) {

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <stop_token>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -156,6 +157,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   void report(const Lost& lost);
   void report(const Closed& closed);
   void end(const Error& reason);
+  void tell_monitor(ClientEvent::Kind kind, const std::string& what);
+  void tell_monitor_of_jeopardy();
 
   Random random_;
   SessionMachine machine_;
@@ -171,6 +174,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   int full_needs_ = 0;
   bool has_state_waits_ = false;
   Executor::TimerId jeopardy_timer_ = 0;
+  SessionState told_state_ = SessionState::safe;  // as the store's Monitor knows it
 
   // Read by any thread.
   std::atomic<LeaseId> lease_ = 0;

@@ -37,12 +37,20 @@ class LocalStore final : public Store {
   void fail_transactions(std::deque<Errc> codes) {
     loop_.post([this, codes = std::move(codes)] { failures_ = codes; });
   }
+  // Ends the lease and deletes its keys, as its expiry would, before the next request.
+  void expire(LeaseId lease) {
+    loop_.post([this, lease] { static_cast<void>(model_.revoke(lease)); });
+  }
   // How many keys the answers to get() have had.
   std::size_t keys_read() const { return keys_read_; }
 
   // Changes the cluster id, as if another cluster with the same data had taken the store's place.
   void set_cluster_id(std::uint64_t id) { cluster_id_ = id; }
 
+  // Call this before the first session opens. The monitor must outlive the store.
+  void set_monitor(Monitor& monitor) { monitor_ = &monitor; }
+
+  Monitor* monitor() override { return monitor_; }
   Executor& executor() override { return loop_; }
   std::uint64_t cluster_id() const override { return cluster_id_; }
 
@@ -166,6 +174,7 @@ class LocalStore final : public Store {
   std::atomic<bool> away_ = false;
   std::atomic<std::size_t> keys_read_ = 0;
   std::atomic<std::uint64_t> cluster_id_ = 0xa;
+  std::atomic<Monitor*> monitor_ = nullptr;
   std::deque<Errc> failures_;
   sim::ModelStore model_;
   std::vector<std::weak_ptr<State>> watches_;

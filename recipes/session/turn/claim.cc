@@ -61,6 +61,7 @@ void Claim::release(Instant deadline, Done done) {
     return done({});
   }
   held_ = false;
+  count_hold();
   release_done_ = std::move(done);
   const auto give_up = [this] {
     grace_timer_ = 0;
@@ -149,11 +150,17 @@ void Claim::report(ClaimLost lost) {
   is_lost_ = true;
   held_ = false;
   loss_ = std::move(lost.reason);
+  count_hold();
   caller_runs::request_stop(executor(), lost_);
 }
 
 void Claim::set_need(RenewalNeed need) {
   session_->change_need(std::exchange(need_, need), need);
+}
+
+void Claim::count_hold() {
+  const std::optional<Instant> since = std::exchange(held_since_, std::nullopt);
+  if (since) store().monitor()->count_hold(executor().now() - *since);
 }
 
 // Before the user hears of the end, who may begin the next claim at once.
@@ -187,7 +194,14 @@ void Claim::finish_wait_if_clean() {
 void Claim::finish_wait(Result<void> result) {
   executor().cancel(std::exchange(grace_timer_, 0));
   waiting_ = nullptr;
-  if (const Done done = std::exchange(wait_done_, nullptr)) done(std::move(result));
+  const Done done = std::exchange(wait_done_, nullptr);
+  if (!done) return;
+  if (Monitor* monitor = store().monitor()) {
+    const Instant now = executor().now();
+    monitor->count_wait(now - started_at_, result.has_value());
+    if (result) held_since_ = now;
+  }
+  done(std::move(result));
 }
 
 void Claim::finish_release(Result<void> result) {

@@ -88,6 +88,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   void on_removed(bool own_key, Removed removed);
   void set_need(RenewalNeed need);
+  void count_hold();
   void return_nonce_if_clean();
   void finish_wait_if_clean();
   void finish_wait(Result<void> result);
@@ -99,6 +100,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   std::unique_ptr<ClaimMachine> machine_;  // created by start()
   std::uint64_t nonce_ = 0;
   Instant started_at_;
+  std::optional<Instant> held_since_;  // set while the store's Monitor has a hold to count
   bool returns_nonce_;
   KeptWatches::Subscription subscription_;
   RenewalNeed need_ = RenewalNeed::none;

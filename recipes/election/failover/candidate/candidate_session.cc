@@ -55,7 +55,8 @@ void CandidateSession::end_former_sessions(Instant now) {
   }
   if (is_rolled_back()) {
     context_.actions.emplace_back(
-        CloseSession{{Errc::session_lost, "the store has gone back, as after a restore"}});
+        CloseSession{{Errc::session_lost, "the store has gone back, as after a restore",
+                      ErrorReason::store_replaced}});
   }
 }
 
