@@ -19,7 +19,7 @@ Result<void> Leadership::proclaim(std::string value) {
 }
 
 Election::Election(Session& session, std::string name)
-    : session_(session.core()), name_(std::move(name)) {}
+    : session_(session.source()), name_(std::move(name)) {}
 
 Result<Leadership> Election::campaign(std::string value, std::stop_token stop) {
   AcquireOptions options;

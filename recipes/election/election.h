@@ -371,7 +371,7 @@ class Election {
  private:
   session::TurnConfig turn_config(std::string value) const;
 
-  std::shared_ptr<session::SessionCore> session_;
+  std::shared_ptr<session::SessionSource> session_;
   std::string name_;
 };
 

@@ -60,8 +60,8 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
   session::TurnConfig config = session::lock_config(names, options.label, options.shared);
   config.needs_new_key = true;  // a reused nonce would also reuse the lease id
   const auto turn = wait == nullptr
-                        ? session::try_turn(session.core(), std::move(config))
-                        : session::wait_for_turn(session.core(), std::move(config), *wait);
+                        ? session::try_turn(session.source(), std::move(config))
+                        : session::wait_for_turn(session.source(), std::move(config), *wait);
   if (!turn) return turn.error();
   return detach_turn(*turn, options.ttl);
 }

@@ -22,7 +22,7 @@ GuardedTxn MultiLock::txn() const {
 }
 
 MultiMutex::MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options)
-    : session_(session.core()), names_(std::move(names)), options_(std::move(options)) {
+    : session_(session.source()), names_(std::move(names)), options_(std::move(options)) {
   if (!names_.empty()) names_ = session::lock_config(names_, {}, false).names();
 }
 

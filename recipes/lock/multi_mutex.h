@@ -78,7 +78,7 @@ class MultiMutex {
   void async_acquire(AsyncOptions options, Handler<MultiLock> done);
 
  private:
-  std::shared_ptr<session::SessionCore> session_;
+  std::shared_ptr<session::SessionSource> session_;
   std::vector<std::string> names_;
   MultiMutexOptions options_;
 };

@@ -12,7 +12,7 @@
 namespace conclave {
 
 Mutex::Mutex(Session& session, std::string name, MutexOptions options)
-    : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
+    : session_(session.source()), name_(std::move(name)), options_(std::move(options)) {}
 
 session::TurnConfig Mutex::turn_config() const {
   return session::lock_config({name_}, options_.label, /*shared=*/false);

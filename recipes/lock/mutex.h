@@ -91,7 +91,8 @@ class Mutex {
   // we waited. timed_out: the deadline passed. unavailable: it passed, and the store had not
   // responded for a second or more. permission_denied, resource_exhausted, refused: the store's
   // error, with its message. If the store does not answer, a deadline or a stop takes effect up to
-  // half a second late, because the call first tries to remove its key.
+  // half a second late, because the call first tries to remove its key. On a lasting
+  // session (session.h), the wait goes on after the loss of its session or its key.
   Result<Lock> acquire(std::stop_token stop = {});
   Result<Lock> acquire(const AcquireOptions& options);
   // The same with a handler instead of a waiting thread; see session/handler.h.
@@ -148,7 +149,7 @@ class Mutex {
   const Lock& held() const;
   void hold(Lock lock);
 
-  std::shared_ptr<session::SessionCore> session_;
+  std::shared_ptr<session::SessionSource> session_;
   std::string name_;
   MutexOptions options_;
 

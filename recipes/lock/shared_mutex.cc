@@ -25,7 +25,7 @@ Result<void> ReadWriteLock::downgrade(Timeout timeout) {
 }
 
 SharedMutex::SharedMutex(Session& session, std::string name, MutexOptions options)
-    : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
+    : session_(session.source()), name_(std::move(name)), options_(std::move(options)) {}
 
 Result<ReadWriteLock> SharedMutex::take(bool shared, const AcquireOptions* options) {
   session::TurnConfig config = session::lock_config({name_}, options_.label, shared);

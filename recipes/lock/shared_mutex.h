@@ -140,7 +140,7 @@ class SharedMutex {
   bool lock_for(bool shared, Timeout timeout);
   void hold(ReadWriteLock lock);
 
-  std::shared_ptr<session::SessionCore> session_;
+  std::shared_ptr<session::SessionSource> session_;
   std::string name_;
   MutexOptions options_;
 

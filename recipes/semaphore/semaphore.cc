@@ -9,6 +9,7 @@
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/semaphore_calls.h"
+#include "conclave/session/session_source.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -134,7 +135,7 @@ Result<PermitConfig> semaphore::permit_config(const std::string& name,
 }
 
 Semaphore::Semaphore(Session& session, std::string name, SemaphoreOptions options)
-    : session_(session.core()), name_(std::move(name)), options_(std::move(options)) {}
+    : session_(session.source()), name_(std::move(name)), options_(std::move(options)) {}
 
 Result<Permit> Semaphore::acquire(const PermitOptions& options) {
   for (;;) {
@@ -159,6 +160,14 @@ Result<Permit> Semaphore::try_acquire_for(Timeout timeout, std::stop_token stop)
 }
 
 Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_free) {
+  return session_->acquire({.stop = options.stop, .deadline = options.deadline},
+                           [&](const std::shared_ptr<session::SessionCore>& core) {
+                             return acquire_on(core, options, only_if_free);
+                           });
+}
+
+Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>& core,
+                                     const PermitOptions& options, bool only_if_free) const {
   Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
   if (!config) return config.error();
   if (options.stop.stop_requested()) {
@@ -166,7 +175,7 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_fre
   }
   config->only_if_free = only_if_free;
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
-  const auto claim = semaphore::make_permit(session_, *std::move(config));
+  const auto claim = semaphore::make_permit(core, *std::move(config));
   session::ClaimWait wait{.stop = options.stop,
                           .deadline = options.deadline,
                           .status_interval = options.status_interval};
@@ -201,7 +210,17 @@ Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_fre
 }
 
 void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
-  Executor& executor = session_->executor();
+  const AsyncOptions limits{.stop = options.stop, .deadline = options.deadline};
+  auto attempt = [self = *this, options = std::move(options)](
+                     const std::shared_ptr<session::SessionCore>& core, Handler<Permit> ended) {
+    self.async_acquire_on(core, options, std::move(ended));
+  };
+  session_->async_acquire(limits, std::move(attempt), std::move(done));
+}
+
+void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& core,
+                                 PermitOptions options, Handler<Permit> done) const {
+  Executor& executor = core->executor();
   if (!executor.runs_here()) return done(forked_child_error());
   Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
   if (!config) {
@@ -211,17 +230,17 @@ void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
     });
   }
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
-  const auto claim = semaphore::make_permit(session_, *std::move(config));
+  const auto claim = semaphore::make_permit(core, *std::move(config));
   const AsyncOptions wait{.stop = options.stop, .deadline = options.deadline};
   session::async_wait_for(claim, wait,
-                          [self = *this, claim, terms, options = std::move(options),
+                          [self = *this, core, claim, terms, options = std::move(options),
                            done = std::move(done)](const Result<void>& granted) mutable {
                             if (granted) return done(Permit(claim, terms));
                             if (granted.error().code != Errc::would_block) {
                               return done(granted.error());
                             }
                             // Another process with this id was admitted first: wait for it.
-                            self.async_acquire(std::move(options), std::move(done));
+                            self.async_acquire_on(core, std::move(options), std::move(done));
                           });
 }
 

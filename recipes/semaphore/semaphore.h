@@ -146,8 +146,13 @@ class Semaphore {
 
  private:
   Result<Permit> acquire(const PermitOptions& options, bool only_if_free);
+  // These make one attempt, on the given session.
+  Result<Permit> acquire_on(const std::shared_ptr<session::SessionCore>& core,
+                            const PermitOptions& options, bool only_if_free) const;
+  void async_acquire_on(const std::shared_ptr<session::SessionCore>& core, PermitOptions options,
+                        Handler<Permit> done) const;
 
-  std::shared_ptr<session::SessionCore> session_;
+  std::shared_ptr<session::SessionSource> session_;
   std::string name_;
   SemaphoreOptions options_;
 };

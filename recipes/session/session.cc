@@ -9,6 +9,7 @@
 #include "conclave/base/timeout.h"
 #include "conclave/session/await.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/session_source.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
@@ -53,7 +54,6 @@ Result<void> close_blocking(const std::shared_ptr<SessionCore>& core, Duration t
 }
 
 void close_quietly(const std::shared_ptr<SessionCore>& core) {
-  if (!core) return;
   const DestructorWait wait(core->executor(), core->close_timeout());
   static_cast<void>(close_blocking(core, wait.timeout()));
 }
@@ -82,6 +82,13 @@ Result<SessionConfig> session::config_of(const SessionOptions& options) {
   return config;
 }
 
+Session::Session(std::shared_ptr<SessionCore> core, const SessionOptions& options)
+    : core_(std::move(core)) {
+  std::optional<SessionConfig> reopen_with;
+  if (options.lasting) reopen_with = session::config_of(options).value();
+  source_ = session::SessionSource::make(core_, reopen_with);
+}
+
 Result<Session> Session::open(Store& store, SessionOptions options, std::stop_token stop) {
   const Result<SessionConfig> config = session::config_of(options);
   if (!config) return config.error();
@@ -90,7 +97,7 @@ Result<Session> Session::open(Store& store, SessionOptions options, std::stop_to
   const Result<void> opened = session::await_inline<Result<void>>(
       store, [core](SessionCore::Done done) { core->open(std::move(done)); },
       {.deadline = store.executor().now() + config->open_timeout, .stop = stop});
-  if (opened && !stop.stop_requested()) return Session(core);
+  if (opened && !stop.stop_requested()) return Session(core, options);
   if (opened) {
     close_quietly(core);
   } else {
@@ -113,8 +120,8 @@ void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait
     const Duration left = std::max(deadline.value_or(Instant::max()), now) - now;
     config->open_timeout = std::min(config->open_timeout, left);
     const auto core = std::make_shared<SessionCore>(store, *config, random_seed());
-    core->open([core, finish](const Result<void>& opened) {
-      finish(opened ? Result<Session>(Session(core)) : opened.error());
+    core->open([core, options, finish](const Result<void>& opened) {
+      finish(opened ? Result<Session>(Session(core, options)) : opened.error());
     });
   };
   call_with_handler<Session>(store.executor(), std::move(wait.stop), Errc::cancelled, start,
@@ -123,69 +130,71 @@ void Session::async_open(Store& store, SessionOptions options, AsyncOptions wait
 
 Session& Session::operator=(Session&& other) noexcept {
   if (this != &other) {
-    close_quietly(core_);
+    if (source_) close_quietly(source_->stop_reopening());
     core_ = std::move(other.core_);
+    source_ = std::move(other.source_);
   }
   return *this;
 }
 
 Session::~Session() {
-  close_quietly(core_);
+  if (source_) close_quietly(source_->stop_reopening());
 }
 
 LeaseId Session::lease() const {
-  return core_->lease();
+  return source_->latest()->lease();
 }
 SessionState Session::state() const {
-  return core_->state();
+  return source_->latest()->state();
 }
 bool Session::valid() const {
-  return core_->valid();
+  return source_->latest()->valid();
 }
 Instant Session::valid_until() const {
-  return core_->valid_until();
+  return source_->latest()->valid_until();
 }
 std::stop_token Session::lost() const {
-  return core_->lost();
+  return source_->latest()->lost();
 }
 std::optional<Error> Session::why_lost() const {
-  return core_->why_lost();
+  return source_->latest()->why_lost();
 }
 
 Result<SessionState> Session::next_state(SessionState seen, const std::stop_token& stop,
                                          std::optional<Instant> deadline) const {
-  return core_->next_state(seen, stop, deadline);
+  return source_->latest()->next_state(seen, stop, deadline);
 }
 
 void Session::async_next_state(SessionState seen, AsyncOptions options,
                                Handler<SessionState> done) const {
   if (!core_->executor().runs_here()) return done(forked_child_error());
+  const std::shared_ptr<SessionCore> core = source_->latest();
   machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
   // The wait keeps the core alive, since the handle may be destroyed meanwhile.
-  wait.attempt = [core = core_, seen, done] {
+  wait.attempt = [core, seen, done] {
     const SessionState present = core->state();
     if (present == seen && seen != SessionState::lost) return false;
     done(present != seen ? present : core->next_state(seen, {}, {}));
     return true;
   };
-  wait.fail = [core = core_, done = std::move(done)](Error error) {
+  wait.fail = [core, done = std::move(done)](Error error) {
     const bool is_lost = core->executor().shutdown_token().stop_requested();
     done(is_lost ? Result<SessionState>(SessionState::lost) : std::move(error));
   };
   core_->executor().post(
-      [core = core_, wait = std::move(wait)]() mutable { core->add_state_wait(std::move(wait)); });
+      [core, wait = std::move(wait)]() mutable { core->add_state_wait(std::move(wait)); });
 }
 
 void Session::async_lost(AsyncOptions options, Handler<void> done) const {
-  session::async_wait_for_loss(core_, std::move(options), std::move(done));
+  session::async_wait_for_loss(source_->latest(), std::move(options), std::move(done));
 }
 
 void Session::async_close(Handler<void> done) {
-  start_closing(core_, std::move(done));
+  start_closing(source_->stop_reopening(), std::move(done));
 }
 
 Result<void> Session::close() {
-  return close_blocking(core_, core_->close_timeout());
+  return close_blocking(source_->stop_reopening(), core_->close_timeout());
 }
 
 }  // namespace conclave

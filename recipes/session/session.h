@@ -16,7 +16,8 @@ namespace conclave {
 class Store;
 namespace session {
 class SessionCore;
-}
+class SessionSource;
+}  // namespace session
 
 enum class SessionState : std::uint8_t {
   safe,      // a renewal sent within the last half of the TTL was acknowledged
@@ -40,6 +41,9 @@ struct SessionOptions {
   std::chrono::milliseconds margin{0};
   std::chrono::milliseconds open_timeout{5000};
   std::chrono::milliseconds close_timeout{2000};
+  // Take a new lease whenever the present one is lost; see "Lasting sessions" below. A Candidate
+  // and a Registry always do so, and ignore this field.
+  bool lasting = false;
 };
 
 // A lease that the library renews for as long as this process lives. Locks and elections belong to
@@ -59,6 +63,20 @@ struct SessionOptions {
 // plus the TTL in the answer minus the margin, on CLOCK_BOOTTIME, which goes on while the machine
 // is suspended. A lost session stays lost: open a new one. The session also removes keys of locks
 // whose creation or removal was never acknowledged; what it could not remove ends with the lease.
+//
+// Lasting sessions. With SessionOptions::lasting, this handle opens a new session after each loss,
+// until you close it. A Mutex, SharedMutex, MultiMutex, Semaphore or Election that was made on the
+// handle uses the newest session for each acquisition. Once and ShardMember need a plain Session.
+//
+//   - What was held under a lost session stays lost. So ask the Lock or the Permit whether it is
+//     valid(), and not this handle: its methods describe the newest session at the time of the
+//     call.
+//   - A wait that loses its session, or whose key is deleted, joins the end of the queue again. It
+//     fails with session_lost only if you close the handle or destroy the client. If the store
+//     refuses a new lease, the wait fails with the store's error.
+//   - After such a loss, acquisitions pause for half the TTL, and 5 s at most. If the store was
+//     wiped or restored, a former holder that can reach the store notices that in the meantime. A
+//     deadline does not shorten the pause, and a try_acquire() waits within its 5 s.
 //
 // Threads: every method from any thread. lost() callbacks run on the client's loop thread, under
 // the rules for handlers in handler.h.
@@ -125,13 +143,15 @@ class Session {
   // The same with a handler. The session may be destroyed meanwhile, and that does not block.
   void async_close(Handler<void> done);
 
-  // For the handles of recipes.
+  // For the handles of recipes. core() is always the first session of a lasting handle.
   const std::shared_ptr<session::SessionCore>& core() const { return core_; }
+  const std::shared_ptr<session::SessionSource>& source() const { return source_; }
 
  private:
-  explicit Session(std::shared_ptr<session::SessionCore> core) : core_(std::move(core)) {}
+  Session(std::shared_ptr<session::SessionCore> core, const SessionOptions& options);
 
   std::shared_ptr<session::SessionCore> core_;
+  std::shared_ptr<session::SessionSource> source_;
 };
 
 }  // namespace conclave

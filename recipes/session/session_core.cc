@@ -15,6 +15,10 @@ Error closed_session_error() {
   return {Errc::session_lost, "the session was closed", ErrorReason::session_closed};
 }
 
+Error destroyed_client_error() {
+  return {Errc::session_lost, "the client was destroyed", ErrorReason::session_closed};
+}
+
 SessionCore::SessionCore(Store& store, SessionConfig config, std::uint64_t seed)
     : Driver(store),
       random_(seed),
@@ -30,7 +34,7 @@ void SessionCore::open(Done done) {
   }
   opened_ = std::move(done);
   const auto shut_down = [this] {
-    const Error reason{Errc::session_lost, "the client was destroyed", ErrorReason::session_closed};
+    const Error reason = destroyed_client_error();
     if (const Done closed = std::exchange(closed_, nullptr)) closed(reason);
     close(reason, [](const Result<void>&) {});
   };

@@ -32,6 +32,8 @@ Result<SessionConfig> config_of(const SessionOptions& options);
 
 // Why a session is lost when its user has closed it.
 Error closed_session_error();
+// Why a session is lost when its client has been destroyed.
+Error destroyed_client_error();
 
 // Something that cannot go on without its session.
 class SessionMember {

@@ -10,6 +10,7 @@
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"
+#include "conclave/session/session_source.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
@@ -193,8 +194,12 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
       .preempts = options.preempt,
       .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
       .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by)}};
-  auto campaign = std::make_shared<election::Campaign>(session_, std::move(config));
-  auto turn = campaign->win(wait);
+  std::shared_ptr<election::Campaign> campaign;
+  auto turn = session_->acquire({.stop = wait.stop, .deadline = wait.deadline.value_or(try_by)},
+                                [&](const std::shared_ptr<session::SessionCore>& core) {
+                                  campaign = std::make_shared<election::Campaign>(core, config);
+                                  return campaign->win(wait);
+                                });
   if (!turn) return turn.error();
   Leadership term(*std::move(turn));
   term.campaign_ = std::move(campaign);

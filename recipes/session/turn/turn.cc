@@ -23,35 +23,8 @@ Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::
   return place;
 }
 
-}  // namespace
-
-TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
-                       bool shared) {
-  TurnConfig config;
-  if (!names.empty()) {
-    config.name = names.front();
-    config.also.assign(names.begin() + 1, names.end());
-  }
-  config.shared = shared;
-  HolderInfo info = HolderInfo::of_this_process(label);
-  info.shared = shared;
-  if (!config.also.empty()) info.names = config.names();
-  config.value = info.encode();
-  return config;
-}
-
-std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
-  const bool reuses_keys = config.is_lock() && !config.needs_new_key;
-  auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
-    config.lease = lease;
-    config.nonce = nonce;
-    return std::make_unique<TurnMachine>(config);
-  };
-  return std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
-}
-
-Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>& session,
-                                             TurnConfig config, const AcquireOptions& options) {
+Result<std::shared_ptr<Claim>> wait_on_session(const std::shared_ptr<SessionCore>& session,
+                                               TurnConfig config, const AcquireOptions& options) {
   if (options.stop.stop_requested()) {
     return Error{Errc::cancelled, "the wait for " + config.name + " was cancelled"};
   }
@@ -90,28 +63,82 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>&
   return turn;
 }
 
-Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& session,
-                                        TurnConfig config) {
-  config.only_if_free = true;
-  AcquireOptions options;
-  options.deadline = session->executor().now() + kTryTimeout;
-  return wait_for_turn(session, std::move(config), options);
-}
-
-void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
-                         AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
-  const Instant now = session->executor().now();
+// Turns a wait whose deadline has passed into a try, and gives the turn the wait's deadline.
+void settle_deadline(Instant now, TurnConfig& config, AsyncOptions& options) {
   if (options.deadline.value_or(Instant::max()) <= now) {
     config.only_if_free = true;
     options.deadline = now + kTryTimeout;
   }
   config.deadline = options.deadline.value_or(Instant::max());
+}
+
+void async_wait_on_session(const std::shared_ptr<SessionCore>& session, TurnConfig config,
+                           AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
   const std::shared_ptr<Claim> turn = make_turn(session, std::move(config));
   async_wait_for(turn, std::move(options),
                  [turn, done = std::move(done)](const Result<void>& granted) {
                    if (!granted) return done(granted.error());
                    done(turn);
                  });
+}
+
+}  // namespace
+
+TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
+                       bool shared) {
+  TurnConfig config;
+  if (!names.empty()) {
+    config.name = names.front();
+    config.also.assign(names.begin() + 1, names.end());
+  }
+  config.shared = shared;
+  HolderInfo info = HolderInfo::of_this_process(label);
+  info.shared = shared;
+  if (!config.also.empty()) info.names = config.names();
+  config.value = info.encode();
+  return config;
+}
+
+std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
+  const bool reuses_keys = config.is_lock() && !config.needs_new_key;
+  auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
+    config.lease = lease;
+    config.nonce = nonce;
+    return std::make_unique<TurnMachine>(config);
+  };
+  return std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
+}
+
+Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource>& source,
+                                             TurnConfig config, const AcquireOptions& options) {
+  return source->acquire({.stop = options.stop, .deadline = options.deadline},
+                         [&](const std::shared_ptr<SessionCore>& session) {
+                           return wait_on_session(session, config, options);
+                         });
+}
+
+Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& source,
+                                        TurnConfig config) {
+  config.only_if_free = true;
+  AcquireOptions options;
+  options.deadline = source->executor().now() + kTryTimeout;
+  return wait_for_turn(source, std::move(config), options);
+}
+
+void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
+                         AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
+  settle_deadline(source->executor().now(), config, options);
+  auto attempt = [config = std::move(config), options](const std::shared_ptr<SessionCore>& session,
+                                                       Handler<std::shared_ptr<Claim>> ended) {
+    async_wait_on_session(session, config, options, std::move(ended));
+  };
+  source->async_acquire(options, std::move(attempt), std::move(done));
+}
+
+void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
+                         AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
+  settle_deadline(session->executor().now(), config, options);
+  async_wait_on_session(session, std::move(config), std::move(options), std::move(done));
 }
 
 Result<QueueState> read_queue_state(Store& store, const std::string& name, Duration timeout) {

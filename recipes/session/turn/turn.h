@@ -9,6 +9,7 @@
 #include "conclave/base/result.h"
 #include "conclave/session/handler.h"
 #include "conclave/session/queue.h"
+#include "conclave/session/session_source.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/turn_machine.h"
 #include "conclave/store/store.h"
@@ -24,14 +25,17 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config);
 
 // Blocks until the turn has come. `options` are those of Mutex::acquire() and Election::campaign().
-Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionCore>& session,
+Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource>& source,
                                              TurnConfig config, const AcquireOptions& options);
 // Takes the turn if nobody holds or waits; else would_block. Blocks for the store's answer, 5 s at
 // most.
-Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionCore>& session,
+Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& source,
                                         TurnConfig config);
 
 // Waits with a completion handler (handler.h). If the deadline has passed, it only tries.
+void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
+                         AsyncOptions options, Handler<std::shared_ptr<Claim>> done);
+// The same on one given session.
 void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done);
 

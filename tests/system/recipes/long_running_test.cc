@@ -142,6 +142,36 @@ TEST_F(LongRunningTest, AnInstanceRegistersAndWithdrawsWithoutAThread) {
   EXPECT_TRUE(other_->leases().value().empty());
 }
 
+TEST_F(LongRunningTest, CampaignsGoOnAfterALastingSessionHasLostItsLease) {
+  Session session = Session::open(*client_, {.ttl = 4s, .lasting = true}).value();
+  Election first(session, "first");
+  Election second(session, "second");
+  const Leadership former_first = first.campaign("old").value();
+  const Leadership former_second = second.campaign("old").value();
+  auto campaigns = std::async(std::launch::async, [&] { return first.campaign("new"); });
+  auto stands = std::async(std::launch::async, [&] { return second.stand("new"); });
+  for (const char* name : {"first", "second"}) {
+    EXPECT_TRUE(test::wait_until(
+        [&] { return Election::list(*other_, name).value().contenders.size() == 2; }));
+  }
+  EXPECT_TRUE(other_->revoke(session.lease()));
+  EXPECT_TRUE(campaigns.get().value().valid());
+  EXPECT_TRUE(stands.get().value().valid());
+  EXPECT_FALSE(former_first.valid() || former_second.valid());
+}
+
+TEST_F(LongRunningTest, DestroyingTheClientEndsTheWaitsOfALastingSession) {
+  Session session = Session::open(*client_, {.ttl = 60s, .lasting = true}).value();
+  Mutex mutex(session, "m");
+  ASSERT_TRUE(other_->revoke(session.lease()));
+  auto between_sessions = async_acquire(mutex, use_future);
+  ASSERT_TRUE(test::wait_until([&] { return !other_->leases().value().empty(); }));
+  auto just_begun = async_acquire(mutex, use_future);
+  client_.reset();
+  EXPECT_EQ(between_sessions.get().error().reason, ErrorReason::session_closed);
+  EXPECT_EQ(just_begun.get().error().reason, ErrorReason::session_closed);
+}
+
 TEST_F(LongRunningTest, TheServiceOfTheManualRecoversFromEachLoss) {
   std::atomic<std::int64_t> fence = 0;
   const auto works_after = [&fence](const Contender& former) {
@@ -149,10 +179,11 @@ TEST_F(LongRunningTest, TheServiceOfTheManualRecoversFromEachLoss) {
   };
   const auto holder = [this] { return Mutex::list(*other_, "scheduler").value().contenders.at(0); };
   std::jthread service([&](const std::stop_token& stop) {
-    run_scheduler(*client_, stop, [&fence](Fence present) {
+    const Error end = run_scheduler(*client_, stop, [&fence](Fence present) {
       fence = present.revision;
       std::this_thread::sleep_for(10ms);
     });
+    EXPECT_EQ(end.code, Errc::cancelled) << end.message;
   });
   ASSERT_TRUE(test::wait_until([&] { return fence > 0; }));
   const Contender first = holder();

@@ -1,5 +1,5 @@
 conclave_test(lock_test
-  SOURCES mutex_test.cc
+  SOURCES lasting_test.cc monitor_test.cc mutex_test.cc
   LINKS conclave_lock conclave_client conclave_test_model
   LABELS core quick
-  APART Mutex.TellsWhoWaitsForWhom)
+  APART Mutex.TellsWhoWaitsForWhom LastingSession.* Monitoring.Jeopardy*)

@@ -3,4 +3,4 @@ conclave_test(semaphore_test
           transient_test.cc trouble_test.cc
   LINKS conclave_semaphore conclave_lock conclave_client conclave_test_model
   LABELS core quick
-  APART SemaphoreTest.SimultaneousTries* SemaphoreTest.ATryPassesADeadWaiter*)
+  APART SemaphoreTest.SimultaneousTries* SemaphoreTest.ATryPassesADeadWaiter* SemaphoreTest.WaitsGoOn*)

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <future>
 #include <latch>
+#include <memory>
 #include <optional>
 #include <string>
 #include <thread>
@@ -101,6 +102,21 @@ TEST_F(SemaphoreTest, ATransientOneLastsAsLongAsItsHolders) {
   ASSERT_TRUE(Semaphore(session_, "s", limit_of(2)).acquire());
   ASSERT_TRUE(first->release());
   EXPECT_EQ(state().limit.total.value, 2) << "a limit that somebody has stored stays";
+}
+
+TEST_F(SemaphoreTest, WaitsGoOnAfterALastingSessionHasLostItsLease) {
+  Session lasting = Session::open(store_, {.ttl = 2s, .lasting = true}).value();
+  Semaphore semaphore(lasting, "s", limit_of(2));
+  const Permit former = semaphore.acquire({.weight = 2}).value();
+  auto blocking = std::async(std::launch::async, [&] { return semaphore.acquire(); });
+  const auto handled = std::make_shared<std::promise<Result<Permit>>>();
+  auto with_handler = handled->get_future();
+  semaphore.async_acquire({}, [handled](auto permit) { handled->set_value(std::move(permit)); });
+  await_queue(2);
+  store_.expire(lasting.lease());
+  EXPECT_TRUE(blocking.get().value().valid());
+  EXPECT_TRUE(with_handler.get().value().valid());
+  EXPECT_FALSE(former.valid());
 }
 
 TEST_F(SemaphoreTest, IsRemovedOnlyIfNothingIsLost) {

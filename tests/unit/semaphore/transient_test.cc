@@ -12,7 +12,6 @@
 
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore_calls.h"
-#include "conclave/session/await.h"
 #include "conclave/session/store_calls.h"
 
 #include "tests/support/forgetful_store.h"
@@ -28,11 +27,6 @@ class TransientSemaphoreTest : public test::SemaphoreTest {
   static Semaphore transient(Session& session, const std::string& name = "s") {
     return Semaphore(session, name, {.limit = test::limit_of(1).limit, .transient = true});
   }
-  // To the store, a revoked lease, an expired lease and a killed process are all the same.
-  void revoke(LeaseId lease) {
-    EXPECT_TRUE(session::await<Result<void>>(
-        store_.executor(), [&](auto done) { store_.revoke(lease, Instant::max(), done); }));
-  }
   std::vector<std::string> names() { return Semaphore::names(store_).value(); }
 
   const std::vector<std::string> none_;
@@ -47,7 +41,7 @@ TEST_F(TransientSemaphoreTest, LeavesNoKeyHoweverItsHolderEnds) {
        [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->fail("bad") && permit->release()); }},
       {"dropped", [](auto&, auto&, auto& permit) { permit.reset(); }},
       {"closed", [](auto&, auto& session, auto&) { EXPECT_TRUE(session.close()); }},
-      {"killed", [&](auto&, auto& session, auto&) { revoke(session.lease()); }},
+      {"killed", [&](auto&, auto& session, auto&) { store_.expire(session.lease()); }},
       {"taken away", [&](auto& name, auto&, auto&) {
          EXPECT_TRUE(Semaphore::release_holder(store_, name, "job"));
        }}};
@@ -71,7 +65,7 @@ TEST_F(TransientSemaphoreTest, TheCheckpointOfAChildProcessEndsWithTheHolder) {
   ASSERT_TRUE(
       semaphore::write_checkpoint(brief.txn(), semaphore::Keys("s").checkpoint("job"), "half"));
   EXPECT_EQ(brief.checkpoint().value(), "half");
-  revoke(session.lease());
+  store_.expire(session.lease());
   EXPECT_EQ(keys_left(), (std::vector<std::string>{kept, semaphore::Keys("u").run("job")}));
 }
 
@@ -91,7 +85,7 @@ TEST_F(TransientSemaphoreTest, LeavesNoKeyAfterALostAnswerAndACrash) {
   forgetful.lose_answers(semaphore::Keys("s").holders);
   const Result<Permit> permit = transient(session).acquire({.id = "job"});
   ASSERT_TRUE(permit) << permit.error().message;
-  revoke(session.lease());
+  store_.expire(session.lease());
   EXPECT_EQ(names(), none_);
 }
 
@@ -113,7 +107,7 @@ TEST_F(TransientSemaphoreTest, KeepsRunsOnceALimitIsStored) {
   Session session = open(store_);
   Permit first = transient(session).acquire({.id = "job"}).value();
   ASSERT_TRUE(first.save_checkpoint("half"));
-  revoke(session.lease());
+  store_.expire(session.lease());
   EXPECT_EQ(transient(session_).acquire({.id = "job"}).value().checkpoint().value(), "half");
 }
 

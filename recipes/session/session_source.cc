@@ -1,0 +1,212 @@
+#include "conclave/session/session_source.h"
+
+#include <chrono>
+#include <string>
+
+#include "conclave/base/os/random_seed.h"
+#include "conclave/machine/own_thread.h"
+#include "conclave/machine/wait_until.h"
+#include "conclave/session/turn/claim.h"
+#include "conclave/store/caller_runs.h"
+
+namespace conclave::session {
+namespace {
+
+using machine::if_alive;
+
+// Limits the requests to a store that refuses to grant a lease.
+constexpr Duration kPauseAfterFailedOpen = std::chrono::seconds(1);
+
+}  // namespace
+
+std::shared_ptr<SessionSource> SessionSource::make(Core first,
+                                                   std::optional<SessionConfig> reopen_with) {
+  auto source = std::make_shared<SessionSource>(std::move(first), reopen_with);
+  if (reopen_with) {
+    caller_runs::post_to_own_thread(source->executor(),
+                                    [source] { source->follow(source->first_); });
+  }
+  return source;
+}
+
+SessionSource::SessionSource(Core first, std::optional<SessionConfig> reopen_with)
+    : first_(std::move(first)),
+      reopen_with_(reopen_with),
+      async_waits_(std::make_shared<machine::WaitList>(executor())),
+      latest_(first_) {}
+
+SessionSource::Core SessionSource::latest() const {
+  if (!reopen_with_) return first_;
+  const std::lock_guard lock(mutex_);
+  return latest_;
+}
+
+SessionSource::Core SessionSource::stop_reopening() {
+  // In a forked child, a thread that exists only in the parent may have locked the mutex.
+  if (!reopen_with_ || !executor().runs_here()) return first_;
+  {
+    const std::lock_guard lock(mutex_);
+    is_closed_ = true;
+  }
+  changed_.notify_all();
+  caller_runs::post_to_own_thread(executor(), [self = shared_from_this()] {
+    if (const Core opening = std::exchange(self->opening_, nullptr)) {
+      opening->close(closed_session_error(), [opening](const Result<void>&) {});
+    }
+    self->wake();
+  });
+  return latest();
+}
+
+// The functions below let acquisitions wait for a session.
+
+std::optional<Result<SessionSource::Core>> SessionSource::outcome() const {
+  if (is_closed_) return Result<Core>(closed_session_error());
+  if (executor().shutdown_token().stop_requested()) return Result<Core>(destroyed_client_error());
+  if (latest_->valid() && executor().now() >= usable_at_) return Result<Core>(latest_);
+  if (open_error_ && !is_transient(open_error_->code)) return Result<Core>(*open_error_);
+  return std::nullopt;
+}
+
+Error SessionSource::error_of_ended_wait(bool was_cancelled, Duration waited) const {
+  if (was_cancelled) return {Errc::cancelled, "the wait was cancelled"};
+  if (latest_->valid()) {
+    return {Errc::timed_out, "the wait timed out while former holders were given time to stop"};
+  }
+  const std::string why = open_error_ ? open_error_->message : "no answer from the cluster";
+  return error_of_wait({Errc::unavailable, "no new session has opened yet: " + why}, waited);
+}
+
+Result<SessionSource::Core> SessionSource::wait_for_session(const AsyncOptions& limits) {
+  if (!executor().runs_here()) return forked_child_error();
+  if (machine::is_own_thread(executor())) return own_thread_error();
+  std::unique_lock lock(mutex_);
+  std::optional<Result<Core>> result = outcome();
+  if (result) return *std::move(result);
+  const Instant began = executor().now();
+  machine::wait_until(executor(), changed_, lock, limits.stop, limits.deadline,
+                      [&] { return (result = outcome()).has_value(); });
+  const Duration waited = executor().now() - began;
+  if (!result) result = Result<Core>(error_of_ended_wait(limits.stop.stop_requested(), waited));
+  lock.unlock();
+  caller_runs::post_to_own_thread(executor(),
+                                  if_alive(*this, [this, waited] { count_wait(waited); }));
+  return *std::move(result);
+}
+
+void SessionSource::async_wait_for_session(const AsyncOptions& limits, Handler<Core> done) {
+  const auto self = shared_from_this();
+  const Instant began = executor().now();
+  const auto finish = [self, began, done = std::move(done)](Result<Core> result) {
+    self->count_wait(self->executor().now() - began);
+    done(std::move(result));
+  };
+  machine::ChangeWait wait{.stop = limits.stop, .deadline = limits.deadline};
+  wait.attempt = [self, finish] {
+    std::unique_lock lock(self->mutex_);
+    const std::optional<Result<Core>> result = self->outcome();
+    lock.unlock();
+    if (result) finish(*result);
+    return result.has_value();
+  };
+  wait.fail = [self, began, finish](const Error& error) {
+    Executor& executor = self->executor();
+    if (executor.shutdown_token().stop_requested()) return finish(destroyed_client_error());
+    std::unique_lock lock(self->mutex_);
+    Error why = self->error_of_ended_wait(error.code == Errc::cancelled, executor.now() - began);
+    lock.unlock();
+    finish(std::move(why));
+  };
+  executor().post([self, wait = std::move(wait)] { self->async_waits_->add(wait); });
+}
+
+void SessionSource::count_wait(Duration waited) const {
+  Monitor* monitor = first_->store().monitor();
+  if (monitor != nullptr) monitor->count_wait(waited, /*was_granted=*/false);
+}
+
+// A waiter often learns of a lost lease before its session does. It then sees only that its key was
+// deleted, and fails with not_held. The cause may be a wipe or a restore, so both errors are
+// followed by requeue_delay(), even if the session still looks valid.
+bool SessionSource::prepare_retry(const Core& session, const Error& error) {
+  if (error.code != Errc::session_lost && error.code != Errc::not_held) return false;
+  if (error.reason == ErrorReason::session_closed) return false;
+  const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
+  {
+    const std::lock_guard lock(mutex_);
+    // A newer session has a delay of its own.
+    if (session != latest_) return true;
+    usable_at_ = usable_at;
+  }
+  const auto task = [this, session, error, usable_at] {
+    wake_at(usable_at);
+    if (error.code != Errc::session_lost || !session->valid()) return;
+    session->close({Errc::session_lost, error.message, ErrorReason::lease_gone},
+                   [session](const Result<void>&) {});
+  };
+  caller_runs::post_to_own_thread(executor(), if_alive(*this, task));
+  return true;
+}
+
+void SessionSource::wake_at(Instant when) {
+  executor().run_at(when, if_alive(*this, [this] { wake(); }));
+}
+
+void SessionSource::wake() {
+  // The lock keeps the notification from coming between a waiter's look at the clock and its sleep.
+  const std::lock_guard lock(mutex_);
+  changed_.notify_all();
+  async_waits_->wake();
+}
+
+// The functions below replace a session that is lost.
+
+bool SessionSource::is_closed() const {
+  const std::lock_guard lock(mutex_);
+  return is_closed_ || executor().shutdown_token().stop_requested();
+}
+
+void SessionSource::follow(const Core& session) {
+  if (session->is_lost()) return open_after(Duration(0));
+  session->enlist(shared_from_this());
+}
+
+void SessionSource::on_session_lost(const Error&) {
+  open_after(Duration(0));
+}
+
+void SessionSource::open_after(Duration pause) {
+  if (is_closed()) return;
+  const auto open = [this] {
+    if (is_closed()) return;
+    opening_ = std::make_shared<SessionCore>(first_->store(), reopen_with_.value(), random_seed());
+    opening_->open(if_alive(*this, [this](const Result<void>& opened) { on_opened(opened); }));
+  };
+  executor().run_at(executor().now() + pause, if_alive(*this, open));
+}
+
+void SessionSource::on_opened(const Result<void>& opened) {
+  // The delay counts from now, because a former holder also needs the store to learn of its loss.
+  const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
+  std::unique_lock lock(mutex_);
+  // The task that stop_reopening() has posted closes `opening_`.
+  if (is_closed_) return;
+  if (!opened) {
+    open_error_ = opened.error();
+    lock.unlock();
+    wake();
+    return open_after(kPauseAfterFailedOpen);
+  }
+  open_error_.reset();
+  usable_at_ = usable_at;
+  const Core former = std::exchange(latest_, opening_);
+  lock.unlock();
+  // The former session has tried to revoke its lease, but probably during an outage. Without
+  // another attempt, its keys could block their queues for a whole TTL.
+  first_->store().revoke(former->lease(), executor().now() + kRequestTimeout,
+                         [](const Result<void>&) {});
+  follow(std::exchange(opening_, nullptr));
+  wake_at(usable_at);
+}
+
+}  // namespace conclave::session

@@ -1,0 +1,154 @@
+// Locks on a lasting session.
+
+#include <chrono>
+#include <cstddef>
+#include <future>
+#include <memory>
+#include <stop_token>
+#include <thread>
+
+#include <gtest/gtest.h>
+
+#include "conclave/lock/multi_mutex.h"
+#include "conclave/lock/mutex.h"
+#include "conclave/lock/shared_mutex.h"
+#include "conclave/session/session_machine.h"
+#include "conclave/session/store_calls.h"
+
+#include "tests/support/local_store.h"
+
+namespace conclave {
+namespace {
+
+using namespace std::chrono_literals;
+
+class LastingSession : public ::testing::Test {
+ protected:
+  static constexpr std::chrono::seconds kTtl{2};
+
+  Instant now() { return store_.executor().now(); }
+  void await_queue(std::size_t length) {
+    while (Mutex::list(store_, "n").value().contenders.size() != length) {
+      std::this_thread::sleep_for(1ms);
+    }
+  }
+  void await_loss() {
+    while (session_.valid()) std::this_thread::sleep_for(1ms);
+  }
+  std::future<Result<Lock>> wait_on_a_thread(const AcquireOptions& options = {}) {
+    return std::async(std::launch::async, [this, options] { return mutex_.acquire(options); });
+  }
+  std::future<Result<Lock>> wait_with_a_handler(const AsyncOptions& options = {}) {
+    const auto promise = std::make_shared<std::promise<Result<Lock>>>();
+    mutex_.async_acquire(options,
+                         [promise](Result<Lock> lock) { promise->set_value(std::move(lock)); });
+    return promise->get_future();
+  }
+
+  test::LocalStore store_;
+  Session other_ = Session::open(store_, {.ttl = 600s}).value();
+  Session session_ = Session::open(store_, {.ttl = kTtl, .lasting = true}).value();
+  Mutex mutex_{session_, "n"};
+};
+
+TEST_F(LastingSession, GivesNewLocksANewLeaseAndLeavesOldOnesLost) {
+  SharedMutex shared(session_, "s");
+  MultiMutex several(session_, {"a", "b"});
+  const Lock former = mutex_.acquire().value();
+  const LeaseId lease = session_.lease();
+  store_.expire(lease);
+  const Result<Lock> lock = mutex_.acquire();
+  ASSERT_TRUE(lock) << lock.error().message;
+  EXPECT_TRUE(lock->valid());
+  EXPECT_FALSE(former.valid());
+  EXPECT_TRUE(former.lost().stop_requested());
+  EXPECT_TRUE(session_.valid());
+  EXPECT_NE(session_.lease(), lease);
+  EXPECT_TRUE(shared.try_acquire_shared());
+  EXPECT_TRUE(several.acquire());
+  ASSERT_TRUE(session_.close());
+  await_queue(0);
+  EXPECT_EQ(mutex_.acquire().error().reason, ErrorReason::session_closed);
+}
+
+// The store loses both leases, as in a wipe, so the lock looks free while its holder may still run.
+TEST_F(LastingSession, WaitsGoOnButGiveAFormerHolderTimeToStop) {
+  const Lock holder = Mutex(other_, "n").acquire().value();
+  auto blocking = wait_on_a_thread();
+  await_queue(2);
+  const Instant wiped_at = now();
+  store_.expire(session_.lease());
+  store_.expire(other_.lease());
+  Lock first = blocking.get().value();
+  EXPECT_GE(now() - wiped_at, session::requeue_delay(kTtl));
+
+  auto handled = wait_with_a_handler();
+  await_queue(2);
+  const Instant replaced_at = now();
+  store_.set_cluster_id(0xb);
+  EXPECT_TRUE(handled.get().value().valid());
+  EXPECT_GE(now() - replaced_at, session::requeue_delay(kTtl));
+  EXPECT_EQ(first.why_lost().value().reason, ErrorReason::store_replaced);
+}
+
+TEST_F(LastingSession, AWaiterWhoseKeyIsDeletedQueuesAgainOnTheSameLease) {
+  Lock holder = Mutex(other_, "n").acquire().value();
+  const LeaseId lease = session_.lease();
+  auto waiter = wait_with_a_handler();
+  await_queue(2);
+  const Delete erase{.key = Mutex::list(store_, "n").value().contenders.at(1).key};
+  ASSERT_TRUE(session::commit(store_, {.success = {erase}}));
+  await_queue(2);
+  ASSERT_TRUE(holder.release());
+  EXPECT_TRUE(waiter.get());
+  EXPECT_EQ(session_.lease(), lease);
+}
+
+TEST_F(LastingSession, ADeadlineDoesNotShortenThePause) {
+  store_.expire(session_.lease());
+  EXPECT_EQ(mutex_.try_acquire_for(300ms).error().code, Errc::timed_out);
+  EXPECT_TRUE(Mutex::list(store_, "n").value().contenders.empty());
+}
+
+// The store gets no revocation during the outage, and its leases do not expire by themselves.
+TEST_F(LastingSession, OutlastsAnOutageAndDoesNotWaitForItsFormerLease) {
+  const Lock former = mutex_.acquire().value();
+  store_.set_away(true);
+  await_loss();
+  auto waiter = wait_on_a_thread();
+  auto late = wait_with_a_handler({.deadline = now() + 1100ms});
+  EXPECT_EQ(mutex_.try_acquire_for(1100ms).error().code, Errc::unavailable);
+  EXPECT_EQ(late.get().error().code, Errc::unavailable);
+  store_.set_away(false);
+  EXPECT_GT(waiter.get().value().fence(), former.fence());
+}
+
+TEST_F(LastingSession, AStopOrACloseEndsTheWaitForANewSession) {
+  store_.set_away(true);
+  await_loss();
+  std::stop_source stop;
+  auto blocking = wait_on_a_thread({.stop = stop.get_token()});
+  auto handled = wait_with_a_handler({.stop = stop.get_token()});
+  auto blocking_until_closed = wait_on_a_thread();
+  auto handled_until_closed = wait_with_a_handler();
+  stop.request_stop();
+  EXPECT_EQ(blocking.get().error().code, Errc::cancelled);
+  EXPECT_EQ(handled.get().error().code, Errc::cancelled);
+  EXPECT_TRUE(session_.close());
+  EXPECT_EQ(blocking_until_closed.get().error().reason, ErrorReason::session_closed);
+  EXPECT_EQ(handled_until_closed.get().error().reason, ErrorReason::session_closed);
+  store_.set_away(false);
+}
+
+TEST_F(LastingSession, PassesOnARefusalAndKeepsTrying) {
+  store_.set_full(true);
+  store_.expire(session_.lease());
+  await_loss();
+  EXPECT_EQ(mutex_.acquire().error().code, Errc::resource_exhausted);
+  store_.set_full(false);
+  while (!session_.valid()) std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(mutex_.acquire());
+}
+
+}  // namespace
+}  // namespace conclave
