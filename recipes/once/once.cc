@@ -10,6 +10,7 @@
 #include "conclave/once/tick.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/session_source.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/wall_clock.h"
 
@@ -143,6 +144,7 @@ Result<void> ActiveRun::finish(int status, Timeout timeout) {
 
 Once::Once(Session& session, std::string name, OnceOptions options)
     : session_(session.core()),
+      is_session_lasting_(session.source()->is_lasting()),
       name_(std::move(name)),
       options_(std::move(options)),
       mutex_(session, Keys(name_).lock, {.label = options_.label}) {}
@@ -160,6 +162,8 @@ Result<void> Once::check(const std::string& name, const OnceOptions& options) {
 
 Result<TickAnswer> Once::begin(const AcquireOptions& wait) {
   if (Result<void> good = check(name_, options_); !good) return good.error();
+  if (is_session_lasting_)
+    return Error{Errc::invalid_argument, "session must not be a lasting one"};
   for (;;) {
     if (wait.stop.stop_requested()) {
       return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};

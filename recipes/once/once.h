@@ -103,7 +103,8 @@ class Once {
   // succeeds. During a store outage it waits for as long as the session lives. At `wait.deadline`
   // it asks once more, which takes 5 s if the store is silent, and returns that state. Set a
   // deadline at most `every` after `asked_at`. After an error no run has begun here. Errors: those
-  // of check(), and those of Mutex::acquire() except not_held.
+  // of check(), and those of Mutex::acquire() except not_held; invalid_argument if the session is
+  // a lasting one.
   Result<TickAnswer> begin(const AcquireOptions& wait = {});
 
   // invalid_argument, with the field's name.
@@ -123,6 +124,7 @@ class Once {
   Result<TickAnswer> begin_after(once::Newest newest, Lock& lock);
 
   std::shared_ptr<session::SessionCore> session_;
+  bool is_session_lasting_;
   std::string name_;
   OnceOptions options_;
   Mutex mutex_;

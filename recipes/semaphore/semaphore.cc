@@ -160,7 +160,7 @@ Result<Permit> Semaphore::try_acquire_for(Timeout timeout, std::stop_token stop)
 }
 
 Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_free) {
-  return session_->acquire({.stop = options.stop, .deadline = options.deadline},
+  return session_->acquire({options.stop, options.deadline, session::in_pause_for(only_if_free)},
                            [&](const std::shared_ptr<session::SessionCore>& core) {
                              return acquire_on(core, options, only_if_free);
                            });
@@ -210,7 +210,7 @@ Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>
 }
 
 void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
-  const AsyncOptions limits{.stop = options.stop, .deadline = options.deadline};
+  const session::SessionWait limits{.stop = options.stop, .deadline = options.deadline};
   auto attempt = [self = *this, options = std::move(options)](
                      const std::shared_ptr<session::SessionCore>& core, Handler<Permit> ended) {
     self.async_acquire_on(core, options, std::move(ended));

@@ -53,6 +53,17 @@ Result<void> close_blocking(const std::shared_ptr<SessionCore>& core, Duration t
                                     is_cut_short ? Duration() : Patience::kUsualSlack);
 }
 
+// Whether a wait for the next state is a wait for a new session.
+bool awaits_new_session(const session::SessionSource& source, SessionState seen) {
+  return seen == SessionState::lost && source.is_lasting() && !source.latest()->valid();
+}
+
+// Returns the first state of a new session. If that session is lost already, the caller learns of
+// the loss from its next call.
+Result<SessionState> first_state(const std::shared_ptr<SessionCore>& core) {
+  return core->state() == SessionState::jeopardy ? SessionState::jeopardy : SessionState::safe;
+}
+
 void close_quietly(const std::shared_ptr<SessionCore>& core) {
   const DestructorWait wait(core->executor(), core->close_timeout());
   static_cast<void>(close_blocking(core, wait.timeout()));
@@ -162,12 +173,21 @@ std::optional<Error> Session::why_lost() const {
 
 Result<SessionState> Session::next_state(SessionState seen, const std::stop_token& stop,
                                          std::optional<Instant> deadline) const {
+  if (awaits_new_session(*source_, seen)) {
+    return source_->acquire({stop, deadline, session::InPause::ignore}, first_state);
+  }
   return source_->latest()->next_state(seen, stop, deadline);
 }
 
 void Session::async_next_state(SessionState seen, AsyncOptions options,
                                Handler<SessionState> done) const {
   if (!core_->executor().runs_here()) return done(forked_child_error());
+  if (awaits_new_session(*source_, seen)) {
+    const auto tell = [](const std::shared_ptr<SessionCore>& opened,
+                         const Handler<SessionState>& told) { told(first_state(opened)); };
+    return source_->async_acquire({options.stop, options.deadline, session::InPause::ignore}, tell,
+                                  std::move(done));
+  }
   const std::shared_ptr<SessionCore> core = source_->latest();
   machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
   // The wait keeps the core alive, since the handle may be destroyed meanwhile.

@@ -22,7 +22,7 @@ class SessionSource;
 enum class SessionState : std::uint8_t {
   safe,      // a renewal sent within the last half of the TTL was acknowledged
   jeopardy,  // no such renewal: finish any work that must not be interrupted
-  lost,      // permanently
+  lost,      // permanently, unless the handle is a lasting one
 };
 
 struct SessionOptions {
@@ -66,17 +66,19 @@ struct SessionOptions {
 //
 // Lasting sessions. With SessionOptions::lasting, this handle opens a new session after each loss,
 // until you close it. A Mutex, SharedMutex, MultiMutex, Semaphore or Election that was made on the
-// handle uses the newest session for each acquisition. Once and ShardMember need a plain Session.
+// handle uses the newest session for each acquisition. Once and ShardMember need a plain Session,
+// and answer invalid_argument on a lasting one.
 //
 //   - What was held under a lost session stays lost. So ask the Lock or the Permit whether it is
 //     valid(), and not this handle: its methods describe the newest session at the time of the
 //     call.
 //   - A wait that loses its session, or whose key is deleted, joins the end of the queue again. It
 //     fails with session_lost only if you close the handle or destroy the client. If the store
-//     refuses a new lease, the wait fails with the store's error.
-//   - After such a loss, acquisitions pause for half the TTL, and 5 s at most. If the store was
-//     wiped or restored, a former holder that can reach the store notices that in the meantime. A
-//     deadline does not shorten the pause, and a try_acquire() waits within its 5 s.
+//     refuses a new lease, the wait fails with the store's error, unless the store is only full.
+//   - After a lost session or a waiter's deleted key, all acquisitions on the handle pause for half
+//     the TTL, and 5 s at most. If the store was wiped or restored, a former holder that can reach
+//     the store notices that in the meantime. A deadline does not shorten the pause. A
+//     try_acquire() during the pause returns would_block at once.
 //
 // Threads: every method from any thread. lost() callbacks run on the client's loop thread, under
 // the rules for handlers in handler.h.
@@ -110,7 +112,8 @@ class Session {
 
   LeaseId lease() const;
   SessionState state() const;
-  // True if the session is not lost and valid_until() is still to come. Once false, it stays false.
+  // True if the session is not lost and valid_until() is still to come. Once false, it stays false,
+  // except that a lasting handle is valid again when its new session has opened.
   bool valid() const;
   // An instant in the past once the session is lost.
   Instant valid_until() const;
@@ -131,6 +134,8 @@ class Session {
   // Blocks until state() differs from `seen`, and returns it. Use it to learn that the session is
   // in jeopardy, or safe again. It goes by the calling thread's clock, so it also works while the
   // loop thread is blocked. Errors: cancelled; timed_out; that of why_lost(), if `seen` is `lost`.
+  // On a lasting handle, next_state(lost) waits for the new session instead. That wait fails if you
+  // close the handle or destroy the client, or if the store refuses a new lease.
   Result<SessionState> next_state(SessionState seen, const std::stop_token& stop = {},
                                   std::optional<Instant> deadline = {}) const;
   // The same with a handler.

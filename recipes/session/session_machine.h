@@ -38,6 +38,9 @@ inline Duration requeue_delay(Duration ttl) {
   return std::min<Duration>(ttl / 2, std::chrono::seconds(5));
 }
 
+// The message of a waiter that finds its key gone and the store at an earlier revision.
+inline constexpr const char* kStoreWentBack = "the store was wiped or restored";
+
 // Why a session is lost when its validity has run out.
 Error overdue_renewal_error();
 

@@ -8,14 +8,15 @@
 #include "conclave/machine/wait_until.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/store/caller_runs.h"
+#include "conclave/store/patience.h"
 
 namespace conclave::session {
 namespace {
 
 using machine::if_alive;
 
-// Limits the requests to a store that refuses to grant a lease.
-constexpr Duration kPauseAfterFailedOpen = std::chrono::seconds(1);
+// Limits the requests to a store that fails to grant or revoke a lease.
+constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -37,6 +38,8 @@ SessionSource::SessionSource(Core first, std::optional<SessionConfig> reopen_wit
 
 SessionSource::Core SessionSource::latest() const {
   if (!reopen_with_) return first_;
+  // In a forked child, a thread that exists only in the parent may have locked the mutex.
+  if (!executor().runs_here() && !executor().shutdown_token().stop_requested()) return first_;
   const std::lock_guard lock(mutex_);
   return latest_;
 }
@@ -60,16 +63,27 @@ SessionSource::Core SessionSource::stop_reopening() {
 
 // The functions below let acquisitions wait for a session.
 
-std::optional<Result<SessionSource::Core>> SessionSource::outcome() const {
+std::optional<Result<SessionSource::Core>> SessionSource::outcome(InPause in_pause) const {
   if (is_closed_) return Result<Core>(closed_session_error());
   if (executor().shutdown_token().stop_requested()) return Result<Core>(destroyed_client_error());
-  if (latest_->valid() && executor().now() >= usable_at_) return Result<Core>(latest_);
-  if (open_error_ && !is_transient(open_error_->code)) return Result<Core>(*open_error_);
-  return std::nullopt;
+  if (latest_->valid()) {
+    if (in_pause == InPause::ignore || executor().now() >= usable_at_) return Result<Core>(latest_);
+    if (in_pause == InPause::wait) return std::nullopt;
+    return Result<Core>(Error{Errc::would_block, "former holders are being given time to stop"});
+  }
+  if (!open_error_ || is_transient(open_error_->code)) return std::nullopt;
+  if (machine::is_store_full(*open_error_) && in_pause != InPause::fail) return std::nullopt;
+  return Result<Core>(*open_error_);
 }
 
-Error SessionSource::error_of_ended_wait(bool was_cancelled, Duration waited) const {
+Error SessionSource::error_of_ended_wait(InPause in_pause, bool was_cancelled,
+                                         Duration waited) const {
   if (was_cancelled) return {Errc::cancelled, "the wait was cancelled"};
+  if (is_blocked(executor())) {
+    return no_reply_error(executor(), /*has_begun=*/false, /*is_write=*/false);
+  }
+  if (in_pause == InPause::ignore) return {Errc::timed_out, "no change in time"};
+  if (open_error_ && machine::is_store_full(*open_error_)) return *open_error_;
   if (latest_->valid()) {
     return {Errc::timed_out, "the wait timed out while former holders were given time to stop"};
   }
@@ -77,50 +91,60 @@ Error SessionSource::error_of_ended_wait(bool was_cancelled, Duration waited) co
   return error_of_wait({Errc::unavailable, "no new session has opened yet: " + why}, waited);
 }
 
-Result<SessionSource::Core> SessionSource::wait_for_session(const AsyncOptions& limits) {
+Result<SessionSource::Core> SessionSource::wait_for_session(const SessionWait& limits) {
   if (!executor().runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor())) return own_thread_error();
+  const InPause in_pause = limits.in_pause;
+  const std::stop_callback on_shutdown(executor().shutdown_token(), [this] {
+    const std::lock_guard guard(mutex_);
+    changed_.notify_all();
+  });
   std::unique_lock lock(mutex_);
-  std::optional<Result<Core>> result = outcome();
+  std::optional<Result<Core>> result = outcome(in_pause);
   if (result) return *std::move(result);
   const Instant began = executor().now();
   machine::wait_until(executor(), changed_, lock, limits.stop, limits.deadline,
-                      [&] { return (result = outcome()).has_value(); });
+                      [&] { return (result = outcome(in_pause)).has_value(); });
   const Duration waited = executor().now() - began;
-  if (!result) result = Result<Core>(error_of_ended_wait(limits.stop.stop_requested(), waited));
+  if (!result) {
+    result = Result<Core>(error_of_ended_wait(in_pause, limits.stop.stop_requested(), waited));
+  }
   lock.unlock();
-  caller_runs::post_to_own_thread(executor(),
-                                  if_alive(*this, [this, waited] { count_wait(waited); }));
+  caller_runs::post_to_own_thread(
+      executor(), if_alive(*this, [this, in_pause, waited] { count_wait(in_pause, waited); }));
   return *std::move(result);
 }
 
-void SessionSource::async_wait_for_session(const AsyncOptions& limits, Handler<Core> done) {
+void SessionSource::async_wait_for_session(const SessionWait& limits, Handler<Core> done) {
   const auto self = shared_from_this();
   const Instant began = executor().now();
-  const auto finish = [self, began, done = std::move(done)](Result<Core> result) {
-    self->count_wait(self->executor().now() - began);
+  const InPause in_pause = limits.in_pause;
+  const auto finish = [self, in_pause, began, done = std::move(done)](Result<Core> result) {
+    self->count_wait(in_pause, self->executor().now() - began);
     done(std::move(result));
   };
   machine::ChangeWait wait{.stop = limits.stop, .deadline = limits.deadline};
-  wait.attempt = [self, finish] {
+  wait.attempt = [self, in_pause, finish] {
     std::unique_lock lock(self->mutex_);
-    const std::optional<Result<Core>> result = self->outcome();
+    const std::optional<Result<Core>> result = self->outcome(in_pause);
     lock.unlock();
     if (result) finish(*result);
     return result.has_value();
   };
-  wait.fail = [self, began, finish](const Error& error) {
+  wait.fail = [self, in_pause, began, finish](const Error& error) {
     Executor& executor = self->executor();
     if (executor.shutdown_token().stop_requested()) return finish(destroyed_client_error());
     std::unique_lock lock(self->mutex_);
-    Error why = self->error_of_ended_wait(error.code == Errc::cancelled, executor.now() - began);
+    Error why =
+        self->error_of_ended_wait(in_pause, error.code == Errc::cancelled, executor.now() - began);
     lock.unlock();
     finish(std::move(why));
   };
   executor().post([self, wait = std::move(wait)] { self->async_waits_->add(wait); });
 }
 
-void SessionSource::count_wait(Duration waited) const {
+void SessionSource::count_wait(InPause in_pause, Duration waited) const {
+  if (in_pause == InPause::ignore) return;
   Monitor* monitor = first_->store().monitor();
   if (monitor != nullptr) monitor->count_wait(waited, /*was_granted=*/false);
 }
@@ -141,8 +165,10 @@ bool SessionSource::prepare_retry(const Core& session, const Error& error) {
   const auto task = [this, session, error, usable_at] {
     wake_at(usable_at);
     if (error.code != Errc::session_lost || !session->valid()) return;
-    session->close({Errc::session_lost, error.message, ErrorReason::lease_gone},
-                   [session](const Result<void>&) {});
+    const bool went_back =
+        error.reason == ErrorReason::store_replaced || error.message == kStoreWentBack;
+    const ErrorReason reason = went_back ? ErrorReason::store_replaced : ErrorReason::lease_gone;
+    session->close({Errc::session_lost, error.message, reason}, [session](const Result<void>&) {});
   };
   caller_runs::post_to_own_thread(executor(), if_alive(*this, task));
   return true;
@@ -195,7 +221,7 @@ void SessionSource::on_opened(const Result<void>& opened) {
     open_error_ = opened.error();
     lock.unlock();
     wake();
-    return open_after(kPauseAfterFailedOpen);
+    return open_after(kPauseAfterFailure);
   }
   open_error_.reset();
   usable_at_ = usable_at;
@@ -203,10 +229,20 @@ void SessionSource::on_opened(const Result<void>& opened) {
   lock.unlock();
   // The former session has tried to revoke its lease, but probably during an outage. Without
   // another attempt, its keys could block their queues for a whole TTL.
-  first_->store().revoke(former->lease(), executor().now() + kRequestTimeout,
-                         [](const Result<void>&) {});
+  revoke(former->lease());
   follow(std::exchange(opening_, nullptr));
+  wake();
   wake_at(usable_at);
+}
+
+void SessionSource::revoke(LeaseId lease) {
+  const auto on_answer = [this, lease](const Result<void>& revoked) {
+    if (revoked || !is_transient(revoked.error().code)) return;
+    executor().run_at(executor().now() + kPauseAfterFailure, if_alive(*this, [this, lease] {
+                        if (!is_closed()) revoke(lease);
+                      }));
+  };
+  first_->store().revoke(lease, executor().now() + kRequestTimeout, if_alive(*this, on_answer));
 }
 
 }  // namespace conclave::session

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -16,6 +17,23 @@
 #include "conclave/session/session_core.h"
 
 namespace conclave::session {
+
+// What a wait for a session does during the pause that follows a loss.
+enum class InPause : std::uint8_t {
+  wait,
+  fail,    // with would_block, as a try does
+  ignore,  // for a caller that acquires nothing
+};
+
+struct SessionWait {
+  std::stop_token stop{};
+  std::optional<Instant> deadline{};
+  InPause in_pause = InPause::wait;
+};
+
+inline InPause in_pause_for(bool only_if_free) {
+  return only_if_free ? InPause::fail : InPause::wait;
+}
 
 // Gives each acquisition of a lock, a permit or a leadership the session on which it runs.
 //
@@ -36,7 +54,8 @@ class SessionSource final : public SessionMember,
   SessionSource(Core first, std::optional<SessionConfig> reopen_with);
 
   Executor& executor() const { return first_->executor(); }
-  // Returns the session that was opened last. It may be lost.
+  bool is_lasting() const { return reopen_with_.has_value(); }
+  // Returns the session that was opened last, which may be lost. A forked child gets the first one.
   Core latest() const;
   // Ends all waits for a session. Returns the latest session, which the caller has to close.
   Core stop_reopening();
@@ -44,8 +63,10 @@ class SessionSource final : public SessionMember,
   // Returns the Result of `attempt(session)`, which blocks until it has acquired something.
   // `limits` must have the attempt's own stop token and deadline.
   template <class Attempt>
-  std::invoke_result_t<Attempt, const Core&> acquire(const AsyncOptions& limits, Attempt attempt) {
+  std::invoke_result_t<Attempt, const Core&> acquire(const SessionWait& limits, Attempt attempt) {
     if (!reopen_with_) return attempt(first_);
+    // Another thread may destroy the handles while this one waits.
+    const auto keep_alive = shared_from_this();
     for (;;) {
       const Result<Core> session = wait_for_session(limits);
       if (!session) return session.error();
@@ -56,7 +77,7 @@ class SessionSource final : public SessionMember,
 
   // Like acquire(), for an `attempt(session, handler)` that does not block; see handler.h.
   template <class T, class Attempt>
-  void async_acquire(const AsyncOptions& limits, Attempt attempt, Handler<T> done) {
+  void async_acquire(const SessionWait& limits, Attempt attempt, Handler<T> done) {
     if (!reopen_with_) return attempt(first_, std::move(done));
     if (!executor().runs_here()) return done(forked_child_error());
     const auto call = std::make_shared<Call<T>>();
@@ -78,7 +99,7 @@ class SessionSource final : public SessionMember,
       if (const Handler<T> handler = std::exchange(done, nullptr)) handler(std::move(result));
     }
 
-    AsyncOptions limits;
+    SessionWait limits;
     std::function<void(const Core&, Handler<T>)> attempt;
     Handler<T> done;
     std::optional<std::stop_callback<Executor::Task>> on_shutdown;
@@ -95,23 +116,24 @@ class SessionSource final : public SessionMember,
     });
   }
 
-  Result<Core> wait_for_session(const AsyncOptions& limits);
-  void async_wait_for_session(const AsyncOptions& limits, Handler<Core> done);
+  Result<Core> wait_for_session(const SessionWait& limits);
+  void async_wait_for_session(const SessionWait& limits, Handler<Core> done);
   // Returns whether an attempt that has failed on `session` with `error` is to be repeated.
   bool prepare_retry(const Core& session, const Error& error);
 
-  // These two need mutex_. outcome() returns nullopt while an acquisition has to keep waiting.
-  std::optional<Result<Core>> outcome() const;
-  Error error_of_ended_wait(bool was_cancelled, Duration waited) const;
+  // These two need mutex_. outcome() returns nullopt while the caller has to keep waiting.
+  std::optional<Result<Core>> outcome(InPause in_pause) const;
+  Error error_of_ended_wait(InPause in_pause, bool was_cancelled, Duration waited) const;
 
   // These run in the executor's tasks.
   void follow(const Core& session);
   void on_session_lost(const Error& reason) override;
   void open_after(Duration pause);
   void on_opened(const Result<void>& opened);
+  void revoke(LeaseId lease);
   void wake_at(Instant when);
   void wake();
-  void count_wait(Duration waited) const;
+  void count_wait(InPause in_pause, Duration waited) const;
   bool is_closed() const;
 
   const Core first_;

@@ -6,6 +6,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/session_source.h"
 #include "conclave/shards/shards_core.h"
 #include "conclave/store/patience.h"
 
@@ -33,6 +34,9 @@ Result<void> check(const std::string& group, const ShardOptions& options) {
 
 Result<ShardMember> ShardMember::join(Session& session, std::string group, ShardOptions options) {
   if (Result<void> good = check(group, options); !good) return good.error();
+  if (session.source()->is_lasting()) {
+    return Error{Errc::invalid_argument, "session must not be a lasting one"};
+  }
   if (!session.valid()) return Error{Errc::session_lost, "the session is lost"};
   const auto core = std::make_shared<ShardsCore>(
       session.core(), ShardsConfig{.group = std::move(group),

@@ -80,8 +80,8 @@ struct OwnedShard {
 //   }
 class ShardMember {
  public:
-  // Returns at once; the shards come later. Errors: invalid_argument, with what is wrong;
-  // session_lost.
+  // Returns at once; the shards come later. Errors: invalid_argument, with what is wrong, also
+  // for a lasting session; session_lost.
   static Result<ShardMember> join(Session& session, std::string group, ShardOptions options = {});
 
   ShardMember(ShardMember&& other) noexcept;

@@ -37,6 +37,24 @@ class LocalStore final : public Store {
   void fail_transactions(std::deque<Errc> codes) {
     loop_.post([this, codes = std::move(codes)] { failures_ = codes; });
   }
+  // The next `count` revocations are not carried out, and end with `unavailable`.
+  void fail_revocations(int count) {
+    loop_.post([this, count] { failing_revocations_ = count; });
+  }
+  void back_up() {
+    loop_.post([this] { backup_ = model_; });
+  }
+  // Returns to the keys, the leases and the revision of back_up(), and keeps the cluster id.
+  void restore() {
+    loop_.post([this] {
+      model_ = backup_;
+      const Error cause{Errc::compacted, "the store has gone back", ErrorReason::store_replaced};
+      for (const std::weak_ptr<State>& weak : std::exchange(watches_, {})) {
+        const auto state = weak.lock();
+        if (state) state->sink({.kind = WatchNotice::Kind::compacted, .error = cause});
+      }
+    });
+  }
   // Ends the lease and deletes its keys, as its expiry would, before the next request.
   void expire(LeaseId lease) {
     loop_.post([this, lease] { static_cast<void>(model_.revoke(lease)); });
@@ -101,7 +119,11 @@ class LocalStore final : public Store {
     });
   }
   void revoke(LeaseId id, Instant deadline, Done<void> done) override {
-    answer<void>(deadline, std::move(done), [this, id] { return model_.revoke(id); });
+    answer<void>(deadline, std::move(done), [this, id]() -> Result<void> {
+      if (failing_revocations_ == 0) return model_.revoke(id);
+      --failing_revocations_;
+      return Error{Errc::unavailable, "the test has asked for this failure"};
+    });
   }
   void renew(LeaseId id, Instant deadline, Done<Renewal> done) override {
     const Instant sent_at = loop_.now();
@@ -176,7 +198,9 @@ class LocalStore final : public Store {
   std::atomic<std::uint64_t> cluster_id_ = 0xa;
   std::atomic<Monitor*> monitor_ = nullptr;
   std::deque<Errc> failures_;
+  int failing_revocations_ = 0;
   sim::ModelStore model_;
+  sim::ModelStore backup_;
   std::vector<std::weak_ptr<State>> watches_;
   client::LoopExecutor loop_;
 };

@@ -195,11 +195,12 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
       .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
       .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by)}};
   std::shared_ptr<election::Campaign> campaign;
-  auto turn = session_->acquire({.stop = wait.stop, .deadline = wait.deadline.value_or(try_by)},
-                                [&](const std::shared_ptr<session::SessionCore>& core) {
-                                  campaign = std::make_shared<election::Campaign>(core, config);
-                                  return campaign->win(wait);
-                                });
+  const session::SessionWait limits{wait.stop, wait.deadline.value_or(try_by),
+                                    session::in_pause_for(options.only_if_free)};
+  auto turn = session_->acquire(limits, [&](const std::shared_ptr<session::SessionCore>& core) {
+    campaign = std::make_shared<election::Campaign>(core, config);
+    return campaign->win(wait);
+  });
   if (!turn) return turn.error();
   Leadership term(*std::move(turn));
   term.campaign_ = std::move(campaign);

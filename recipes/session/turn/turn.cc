@@ -111,7 +111,7 @@ std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfi
 
 Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource>& source,
                                              TurnConfig config, const AcquireOptions& options) {
-  return source->acquire({.stop = options.stop, .deadline = options.deadline},
+  return source->acquire({options.stop, options.deadline, in_pause_for(config.only_if_free)},
                          [&](const std::shared_ptr<SessionCore>& session) {
                            return wait_on_session(session, config, options);
                          });
@@ -128,11 +128,12 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& so
 void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
   settle_deadline(source->executor().now(), config, options);
+  const SessionWait limits{options.stop, options.deadline, in_pause_for(config.only_if_free)};
   auto attempt = [config = std::move(config), options](const std::shared_ptr<SessionCore>& session,
                                                        Handler<std::shared_ptr<Claim>> ended) {
     async_wait_on_session(session, config, options, std::move(ended));
   };
-  source->async_acquire(options, std::move(attempt), std::move(done));
+  source->async_acquire(limits, std::move(attempt), std::move(done));
 }
 
 void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,

@@ -187,7 +187,7 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
     const auto loss = keys_.loss_shown_by(own_keys[i]);
     if (loss == KeyLoss::deleted && config_.is_lock() && underway() && revision < read_revision_) {
       keys_.forbid_reuse();
-      return leave({Errc::session_lost, "the store was wiped or restored"});
+      return leave({Errc::session_lost, kStoreWentBack});
     }
     if (loss) on_key_lost(moment, keys_[i], *loss);
   }

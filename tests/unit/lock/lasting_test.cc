@@ -12,6 +12,7 @@
 #include "conclave/lock/multi_mutex.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/lock/shared_mutex.h"
+#include "conclave/session/session_core.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/session/store_calls.h"
 
@@ -119,6 +120,7 @@ TEST_F(LastingSession, OutlastsAnOutageAndDoesNotWaitForItsFormerLease) {
   auto late = wait_with_a_handler({.deadline = now() + 1100ms});
   EXPECT_EQ(mutex_.try_acquire_for(1100ms).error().code, Errc::unavailable);
   EXPECT_EQ(late.get().error().code, Errc::unavailable);
+  store_.fail_revocations(1);
   store_.set_away(false);
   EXPECT_GT(waiter.get().value().fence(), former.fence());
 }
@@ -140,14 +142,54 @@ TEST_F(LastingSession, AStopOrACloseEndsTheWaitForANewSession) {
   store_.set_away(false);
 }
 
-TEST_F(LastingSession, PassesOnARefusalAndKeepsTrying) {
+TEST_F(LastingSession, AWaitOutlastsAFullStore) {
   store_.set_full(true);
   store_.expire(session_.lease());
   await_loss();
-  EXPECT_EQ(mutex_.acquire().error().code, Errc::resource_exhausted);
+  auto waiter = wait_on_a_thread();
+  EXPECT_EQ(mutex_.try_acquire().error().code, Errc::resource_exhausted);
+  EXPECT_EQ(mutex_.try_acquire_for(50ms).error().code, Errc::resource_exhausted);
   store_.set_full(false);
-  while (!session_.valid()) std::this_thread::sleep_for(1ms);
-  EXPECT_TRUE(mutex_.acquire());
+  EXPECT_TRUE(waiter.get());
+}
+
+TEST_F(LastingSession, ATryDoesNotWaitForTheEndOfThePause) {
+  store_.expire(session_.lease());
+  EXPECT_EQ(mutex_.try_acquire().error().code, Errc::would_block);
+  EXPECT_EQ(wait_with_a_handler({.deadline = now()}).get().error().code, Errc::would_block);
+}
+
+TEST_F(LastingSession, TheStateAfterALossIsThatOfTheNewSession) {
+  using enum SessionState;
+  store_.set_away(true);
+  await_loss();
+  EXPECT_EQ(session_.next_state(lost, {}, now() + 10ms).error().code, Errc::timed_out);
+  std::promise<Result<SessionState>> handled;
+  session_.async_next_state(lost, {}, [&](auto state) { handled.set_value(std::move(state)); });
+  store_.set_away(false);
+  EXPECT_NE(session_.next_state(lost).value(), lost);
+  EXPECT_NE(handled.get_future().get().value(), lost);
+  ASSERT_TRUE(session_.close());
+  EXPECT_EQ(session_.next_state(lost).error().reason, ErrorReason::session_closed);
+}
+
+TEST_F(LastingSession, NamesARestoreAsTheCauseOfItsLoss) {
+  store_.back_up();
+  const Lock holder = Mutex(other_, "n").acquire().value();
+  auto waiter = wait_on_a_thread();
+  await_queue(2);
+  const auto first = session_.core();
+  store_.restore();
+  EXPECT_TRUE(waiter.get());
+  EXPECT_EQ(first->why_lost().value().reason, ErrorReason::store_replaced);
+}
+
+TEST_F(LastingSession, NamesABlockedLoopAsTheCauseOfATimeout) {
+  std::promise<void> unblock;
+  store_.executor().post([until = unblock.get_future().share()] { until.wait(); });
+  await_loss();
+  EXPECT_EQ(mutex_.try_acquire_for(10ms).error().reason, ErrorReason::loop_blocked);
+  unblock.set_value();
 }
 
 }  // namespace

@@ -42,6 +42,12 @@ JobRun newest(Store& store) {
   return Once::list(store, "job").value().jobs.at(0).runs.at(0);
 }
 
+TEST(Once, RefusesALastingSession) {
+  test::LocalStore store;
+  Session session = Session::open(store, {.lasting = true}).value();
+  EXPECT_EQ(Once(session, "job", hourly()).begin().error().code, Errc::invalid_argument);
+}
+
 TEST(Once, OneOfManyRunsTheJob) {
   test::LocalStore store;
   for (int tick = 0; tick < 5; ++tick) {
