@@ -193,7 +193,8 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
       .rank = options.priority,
       .preempts = options.preempt,
       .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
-      .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by)}};
+      .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by),
+                         /*ends_after_restore=*/session_->is_lasting()}};
   std::shared_ptr<election::Campaign> campaign;
   const session::SessionWait limits{wait.stop, wait.deadline.value_or(try_by),
                                     session::in_pause_for(options.only_if_free)};

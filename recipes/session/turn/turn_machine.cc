@@ -185,7 +185,8 @@ void TurnMachine::on_watch_ended(Instant now, WatchId watch, const WatchNotice& 
 void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t revision) {
   for (std::size_t i = 0; i < keys_.size() && phase_ != Phase::ended; ++i) {
     const auto loss = keys_.loss_shown_by(own_keys[i]);
-    if (loss == KeyLoss::deleted && config_.is_lock() && underway() && revision < read_revision_) {
+    const bool reports_restore = config_.is_lock() || config_.reports_restore;
+    if (loss == KeyLoss::deleted && reports_restore && underway() && revision < read_revision_) {
       keys_.forbid_reuse();
       return leave({Errc::session_lost, kStoreWentBack});
     }

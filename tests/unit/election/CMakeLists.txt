@@ -3,4 +3,4 @@ conclave_test(election_test
           machine_identity_test.cc pause_machine_test.cc snapshot_reader_test.cc
   LINKS conclave_election conclave_lock conclave_client conclave_test_model
   LABELS core quick
-  APART CandidateTest.InFailsafeMode*)
+  APART CandidateTest.InFailsafeMode* Election.StandsOnALasting*)

@@ -78,6 +78,8 @@ struct InitialState {
 struct FirstCampaign {
   bool only_if_free = false;
   Instant deadline = Instant::max();
+  // End the wait after a restore instead of rejoining the queue, so that the caller can pause.
+  bool ends_after_restore = false;
 };
 
 struct CandidateConfig {
@@ -217,6 +219,10 @@ struct CandidateContext {
   void end(std::optional<Error> reason) {
     if (!std::exchange(ending, true)) error = std::move(reason);
   }
+  // Like end(), but only during a first campaign that has `ends_after_restore`.
+  void end_after_restore(Error reason) {
+    if (config.first_campaign.ends_after_restore && !has_led) end(std::move(reason));
+  }
 
   const CandidateConfig config;
   const Keys keys;
@@ -227,6 +233,7 @@ struct CandidateContext {
   std::uint64_t last_request = 0;
   std::string last_warning;  // suppresses repeated warnings until the candidate joins the queue
   bool was_queued = false;
+  bool has_led = false;
   bool ending = false;
   std::optional<Error> error;  // set only while `ending`
 };

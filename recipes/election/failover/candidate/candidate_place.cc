@@ -139,8 +139,9 @@ void CandidatePlace::enter() {
   session::TurnConfig turn = turn_of(config);
   turn.lease = session_.link().lease;
   turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
-  turn.only_if_free = config.first_campaign.only_if_free && !has_led_;
+  turn.only_if_free = config.first_campaign.only_if_free && !context_.has_led;
   turn.deadline = deadline();
+  turn.reports_restore = config.first_campaign.ends_after_restore;
   // Create the queue key only if our status key exists. Otherwise delayed requests could recreate
   // an ended session's lease and its queue key, but not its status key. Other candidates would then
   // assume that the queue key belongs to etcdctl, and follow its owner at once.
@@ -199,6 +200,10 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   const bool stays = context_.config.stays();
   // `mismatch` means that our status key is gone, so write that key again.
   if (error.code == Errc::mismatch) session_.invalidate();
+  // A hand-over leaves our status key alone. So the loss of that key points to a restore, even if
+  // the store's revision has caught up since.
+  if (error.code == Errc::mismatch) context_.end_after_restore({Errc::not_held, error.message});
+  if (error.code == Errc::session_lost) context_.end_after_restore(error);
   // `not_held` means that a hand-over has deleted our queue key, so we normally rejoin at once.
   if (error.code == Errc::session_lost || error.code == Errc::mismatch) {
     enter_at_ = now + kPauseAfterLoss;
@@ -265,7 +270,7 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   }
   ready_.since_ms = moment.wall_clock_ms;
   state_ = State::holding;
-  has_led_ = true;
+  context_.has_led = true;
   return true;
 }
 

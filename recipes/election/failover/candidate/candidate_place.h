@@ -100,7 +100,7 @@ class CandidatePlace {
   Fence fence() const { return fence_; }
   const Signal& ready() const { return ready_; }
   Instant deadline() const {
-    return has_led_ ? Instant::max() : context_.config.first_campaign.deadline;
+    return context_.has_led ? Instant::max() : context_.config.first_campaign.deadline;
   }
   std::optional<StopReason> last_term() const { return last_term_; }
 
@@ -130,7 +130,6 @@ class CandidatePlace {
   std::string key_;  // the latest queue key, even after it was deleted
   Fence fence_;      // the fence of `key_`, once that key has been first in the queue
   Signal ready_;     // the value of the key that announces our promotion
-  bool has_led_ = false;
   std::optional<StopReason> last_term_;  // why our last term ended; cleared if that term resumes
   Instant enter_at_{};                   // the earliest time to rejoin the queue after an error
   Instant requeue_at_{};      // the earliest time to rejoin the queue after a lost session

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/session/session_machine.h"
 
 namespace conclave::election {
 
@@ -94,6 +95,8 @@ void CandidateSession::on_history_lost(const Error& cause) {
 void CandidateSession::on_revision_went_back() {
   // The session has to be closed after a restore, unless it belongs to the caller.
   if (context_.config.opens_sessions()) phase_ = Phase::rolled_back;
+  context_.end_after_restore(
+      {Errc::session_lost, session::kStoreWentBack, ErrorReason::store_replaced});
 }
 
 void CandidateSession::invalidate() {
