@@ -11,10 +11,10 @@ namespace conclave::semaphore {
 // The limit that the caller asked for is checked against the stored limit only until they have
 // matched once. So the wait does not fail if an operator changes the limit later.
 Result<StoredLimit> Admitter::limit_in_force(const Reading& seen) {
-  if (limit_has_matched_ && seen.limit) config_.demand.limit = seen.limit->limit;
+  if (*config_.limit_has_matched && seen.limit) config_.demand.limit = seen.limit->limit;
   Result<StoredLimit> limit = limit_for(config_.demand, seen.limit);
   if (limit && seen.limit) {
-    limit_has_matched_ = true;
+    *config_.limit_has_matched = true;
     config_.demand.limit = seen.limit->limit;
   }
   return limit;
@@ -24,10 +24,8 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
   const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
-  // The record of a run outlives its holder, so a transient semaphore creates none. A record that
-  // exists already is taken up, so that finishing the run removes it.
-  terms.has_run = carries_limit ? previous != nullptr
-                                : !config_.demand.id.empty() || limit.limit.failure_budget > 0;
+  // The record of a run outlives its holder, so a transient semaphore creates none.
+  terms.has_run = !carries_limit && (!config_.demand.id.empty() || limit.limit.failure_budget > 0);
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
   terms.taken_up = previous != nullptr;
   terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left

@@ -25,7 +25,6 @@ class Admitter {
 
   PermitConfig& config_;
   const PermitRequests& requests_;
-  bool limit_has_matched_ = false;
 };
 
 }  // namespace conclave::semaphore

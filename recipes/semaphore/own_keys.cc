@@ -67,9 +67,9 @@ void OwnKeys::remove_holder(RunEnd run_end) {
     deletes.emplace_back(Delete{.key = terms.run_key});
     if (!terms.checkpoint_key.empty()) deletes.emplace_back(Delete{.key = terms.checkpoint_key});
     if (!in_time.success.empty()) removal.with.emplace_back(std::move(in_time));
-  } else if (!terms.has_run && !terms.checkpoint_key.empty()) {
-    // Only a transient semaphore has an id without a run. Its checkpoint ends with the permit.
+  } else if (terms.has_transient_checkpoint()) {
     removal.with.emplace_back(Delete{.key = terms.checkpoint_key});
+    removal.otherwise.emplace_back(requests_.delete_own_checkpoint());
   }
   if (!terms.own.timer.empty()) removal.with.emplace_back(Delete{.key = timer, .prev_kv = true});
   actions_.emplace_back(std::move(removal));

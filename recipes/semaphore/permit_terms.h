@@ -37,6 +37,8 @@ struct PermitTerms {
   std::atomic<bool> store_full = false;           // only a full store delays the admission
   std::atomic<RunEnd> run_end = RunEnd::finished;
 
+  // Only a transient semaphore has an id without a run. Its checkpoint ends with the permit.
+  bool has_transient_checkpoint() const { return !has_run && !checkpoint_key.empty(); }
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {
     return uncounted || (own.timer.empty() && own.is_overdue(wall_clock_ms));
@@ -51,6 +53,8 @@ struct PermitConfig {
   Instant deadline = Instant::max();  // when the wait times out
   Duration hold_for{};                // a durable permit is overdue after this time; 0 means never
   std::shared_ptr<PermitTerms> terms = std::make_shared<PermitTerms>();
+  // Whether `demand.limit` has matched the stored limit. The attempts of one wait share this flag.
+  std::shared_ptr<std::atomic<bool>> limit_has_matched = std::make_shared<std::atomic<bool>>();
 };
 
 }  // namespace conclave::semaphore

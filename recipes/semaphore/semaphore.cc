@@ -160,20 +160,23 @@ Result<Permit> Semaphore::try_acquire_for(Timeout timeout, std::stop_token stop)
 }
 
 Result<Permit> Semaphore::acquire(const PermitOptions& options, bool only_if_free) {
+  const auto has_matched = std::make_shared<std::atomic<bool>>();
   return session_->acquire({options.stop, options.deadline, session::in_pause_for(only_if_free)},
                            [&](const std::shared_ptr<session::SessionCore>& core) {
-                             return acquire_on(core, options, only_if_free);
+                             return acquire_on(core, options, only_if_free, has_matched);
                            });
 }
 
 Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>& core,
-                                     const PermitOptions& options, bool only_if_free) const {
+                                     const PermitOptions& options, bool only_if_free,
+                                     LimitMatch has_matched) const {
   Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
   if (!config) return config.error();
   if (options.stop.stop_requested()) {
     return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};
   }
   config->only_if_free = only_if_free;
+  config->limit_has_matched = std::move(has_matched);
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
   const auto claim = semaphore::make_permit(core, *std::move(config));
   session::ClaimWait wait{.stop = options.stop,
@@ -211,15 +214,17 @@ Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>
 
 void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
   const session::SessionWait limits{.stop = options.stop, .deadline = options.deadline};
-  auto attempt = [self = *this, options = std::move(options)](
+  auto attempt = [self = *this, options = std::move(options),
+                  has_matched = std::make_shared<std::atomic<bool>>()](
                      const std::shared_ptr<session::SessionCore>& core, Handler<Permit> ended) {
-    self.async_acquire_on(core, options, std::move(ended));
+    self.async_acquire_on(core, options, has_matched, std::move(ended));
   };
   session_->async_acquire(limits, std::move(attempt), std::move(done));
 }
 
 void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& core,
-                                 PermitOptions options, Handler<Permit> done) const {
+                                 PermitOptions options, LimitMatch has_matched,
+                                 Handler<Permit> done) const {
   Executor& executor = core->executor();
   if (!executor.runs_here()) return done(forked_child_error());
   Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
@@ -229,6 +234,7 @@ void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& co
       done(error);
     });
   }
+  config->limit_has_matched = std::move(has_matched);
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
   const auto claim = semaphore::make_permit(core, *std::move(config));
   const AsyncOptions wait{.stop = options.stop, .deadline = options.deadline};
@@ -240,7 +246,9 @@ void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& co
                               return done(granted.error());
                             }
                             // Another process with this id was admitted first: wait for it.
-                            self.async_acquire_on(core, std::move(options), std::move(done));
+                            self.async_acquire_on(core, std::move(options),
+                                                  std::make_shared<std::atomic<bool>>(),
+                                                  std::move(done));
                           });
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -146,11 +147,13 @@ class Semaphore {
 
  private:
   Result<Permit> acquire(const PermitOptions& options, bool only_if_free);
-  // These make one attempt, on the given session.
+  // These make one attempt, on the given session. The attempts of one wait share `has_matched`.
+  using LimitMatch = std::shared_ptr<std::atomic<bool>>;
   Result<Permit> acquire_on(const std::shared_ptr<session::SessionCore>& core,
-                            const PermitOptions& options, bool only_if_free) const;
+                            const PermitOptions& options, bool only_if_free,
+                            LimitMatch has_matched) const;
   void async_acquire_on(const std::shared_ptr<session::SessionCore>& core, PermitOptions options,
-                        Handler<Permit> done) const;
+                        LimitMatch has_matched, Handler<Permit> done) const;
 
   std::shared_ptr<session::SessionSource> session_;
   std::string name_;

@@ -174,7 +174,7 @@ OpResult ModelStore::carry_out(const Op& op) {
 void ModelStore::put(const Put& put) {
   KeyValue& kv = keys_[put.key];
   kv.key = put.key;
-  kv.value = put.value;
+  if (!put.ignore_value) kv.value = put.value;
   kv.lease = put.lease;
   kv.mod_revision = revision_ + 1;
   if (kv.version++ == 0) kv.create_revision = kv.mod_revision;

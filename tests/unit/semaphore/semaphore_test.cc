@@ -113,6 +113,8 @@ TEST_F(SemaphoreTest, WaitsGoOnAfterALastingSessionHasLostItsLease) {
   auto with_handler = handled->get_future();
   semaphore.async_acquire({}, [handled](auto permit) { handled->set_value(std::move(permit)); });
   await_queue(2);
+  // The waiters have matched the limit, so a change of it must not end their next attempts.
+  ASSERT_TRUE(Semaphore::set_limit(store_, "s", {.total = {2}, .failure_budget = 5}));
   store_.expire(lasting.lease());
   EXPECT_TRUE(blocking.get().value().valid());
   EXPECT_TRUE(with_handler.get().value().valid());

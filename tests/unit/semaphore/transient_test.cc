@@ -102,6 +102,39 @@ TEST_F(TransientSemaphoreTest, FinishesARunThatAnEarlierReleaseHasLeft) {
   EXPECT_EQ(names(), none_);
 }
 
+TEST_F(TransientSemaphoreTest, ARunThatAnEarlierReleaseHasLeftEndsWithItsNextHolder) {
+  const semaphore::Keys keys("s");
+  ASSERT_TRUE(session::commit(
+      store_, {.success = {Put{.key = keys.run("job"), .value = semaphore::Run{}.encode()},
+                           Put{.key = keys.checkpoint("job"), .value = "half"}}}));
+  const Permit permit = transient(session_).acquire({.id = "job"}).value();
+  store_.expire(session_.lease());
+  EXPECT_EQ(names(), none_);
+}
+
+TEST_F(TransientSemaphoreTest, ACheckpointEndsWhenSomebodyDeletesTheHoldersKey) {
+  for (const bool releases : {true, false}) {
+    Permit permit = transient(session_).acquire({.id = "job"}).value();
+    ASSERT_TRUE(permit.save_checkpoint("half"));
+    ASSERT_TRUE(session::commit(store_, {.success = {Delete{.key = permit.key()}}}));
+    if (releases) {
+      EXPECT_FALSE(permit.release());
+    }
+    while (!names().empty()) std::this_thread::sleep_for(1ms);
+  }
+}
+
+TEST_F(TransientSemaphoreTest, ALostHolderLeavesTheCheckpointOfItsSuccessorAlone) {
+  Permit first = transient(session_).acquire({.id = "job"}).value();
+  ASSERT_TRUE(first.save_checkpoint("first"));
+  ASSERT_TRUE(session::commit(store_, {.success = {Delete{.key = first.key()}}}));
+  Permit second = transient(session_).acquire({.id = "job"}).value();
+  EXPECT_EQ(second.checkpoint().value(), std::nullopt);
+  ASSERT_TRUE(second.save_checkpoint("second"));
+  EXPECT_FALSE(first.release());
+  EXPECT_EQ(second.checkpoint().value(), "second");
+}
+
 TEST_F(TransientSemaphoreTest, KeepsRunsOnceALimitIsStored) {
   ASSERT_TRUE(Semaphore::set_limit(store_, "s", {.total = {1}}));
   Session session = open(store_);
