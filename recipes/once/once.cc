@@ -162,8 +162,9 @@ Result<void> Once::check(const std::string& name, const OnceOptions& options) {
 
 Result<TickAnswer> Once::begin(const AcquireOptions& wait) {
   if (Result<void> good = check(name_, options_); !good) return good.error();
-  if (is_session_lasting_)
+  if (is_session_lasting_) {
     return Error{Errc::invalid_argument, "session must not be a lasting one"};
+  }
   for (;;) {
     if (wait.stop.stop_requested()) {
       return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};

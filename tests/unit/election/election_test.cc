@@ -39,7 +39,7 @@ TEST(Election, TheLeadersValueIsTheKeysValue) {
   EXPECT_FALSE(*Election::leader(store, "e"));
 }
 
-// The backup has both leases and no key, so the election looks vacant while its leader may still run.
+// The backup has both leases and no key, so the election looks vacant while its leader still runs.
 TEST(Election, StandsOnALastingSessionOnlyAfterAPauseIfTheStoreWasRestored) {
   test::LocalStore store;
   Session other = open(store);
