@@ -1,10 +1,12 @@
 #include "conclave/registry/balancer.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 
 #include "conclave/base/digest.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/timeout.h"
 
 namespace conclave {
 namespace {
@@ -24,19 +26,9 @@ std::uint64_t seed_of(const BalancerOptions& options) {
   return options.seed != 0 ? options.seed : random_seed();
 }
 
-bool was_tried(const InstancePointer& known, std::span<const InstancePointer> tried) {
-  return std::ranges::any_of(
-      tried, [&](const InstancePointer& one) { return one->instance.id == known->instance.id; });
-}
-
-// Returns the instances that may serve a request from `zone`.
-std::span<const InstancePointer> candidates_of(const ServiceView& service,
-                                               const std::string& zone) {
-  if (zone.empty()) return service.available();
-  const auto near = service.available_in(zone);
-  const auto all = std::ranges::count_if(
-      service.instances(), [&](const auto& known) { return known->instance.zone == zone; });
-  return near.empty() || 2 * std::ssize(near) < all ? service.available() : near;
+// Returns the part of the sorted `indexes` that is less than `end`.
+std::span<const std::size_t> indexes_below(std::span<const std::size_t> indexes, std::size_t end) {
+  return {indexes.begin(), std::ranges::lower_bound(indexes, end)};
 }
 
 }  // namespace
@@ -79,42 +71,133 @@ Balancer::Pool& Balancer::pool_of(const std::string& service) {
 }
 
 void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service) {
-  std::map<std::string_view, std::shared_ptr<Pick::Load>> loads;
-  for (const Candidate& old : pool.candidates) loads[old.known->instance.id] = old.load;
+  const auto is_preferred = [this](const InstancePointer& known) {
+    return options_.zone.empty() || known->instance.zone == options_.zone;
+  };
   std::vector<Candidate> candidates;
+  std::map<std::string_view, std::size_t> index_by_id;
   std::int64_t weights = 0;
-  for (const InstancePointer& known : candidates_of(*service, options_.zone)) {
-    std::shared_ptr<Pick::Load>& load = loads[known->instance.id];
-    if (!load) load = std::make_shared<Pick::Load>(0);
+  const auto add = [&](const InstancePointer& known) {
+    const auto old = pool.index_by_id.find(known->instance.id);
+    const bool is_new = old == pool.index_by_id.end();
     weights += known->instance.weight;
-    candidates.push_back({known, load, weights});
+    index_by_id.emplace(known->instance.id, candidates.size());
+    candidates.push_back(
+        {known, is_new ? std::make_shared<Pick::Load>(0) : pool.candidates[old->second].load,
+         weights});
+  };
+  for (const InstancePointer& known : service->available()) {
+    if (is_preferred(known)) add(known);
+  }
+  const std::size_t preferred_size = candidates.size();
+  for (const InstancePointer& known : service->available()) {
+    if (!is_preferred(known)) add(known);
   }
   // Start at a random instance, so that gateways that start together spread their requests. A turn
   // among other candidates means nothing: two selections that alternate would skip every second
   // one.
-  const bool same =
-      std::ranges::equal(candidates, pool.candidates, {}, &Candidate::load, &Candidate::load);
-  if (!same && !candidates.empty()) pool.turn = random_.below(candidates.size());
+  const auto renew = [&](Group& group, std::size_t size) {
+    const bool same = std::ranges::equal(std::span(candidates).first(size),
+                                         std::span(pool.candidates).first(group.size), {},
+                                         &Candidate::load, &Candidate::load);
+    if (!same && size > 0) group.turn = random_.below(size);
+    group.size = size;
+    group.ring.clear();
+  };
+  renew(pool.preferred, preferred_size);
+  renew(pool.all, candidates.size());
+  pool.zone_size =
+      static_cast<std::size_t>(std::ranges::count_if(service->instances(), is_preferred));
+  pool.index_by_id = std::move(index_by_id);
   pool.candidates = std::move(candidates);
   pool.view = service;
-  if (options_.policy == BalancePolicy::consistent_hash) pool.prepare_ring();
+  find_avoided(pool);
 }
 
-void Balancer::Pool::prepare_ring() {
-  ring.clear();
-  for (std::size_t i = 0; i < candidates.size(); ++i) {
+void Balancer::report_failure(const Instance& instance, Instant now) {
+  expire_failures(now);
+  const Instant until = Timeout(options_.avoid_for).deadline_from(now);
+  const bool is_new =
+      failures_.insert_or_assign({instance.service, instance.id, instance.address}, until).second;
+  if (is_new) ++failures_version_;
+  next_expiry_ = std::min(next_expiry_, until);
+}
+
+void Balancer::expire_failures(Instant now) {
+  if (now < next_expiry_) return;
+  const auto has_expired = [now](const auto& failure) { return failure.second <= now; };
+  if (std::erase_if(failures_, has_expired) > 0) ++failures_version_;
+  next_expiry_ = Instant::max();
+  for (const auto& [instance, until] : failures_) next_expiry_ = std::min(next_expiry_, until);
+}
+
+void Balancer::find_avoided(Pool& pool) const {
+  pool.avoided.clear();
+  pool.failures_version = failures_version_;
+  const std::string& name = pool.view->instances().front()->instance.service;
+  for (auto at = failures_.lower_bound({name, "", ""}); at != failures_.end(); ++at) {
+    const auto& [service, id, address] = at->first;
+    if (service != name) break;
+    const auto found = pool.index_by_id.find(id);
+    if (found == pool.index_by_id.end()) continue;
+    if (pool.candidates[found->second].known->instance.address != address) continue;
+    pool.avoided.push_back(found->second);
+  }
+  // If every instance has failed, requests still have to go somewhere.
+  if (pool.avoided.size() == pool.candidates.size()) pool.avoided.clear();
+  std::ranges::sort(pool.avoided);
+}
+
+// The result always leaves at least one candidate.
+std::vector<std::size_t> Balancer::Pool::skipped_by_retry(
+    std::span<const InstancePointer> tried) const {
+  std::vector<std::size_t> indexes;
+  for (const InstancePointer& one : tried) {
+    const auto found = index_by_id.find(one->instance.id);
+    if (found != index_by_id.end()) indexes.push_back(found->second);
+  }
+  std::ranges::sort(indexes);
+  indexes.erase(std::unique(indexes.begin(), indexes.end()), indexes.end());
+  if (indexes.size() == candidates.size()) return avoided;
+  std::vector<std::size_t> both;
+  std::ranges::set_union(indexes, avoided, std::back_inserter(both));
+  if (both.size() == candidates.size()) return indexes;
+  return both;
+}
+
+// Returns the preferred zone if at least half of its instances are left, and otherwise all zones.
+Balancer::Group& Balancer::Pool::group_for(Skipped skipped) {
+  const std::size_t left = preferred.size - indexes_below(skipped, preferred.size).size();
+  const bool is_only_zone = preferred.size == all.size;
+  return is_only_zone || (left > 0 && 2 * left >= zone_size) ? preferred : all;
+}
+
+std::int64_t Balancer::Pool::total_weight(const Group& group, Skipped skipped) const {
+  std::int64_t total = candidates[group.size - 1].weights_up_to;
+  for (const std::size_t index : skipped) total -= candidates[index].known->instance.weight;
+  return total;
+}
+
+void Balancer::Pool::prepare_ring(Group& group) const {
+  for (std::size_t i = 0; i < group.size; ++i) {
     const Instance& instance = candidates[i].known->instance;
     const std::int64_t points = std::max<std::int64_t>(1, kRingPoints * instance.weight / 100);
     for (std::int64_t point = 0; point < points; ++point) {
-      ring.push_back({place_of(instance.id + "#" + std::to_string(point)), i});
+      group.ring.push_back({place_of(instance.id + "#" + std::to_string(point)), i});
     }
   }
-  std::ranges::sort(ring, {}, &RingPoint::place);
+  std::ranges::sort(group.ring, {}, &RingPoint::place);
 }
 
-std::size_t Balancer::draw_by_weight(const Pool& pool) {
-  const auto drawn =
-      static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(pool.total_weight())));
+std::size_t Balancer::draw_by_weight(const Pool& pool, const Group& group, Skipped skipped) {
+  auto drawn = static_cast<std::int64_t>(
+      random_.below(static_cast<std::uint64_t>(pool.total_weight(group, skipped))));
+  // The cumulative weights include the skipped candidates, so the number steps over their ranges.
+  for (const std::size_t index : skipped) {
+    const Candidate& one = pool.candidates[index];
+    if (drawn < one.weights_up_to - one.known->instance.weight) break;
+    drawn += one.known->instance.weight;
+  }
   const auto found =
       std::ranges::upper_bound(pool.candidates, drawn, {}, &Candidate::weights_up_to);
   return static_cast<std::size_t>(found - pool.candidates.begin());
@@ -128,34 +211,41 @@ std::size_t Balancer::Pool::less_loaded(std::size_t one, std::size_t other) cons
   return load_for(one, other) <= load_for(other, one) ? one : other;
 }
 
-std::size_t Balancer::choose(Pool& pool) {
+std::size_t Balancer::choose(Pool& pool, std::string_view key, Skipped skipped) {
+  Group& group = pool.group_for(skipped);
+  skipped = indexes_below(skipped, group.size);
   switch (options_.policy) {
     case BalancePolicy::round_robin:
-      return pool.turn++ % pool.candidates.size();
+      while (std::ranges::binary_search(skipped, group.turn % group.size)) ++group.turn;
+      return group.turn++ % group.size;
     case BalancePolicy::least_loaded:
-      return pool.less_loaded(draw_by_weight(pool), draw_by_weight(pool));
-    case BalancePolicy::weighted:
+      return pool.less_loaded(draw_by_weight(pool, group, skipped),
+                              draw_by_weight(pool, group, skipped));
     case BalancePolicy::consistent_hash:
+      if (group.ring.empty()) pool.prepare_ring(group);
+      return choose_on_ring(pool, group, key, skipped);
+    case BalancePolicy::weighted:
       break;
   }
-  return draw_by_weight(pool);
+  return draw_by_weight(pool, group, skipped);
 }
 
-std::size_t Balancer::choose_on_ring(const Pool& pool, std::string_view key,
-                                     std::span<const InstancePointer> tried) const {
+std::size_t Balancer::choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
+                                     Skipped skipped) const {
   // The count includes the request that is being placed.
   const std::int64_t under_way = pool.under_way->load(std::memory_order_relaxed) + 1;
+  const std::int64_t total_weight = pool.total_weight(group, skipped);
   const auto has_room = [&](const Candidate& one) {
     const std::int64_t load = one.load->load(std::memory_order_relaxed);
-    return load * pool.total_weight() * 100 <
+    return load * total_weight * 100 <
            under_way * one.known->instance.weight * (100 + options_.overload_percent);
   };
-  const auto begin = std::ranges::lower_bound(pool.ring, place_of(key), {}, &RingPoint::place);
-  const auto offset = static_cast<std::size_t>(begin - pool.ring.begin());
-  std::size_t second_choice = pool.ring[offset % pool.ring.size()].candidate;
-  for (std::size_t i = 0; i < pool.ring.size(); ++i) {
-    const std::size_t candidate = pool.ring[(offset + i) % pool.ring.size()].candidate;
-    if (was_tried(pool.candidates[candidate].known, tried)) continue;
+  const auto begin = std::ranges::lower_bound(group.ring, place_of(key), {}, &RingPoint::place);
+  const auto offset = static_cast<std::size_t>(begin - group.ring.begin());
+  std::size_t second_choice = 0;
+  for (std::size_t i = 0; i < group.ring.size(); ++i) {
+    const std::size_t candidate = group.ring[(offset + i) % group.ring.size()].candidate;
+    if (std::ranges::binary_search(skipped, candidate)) continue;
     if (has_room(pool.candidates[candidate])) return candidate;
     second_choice = candidate;
   }
@@ -164,19 +254,20 @@ std::size_t Balancer::choose_on_ring(const Pool& pool, std::string_view key,
 
 Pick Balancer::pick(const std::shared_ptr<const ServiceView>& service, std::string_view key,
                     std::span<const InstancePointer> tried) {
+  // The time matters only for reported failures, so most picks need not read the clock.
+  return pick_at(failures_.empty() ? Instant() : BootClock::now(), service, key, tried);
+}
+
+Pick Balancer::pick_at(Instant now, const std::shared_ptr<const ServiceView>& service,
+                       std::string_view key, std::span<const InstancePointer> tried) {
   if (service->instances().empty()) return {};
+  expire_failures(now);
   Pool& pool = pool_of(service->instances().front()->instance.service);
   if (service != pool.view) prepare(pool, service);
   if (pool.candidates.empty()) return {};
-  const bool on_ring = options_.policy == BalancePolicy::consistent_hash;
-  std::size_t chosen = on_ring ? choose_on_ring(pool, key, tried) : choose(pool);
-  // The next one that was not tried, if there is any.
-  for (std::size_t i = 0; i < pool.candidates.size(); ++i) {
-    const std::size_t candidate = (chosen + i) % pool.candidates.size();
-    if (was_tried(pool.candidates[candidate].known, tried)) continue;
-    chosen = candidate;
-    break;
-  }
+  if (pool.failures_version != failures_version_) find_avoided(pool);
+  const std::size_t chosen = tried.empty() ? choose(pool, key, pool.avoided)
+                                           : choose(pool, key, pool.skipped_by_retry(tried));
   return {pool.candidates[chosen].known, pool.candidates[chosen].load, pool.under_way};
 }
 

@@ -1,15 +1,18 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "conclave/base/clock.h"
 #include "conclave/base/random.h"
 #include "conclave/registry/directory_view.h"
 
@@ -30,12 +33,16 @@ enum class BalancePolicy : std::uint8_t {
 struct BalancerOptions {
   BalancePolicy policy = BalancePolicy::weighted;
   // The balancer prefers this zone. It uses other zones only while none, or fewer than half, of
-  // this zone's instances are available. Empty: no preference.
+  // this zone's instances are available. An instance that the request has tried, or that the
+  // balancer avoids, does not count as available. Empty: no preference.
   std::string zone{};
   // For consistent_hash: the percentage by which an instance may exceed its share of the in-flight
   // requests.
   int overload_percent = 25;
   std::uint64_t seed = 0;  // seeds the random choices; 0: use a random seed
+  // How long the balancer avoids an instance after Balancer::report_failure(). The default is the
+  // default TTL, after which a dead instance has left the registry.
+  std::chrono::milliseconds avoid_for{10'000};
 };
 
 // An instance that was chosen for a request. The request counts as under way until the Pick is
@@ -69,22 +76,33 @@ class [[nodiscard]] Pick {
 // Chooses the instance for each request. One Balancer can serve any number of services.
 //
 // Not thread-safe: give each thread a Balancer of its own. It counts only the requests that it has
-// placed itself.
+// placed itself, and knows only the failures that were reported to it.
 //
 //   DirectoryReader reader(directory);
 //   Balancer balancer({.policy = BalancePolicy::least_loaded, .zone = "rack-7"});
 //   Pick backend = balancer.pick(reader.view()->service("web"));
 //   if (!backend) return answer_503();
-//   forward(request, backend->address);
+//   if (!forward(request, backend->address)) balancer.report_failure(*backend);
 class Balancer {
  public:
   explicit Balancer(BalancerOptions options = {});
 
-  // Costs O(1) or O(log n), and O(n log n) when the view has changed since the last call. Only
-  // consistent_hash uses `key`. `tried` lists the instances that have already failed this request;
-  // the balancer picks one of them only if it has no other candidate.
+  // Costs O(1) or O(log n), and O(n log n) when the view has changed since the last call. Each
+  // tried or avoided instance adds a little. Only consistent_hash uses `key`.
+  //
+  // `tried` lists the instances that have already failed this request. The balancer chooses as if
+  // the tried and the avoided instances were down, so zones, weights and the ring apply to a retry
+  // too. If that leaves no instance, it takes an avoided one, and as the last resort a tried one.
   Pick pick(const std::shared_ptr<const ServiceView>& service, std::string_view key = {},
             std::span<const InstancePointer> tried = {});
+  // Like pick(), but takes the time from the caller instead of BootClock.
+  Pick pick_at(Instant now, const std::shared_ptr<const ServiceView>& service,
+               std::string_view key = {}, std::span<const InstancePointer> tried = {});
+
+  // Makes the next picks avoid the instance, until BalancerOptions::avoid_for has passed since its
+  // last reported failure. If its id is registered with another address, that address gets requests
+  // at once. Report faults of the instance, such as a refused connection, and not bad requests.
+  void report_failure(const Instance& instance, Instant now = BootClock::now());
 
  private:
   struct Candidate {
@@ -96,30 +114,50 @@ class Balancer {
     std::uint64_t place = 0;
     std::size_t candidate = 0;
   };
+  // The first `size` candidates of a pool.
+  struct Group {
+    std::size_t size = 0;
+    std::vector<RingPoint> ring;  // by place; built when it is first needed
+    std::size_t turn = 0;
+  };
+  // Indexes of the candidates that a pick must not choose, in ascending order.
+  using Skipped = std::span<const std::size_t>;
 
   // The state for one service.
   struct Pool {
     std::shared_ptr<const ServiceView> view;  // the view that the fields below were built from
-    std::vector<Candidate> candidates;
-    std::vector<RingPoint> ring;  // by place
-    std::size_t turn = 0;
+    std::vector<Candidate> candidates;        // those in the preferred zone come first
+    std::map<std::string_view, std::size_t> index_by_id;
+    Group preferred;  // the candidates in the preferred zone
+    Group all;
+    std::size_t zone_size = 0;         // the preferred zone's instances, including unavailable ones
+    std::vector<std::size_t> avoided;  // indexes of candidates, in ascending order
+    std::uint64_t failures_version = 0;  // the version that `avoided` was built from
     std::shared_ptr<Pick::Load> under_way = std::make_shared<Pick::Load>(0);
 
-    std::int64_t total_weight() const { return candidates.back().weights_up_to; }
-    void prepare_ring();
+    std::vector<std::size_t> skipped_by_retry(std::span<const InstancePointer> tried) const;
+    Group& group_for(Skipped skipped);
+    std::int64_t total_weight(const Group& group, Skipped skipped) const;
+    void prepare_ring(Group& group) const;
     std::size_t less_loaded(std::size_t one, std::size_t other) const;
   };
 
   Pool& pool_of(const std::string& service);
   void prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service);
-  std::size_t draw_by_weight(const Pool& pool);
-  std::size_t choose(Pool& pool);
-  std::size_t choose_on_ring(const Pool& pool, std::string_view key,
-                             std::span<const InstancePointer> tried) const;
+  void expire_failures(Instant now);
+  void find_avoided(Pool& pool) const;
+  std::size_t draw_by_weight(const Pool& pool, const Group& group, Skipped skipped);
+  std::size_t choose(Pool& pool, std::string_view key, Skipped skipped);
+  std::size_t choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
+                             Skipped skipped) const;
 
   BalancerOptions options_;
   Random random_;
   std::map<std::string, Pool> pools_;  // by the service's name
+  // Until when each reported instance is avoided, by its service, id and address.
+  std::map<std::tuple<std::string, std::string, std::string>, Instant> failures_;
+  std::uint64_t failures_version_ = 0;    // grows when failures_ gains or loses an entry
+  Instant next_expiry_ = Instant::max();  // no entry of failures_ expires before this time
 };
 
 }  // namespace conclave

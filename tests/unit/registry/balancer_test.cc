@@ -1,6 +1,7 @@
 #include "conclave/registry/balancer.h"
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <memory>
 #include <string>
@@ -134,6 +135,164 @@ TEST(Balancer, WhatWasTriedIsNotChosenAgain) {
         tried.push_back(pick.known());
       }
       EXPECT_TRUE(balancer.pick(view, "", tried)) << "when all were tried, one gets another chance";
+    }
+  }
+}
+
+class BalancerFailureTest : public testing::TestWithParam<BalancePolicy> {
+ protected:
+  using View = std::shared_ptr<const ServiceView>;
+  using Shares = std::map<std::string, int>;
+  static constexpr Instant kStart{std::chrono::hours(1)};
+  static constexpr Instant kEnd = kStart + std::chrono::seconds(10);
+
+  static Balancer balancer_in(const std::string& zone) {
+    return Balancer({.policy = GetParam(), .zone = zone, .seed = 7});
+  }
+  // The zone of each instance is the first letter of its id.
+  static View in_zones(const std::vector<std::string>& ids) {
+    std::vector<Instance> instances;
+    instances.reserve(ids.size());
+    for (const std::string& id : ids) instances.push_back({.id = id, .zone = id.substr(0, 1)});
+    return service(instances);
+  }
+  // Counts the picks of 3,000 requests that have already tried the instances with `tried_ids`.
+  static Shares picks(Balancer& balancer, const View& view,
+                      const std::vector<std::string>& tried_ids = {}, Instant now = kStart) {
+    std::vector<InstancePointer> tried;
+    tried.reserve(tried_ids.size());
+    for (const std::string& id : tried_ids) tried.push_back(view->find(id));
+    Shares picked;
+    for (int i = 0; i < 3000; ++i) {
+      ++picked[balancer.pick_at(now, view, std::to_string(i), tried)->id];
+    }
+    return picked;
+  }
+  static std::string ids_of(const Shares& picked) {
+    std::string ids;
+    for (const auto& [id, count] : picked) ids += (ids.empty() ? "" : " ") + id;
+    return ids;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(EachPolicy, BalancerFailureTest,
+                         testing::Values(BalancePolicy::round_robin, BalancePolicy::weighted,
+                                         BalancePolicy::least_loaded,
+                                         BalancePolicy::consistent_hash));
+
+TEST_P(BalancerFailureTest, ARetryLeavesTheZoneWhenLessThanHalfOfItIsLeft) {
+  Balancer balancer = balancer_in("y");
+  EXPECT_EQ(ids_of(picks(balancer, in_zones({"x1", "y1", "z1"}), {"y1"})), "x1 z1");
+  const View view = in_zones({"x1", "y1", "y2", "y3", "z1"});
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y2"})), "y1 y3");
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y2", "y2", "x1"})), "y1 y3");
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y2", "y1"})), "x1 y3 z1");
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y2", "y1", "y3", "z1"})), "x1");
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y2", "y1", "y3", "z1", "x1"})), "y1 y2 y3");
+}
+
+TEST_P(BalancerFailureTest, TheOthersShareTheRequestsOfAFailedInstanceByWeight) {
+  const View view = service({{.id = "a"},
+                             {.id = "b"},
+                             {.id = "canary", .weight = 1},
+                             {.id = "d"},
+                             {.id = "e", .weight = 200}});
+  const bool is_even = GetParam() == BalancePolicy::round_robin;
+  for (const bool is_reported : {false, true}) {
+    Balancer balancer = balancer_in("");
+    if (is_reported) balancer.report_failure(view->find("b")->instance, kStart);
+    Shares picked = is_reported ? picks(balancer, view) : picks(balancer, view, {"b"});
+    EXPECT_EQ(picked["b"], 0);
+    EXPECT_NEAR(picked["canary"], is_even ? 750 : 7, 40);
+    EXPECT_NEAR(picked["a"], 750, 200);
+    EXPECT_NEAR(picked["e"], is_even ? 750 : 1500, 250);
+  }
+}
+
+TEST_P(BalancerFailureTest, RetriesBetweenFirstAttemptsAreSpreadEvenly) {
+  for (const std::string zone : {"", "x"}) {
+    Balancer balancer = balancer_in(zone);
+    const View view = in_zones({"x1", "y1", "z1"});
+    Shares served;
+    for (int i = 0; i < 3000; ++i) {
+      const std::string key = std::to_string(i);
+      const std::vector tried{balancer.pick(view, key).known()};
+      const std::string& first = tried.front()->instance.id;
+      ++served[first == "x1" ? balancer.pick(view, key, tried)->id : first];
+    }
+    EXPECT_EQ(ids_of(served), "y1 z1");
+    EXPECT_NEAR(served["y1"], 1500, 250);
+  }
+}
+
+TEST_P(BalancerFailureTest, AReportedInstanceIsAvoidedUntilItsTimeHasPassed) {
+  using std::chrono::seconds;
+  Balancer balancer = balancer_in("x");
+  const View view = in_zones({"x1", "y1", "y2"});
+  EXPECT_EQ(ids_of(picks(balancer, view)), "x1");
+  balancer.report_failure(view->find("x1")->instance, kStart);
+  balancer.report_failure(view->find("y1")->instance, kStart);
+  EXPECT_EQ(ids_of(picks(balancer, view)), "y2");
+  balancer.report_failure(view->find("x1")->instance, kStart + seconds(2));
+  const View later = in_zones({"w1", "x1", "y1", "y2"});
+  EXPECT_EQ(ids_of(picks(balancer, later, {}, kEnd - Duration(1))), "w1 y2");
+  EXPECT_EQ(ids_of(picks(balancer, later, {}, kEnd)), "w1 y1 y2");
+  EXPECT_EQ(ids_of(picks(balancer, later, {}, kEnd + seconds(2))), "x1");
+}
+
+TEST_P(BalancerFailureTest, AnAvoidedInstanceIsBetterThanNone) {
+  Balancer balancer = balancer_in("x");
+  const View view = in_zones({"x1", "y1"});
+  balancer.report_failure(view->find("x1")->instance, kStart);
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y1"})), "x1");
+  EXPECT_EQ(ids_of(picks(balancer, view, {"y1", "x1"})), "y1");
+  balancer.report_failure(view->find("y1")->instance, kStart);
+  EXPECT_EQ(ids_of(picks(balancer, view)), "x1");
+  EXPECT_EQ(ids_of(picks(balancer, view, {"x1"})), "y1");
+}
+
+TEST_P(BalancerFailureTest, AReportConcernsOneServiceAndAddress) {
+  const auto with_a = [](const std::string& name, const std::string& address) {
+    return service(
+        {{.service = name, .id = "a", .address = address}, {.service = name, .id = "b"}});
+  };
+  Balancer balancer = balancer_in("");
+  balancer.report_failure({.service = "web", .id = "a", .address = "old:80"}, kStart);
+  EXPECT_EQ(ids_of(picks(balancer, with_a("web", "old:80"))), "b");
+  EXPECT_EQ(ids_of(picks(balancer, with_a("web", "new:80"))), "a b");
+  EXPECT_EQ(ids_of(picks(balancer, with_a("api", "old:80"))), "a b");
+}
+
+TEST(Balancer, PickUsesTheClockForReportedFailures) {
+  Balancer balancer({.avoid_for = std::chrono::hours(1)});
+  const auto view = three();
+  balancer.report_failure(view->find("a")->instance);
+  balancer.report_failure(view->find("b")->instance, BootClock::now() - std::chrono::hours(2));
+  const auto picked = shares(balancer, view);
+  EXPECT_FALSE(picked.contains("a"));
+  EXPECT_TRUE(picked.contains("b"));
+}
+
+TEST(Balancer, AKeyOfAFailedInstanceGoesWhereItWillGoOnceThatIsDown) {
+  for (const std::string zone : {"", "x", "y"}) {
+    std::vector<Instance> instances{{.id = "a", .zone = "x"},
+                                    {.id = "b", .zone = "y"},
+                                    {.id = "c", .weight = 30, .zone = "y"},
+                                    {.id = "d", .zone = "y"}};
+    const auto before = service(instances);
+    const std::size_t failed = zone == "x" ? 0 : 1;
+    instances[failed].status = InstanceStatus::down;
+    const auto after = service(instances);
+    const BalancerOptions options{.policy = BalancePolicy::consistent_hash, .zone = zone};
+    Balancer informed(options);
+    Balancer retrying(options);
+    Balancer avoiding(options);
+    avoiding.report_failure(instances[failed], Instant());
+    const std::vector tried{before->instances()[failed]};
+    for (int i = 0; i < 1000; ++i) {
+      const std::string key = std::to_string(i);
+      const std::string expected = informed.pick(after, key)->id;
+      ASSERT_EQ(retrying.pick(before, key, tried)->id, expected);
+      ASSERT_EQ(avoiding.pick_at(Instant(), before, key)->id, expected);
     }
   }
 }
