@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/signal_mask.h"
@@ -14,6 +15,7 @@
 #include "conclave/registry/following/directory_core.h"
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/wall_clock.h"
 #include "conclave/store/patience.h"
 
@@ -256,6 +258,22 @@ const std::shared_ptr<const DirectoryView>& DirectoryReader::view() {
     version_ = version;
   }
   return view_;
+}
+
+Result<std::shared_ptr<const DirectoryView>> look_up_service(Store& store,
+                                                             const LookupOptions& options,
+                                                             std::stop_token stop) {
+  const Result<DirectoryConfig> config =
+      config_of({.service = options.service, .selector = options.selector});
+  if (!config) return config.error();
+  const std::string prefix = registry::followed_prefix(config->service);
+  const session::ScopedCallLimit limit(std::nullopt, std::move(stop));
+  const Result<GetResult> keys = session::read(
+      store, {.key = prefix, .range_end = prefix_end(prefix)}, Timeout(options.timeout).length());
+  if (!keys) return keys.error();
+  registry::DirectoryState state(config->keep, config->selector);
+  state.load(store.executor().now(), keys->revision, keys->kvs);
+  return state.view();
 }
 
 }  // namespace conclave

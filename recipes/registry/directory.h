@@ -150,4 +150,26 @@ class DirectoryReader {
   std::shared_ptr<const DirectoryView> view_;
 };
 
+struct LookupOptions {
+  std::string service{};        // empty: all services
+  InstanceSelector selector{};  // the view has only the instances that match
+  std::chrono::milliseconds timeout{5000};
+};
+
+// Reads the registry once, with a single request, and returns the view that a Directory opened at
+// that moment would have. Operators' overrides are applied. No instance is `missing`, because only
+// a Directory remembers instances that have vanished. Every call asks the cluster, so a program
+// that needs an instance for each of its requests should keep a Directory instead.
+//
+// Blocks. Errors: timed_out, unavailable: the store did not respond; permission_denied and other
+// refusals by the store; cancelled; invalid_argument, which names the option. A service without
+// instances is no error.
+//
+//   auto view = look_up_service(client, {.service = "db"});
+//   if (!view) return view.error();
+//   for (const InstancePointer& one : (*view)->service("db")->available()) use(one->instance);
+Result<std::shared_ptr<const DirectoryView>> look_up_service(Store& store,
+                                                             const LookupOptions& options,
+                                                             std::stop_token stop = {});
+
 }  // namespace conclave

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -200,6 +201,40 @@ TEST_F(RegistryStoresTest, ReadersAndBalancersRunBesideChanges) {
       ASSERT_TRUE(one.wait());
     }
   }
+}
+
+TEST_F(RegistryStoresTest, ALookupGivesTheViewOfADirectory) {
+  const std::string prefix = "+svc/" + name_;
+  ASSERT_TRUE(client_->put(prefix + "/a/instance", "address=a:80\nzone=x\n"));
+  ASSERT_TRUE(client_->put(prefix + "/b/instance", "address=b:80\n"));
+  ASSERT_TRUE(client_->put(prefix + "/broken/instance", "weight=many\n"));
+  ASSERT_TRUE(client_->put(prefix + "2/c/instance", "address=c:80\n"));
+  ASSERT_TRUE(Registry::decide(*client_, name_, "b", {.status = InstanceStatus::down}));
+
+  const auto view = look_up_service(*client_, {.service = name_}).value();
+  const auto followed = Directory::open(*client_, {.service = name_}).value().view();
+  EXPECT_TRUE(changes(*followed, *view).empty());
+  EXPECT_EQ(view->services().size(), 1U);
+  EXPECT_EQ(view->service(name_)->instances().size(), 2U);
+  EXPECT_EQ(view->service(name_)->available().size(), 1U);
+  EXPECT_EQ(view->unreadable().size(), 1U);
+
+  const auto in_zone = look_up_service(*client_, {.service = name_, .selector = {.zone = "x"}});
+  EXPECT_EQ(in_zone.value()->service(name_)->instances().size(), 1U);
+  EXPECT_TRUE(look_up_service(*client_, {}).value()->services().contains(name_ + "2"));
+  EXPECT_TRUE(look_up_service(*client_, {.service = name_ + "3"}).value()->services().empty());
+}
+
+TEST_F(RegistryStoresTest, ALookupEndsWithoutAStore) {
+  Client fresh =
+      Client::connect({.endpoints = {"127.0.0.1:" + std::to_string(test::free_port())}}).value();
+  const Errc late = look_up_service(fresh, {.service = name_, .timeout = 100ms}).error().code;
+  EXPECT_TRUE(late == Errc::unavailable || late == Errc::timed_out) << name_of(late);
+  std::stop_source stop;
+  stop.request_stop();
+  const LookupOptions patient{.service = name_, .timeout = std::chrono::milliseconds::max()};
+  EXPECT_EQ(look_up_service(fresh, patient, stop.get_token()).error().code, Errc::cancelled);
+  EXPECT_EQ(look_up_service(fresh, {.service = "a\nb"}).error().code, Errc::invalid_argument);
 }
 
 TEST_F(RegistryStoresTest, WrongInputIsRefusedByName) {
