@@ -1,16 +1,13 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
-#include <cstdlib>
 #include <cstring>
-#include <filesystem>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/program_start.h"
-#include "conclave/base/text/saved_text.h"
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
@@ -19,16 +16,12 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/client/grpc/process_settings.h"
+#include "conclave/client/settings/variables.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/setup/settings_file.h"
 
 namespace {
 
-std::optional<std::string> variable(const std::string& name) {
-  const char* value = std::getenv(name.c_str());  // NOLINT(concurrency-mt-unsafe): one thread yet
-  if (value == nullptr) return std::nullopt;
-  return std::string(value);
-}
+using conclave::client::process_variable;
 
 // Any explicit setting of the connection turns the whole file off, so that its credentials go to no
 // other cluster.
@@ -38,26 +31,20 @@ conclave::Result<conclave::cli::Arguments> parse_with_settings(
   using namespace cli;       // NOLINT
   constexpr std::array kConnectionFlags{kEndpointsFlag, kCacertFlag,   kCertFlag,        kKeyFlag,
                                         kUserFlag,      kPasswordFlag, kPasswordFileFlag};
-  auto arguments = parse_arguments(words, all_verbs(), variable);
+  auto arguments = parse_arguments(words, all_verbs(), process_variable);
   if (!arguments || arguments->help || arguments->verb == nullptr ||
       arguments->verb->name.starts_with("setup ") ||
       std::ranges::any_of(kConnectionFlags, [&](FlagId flag) { return arguments->has(flag); })) {
     return arguments;
   }
-  const std::string path =
-      variable(setup::kSettingsFileVariable).value_or(setup::kClientSettingsPath);
-  std::error_code unknown;
-  if (!std::filesystem::is_regular_file(path, unknown)) return arguments;
-  const Result<std::string> text = read_file(path);
-  if (!text) return text.error();
-  const setup::Settings settings = setup::settings_in(saved_text(*text));
-  arguments = parse_arguments(words, all_verbs(), [&](const std::string& name) {
-    const bool is_from_file = variable(name).value_or("").empty() && settings.contains(name);
-    return is_from_file ? settings.at(name) : variable(name);
-  });
-  if (!arguments) return Error{Errc::io, path + ": " + arguments.error().message};
-  // The default address may be another store, with other locks.
-  if (!arguments->has(kEndpointsFlag)) return Error{Errc::io, path + " has no CONCLAVE_ENDPOINTS"};
+  client::Variables variables(process_variable);
+  const Result<bool> has_file = variables.add_settings_file();
+  if (!has_file) return has_file.error();
+  if (!*has_file) return arguments;
+  arguments = parse_arguments(
+      words, all_verbs(), [&](const std::string& name) { return variables.value(name); },
+      [&](const std::string& name) { return variables.origin(name); });
+  if (!arguments) return Error{Errc::io, arguments.error().message};
   arguments->has_installed_settings = true;
   return arguments;
 }
@@ -102,7 +89,7 @@ int main(int argc, char** argv) {
   if (auto read = arguments->read_password_files(read_password_file); !read) {
     return fail(read.error());
   }
-  explain_failures_with(unread_variables(*arguments, variable));
+  explain_failures_with(unread_variables(*arguments, process_variable));
   conclave::explain_remarks_with(take_explanation);
   for (const std::string& warning : arguments->warnings) say("warning: " + warning);
   for (const std::string& hint : likely_mistakes(*arguments)) say("hint: " + hint);

@@ -4,27 +4,10 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/split.h"
-#include "conclave/base/text/text.h"
 
 namespace conclave::setup {
-namespace {
 
-// The name is empty for a line that sets nothing.
-std::pair<std::string, std::string> setting_of(std::string_view line) {
-  constexpr std::string_view kExport = "export ";
-  line = trimmed(line);
-  if (line.starts_with(kExport)) line.remove_prefix(kExport.size());
-  if (line.starts_with('#') || line.find('=') == std::string_view::npos) return {};
-  const std::string name(trimmed(take_until(line, '=')));
-  line = trimmed(line);
-  if (line.size() >= 2 && line.front() == line.back() &&
-      (line.front() == '"' || line.front() == '\'')) {
-    line = line.substr(1, line.size() - 2);
-  }
-  return {name, std::string(line)};
-}
-
-}  // namespace
+using client::setting_of;
 
 Settings settings_in(std::string_view text) {
   Settings settings;

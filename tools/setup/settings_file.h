@@ -4,13 +4,12 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/client/settings/variables.h"
+
 // Files with lines NAME=VALUE, as systemd and the shell read them. Pure.
 namespace conclave::setup {
 
-// `conclave setup install` writes it, and a command that has no setting of its connection reads it.
-inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
-// Names another file in its place.
-inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
+using client::kClientSettingsPath;
 
 using Settings = std::map<std::string, std::string>;
 

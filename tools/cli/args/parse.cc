@@ -14,6 +14,7 @@
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/client/settings/variables.h"
 
 namespace conclave::cli {
 namespace {
@@ -82,7 +83,7 @@ std::optional<std::string> value_error(const Flag& flag, const std::string& text
       return "takes a whole number, not " + go_quoted(text);
     case ValueKind::duration:
       if (parse_duration(text)) return std::nullopt;
-      return "takes a time as 500ms, 5s, 10m, 1h30m or 7d, not " + go_quoted(text);
+      return client::kDurationComplaint + go_quoted(text);
     default:
       return std::nullopt;
   }
@@ -165,8 +166,11 @@ std::string variable_of(FlagId flag) {
 class Parser {
  public:
   Parser(std::span<const std::string> words, std::span<const Verb> verbs,
-         const Environment& environment)
-      : words_(words.begin(), words.end()), verbs_(verbs), environment_(environment) {}
+         const Environment& environment, const VariableOrigin& origin_of)
+      : words_(words.begin(), words.end()),
+        verbs_(verbs),
+        environment_(environment),
+        origin_of_(origin_of) {}
 
   Result<Arguments> parse() {
     split_command();
@@ -493,8 +497,9 @@ class Parser {
       if (arguments_.has(flag)) continue;
       const std::string variable = variable_of(flag);
       const auto text = environment_(variable);
-      if (!text || text->empty() || *text == "\r") continue;
-      if (auto taken = set(flag, *text, variable); !taken) return taken;
+      if (!text || client::counts_as_unset(*text)) continue;
+      const std::string origin = origin_of_ ? origin_of_(variable) : variable;
+      if (auto taken = set(flag, *text, origin); !taken) return taken;
     }
     return {};
   }
@@ -535,6 +540,7 @@ class Parser {
   std::vector<std::string> words_;
   std::span<const Verb> verbs_;
   const Environment& environment_;
+  const VariableOrigin& origin_of_;
   std::vector<std::string> after_dashes_;
   bool has_dashes_ = false;
   bool begins_with_help_ = false;
@@ -546,8 +552,8 @@ class Parser {
 };
 
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,
-                                  const Environment& environment) {
-  return Parser(words, verbs, environment).parse();
+                                  const Environment& environment, const VariableOrigin& origin_of) {
+  return Parser(words, verbs, environment, origin_of).parse();
 }
 
 }  // namespace conclave::cli

@@ -13,6 +13,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/shared_flags.h"
+#include "conclave/client/settings/duration_text.h"
 
 namespace conclave::cli {
 
@@ -49,7 +50,7 @@ class Arguments {
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
   bool help_is_short = false;           // asked for with -h
-  bool has_installed_settings = false;  // the connection is that of settings_file.h
+  bool has_installed_settings = false;  // the connection is that of the settings file
   std::string group{};                  // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
   std::vector<std::string> command;
@@ -86,13 +87,13 @@ std::string variable_of(FlagId flag);
 
 // Parses a command line, without the program's name. Flags may stand before or after the verb and
 // among the operands; they take precedence over `environment`. Errors: invalid_argument, naming the
-// word that is wrong.
+// word that is wrong. If `origin_of` is set, messages name a variable by the text that it returns.
+using VariableOrigin = std::function<std::string(const std::string& name)>;
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,
-                                  const Environment& environment);
+                                  const Environment& environment,
+                                  const VariableOrigin& origin_of = {});
 
-// "500ms", "1m30s", "7d", "3 min 40 s", "2 weeks", or a number of seconds. A day has 24 hours. More
-// than a hundred years count as a hundred.
-std::optional<std::chrono::milliseconds> parse_duration(std::string_view text);
+using client::parse_duration;
 // A boolean may be spelled as Go's flags allow.
 std::optional<bool> parse_boolean(std::string_view text);
 std::optional<std::int64_t> parse_number(std::string_view text);

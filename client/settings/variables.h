@@ -1,0 +1,60 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/base/result.h"
+
+// How the `conclave` command and client_options_from_environment() find the CONCLAVE_ variables.
+namespace conclave::client {
+
+// `conclave setup install` writes it, and a command that has no setting of its connection reads it.
+inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
+// Names another file in its place.
+inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
+
+// Returns the name and the value of a line NAME=VALUE. The line may begin with `export`, and have
+// quotes around its value. The name is empty for a line that sets nothing, such as a comment.
+std::pair<std::string, std::string> setting_of(std::string_view line);
+
+// A lone CR is what remains of an empty value in a file with Windows line ends.
+inline bool counts_as_unset(std::string_view value) {
+  return value.empty() || value == "\r";
+}
+
+// Returns a variable of this process. No other thread may change the environment meanwhile.
+std::optional<std::string> process_variable(const std::string& name);
+
+// The variables of an environment and, after add_settings_file(), those of the settings file. If
+// both set a variable, the environment's value counts.
+class Variables {
+ public:
+  using Reader = std::function<std::optional<std::string>(const std::string& name)>;
+
+  explicit Variables(Reader environment) : environment_(std::move(environment)) {}
+
+  // Reads the settings file, and returns false if there is none. Call this only if the user has
+  // given no endpoint, TLS file or login, so that the file's credentials go to no other cluster.
+  // Errors: io: the file cannot be read, or has no endpoints.
+  Result<bool> add_settings_file();
+
+  // Empty if the variable is not set.
+  std::string value(const std::string& name) const;
+  // Names the variable in a message: "CONCLAVE_KEY", or "CONCLAVE_KEY (FILE:LINE)".
+  std::string origin(const std::string& name) const;
+
+ private:
+  struct Setting {
+    std::string value;
+    std::string place;  // FILE:LINE
+  };
+
+  Reader environment_;
+  std::map<std::string, Setting> from_file_;  // only the variables that the environment lacks
+};
+
+}  // namespace conclave::client
