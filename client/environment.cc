@@ -1,0 +1,146 @@
+#include "conclave/client/environment.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <string_view>
+#include <system_error>
+#include <vector>
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "conclave/base/os/path_as_meant.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/input.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+#include "conclave/client/endpoint.h"
+#include "conclave/client/settings/duration_text.h"
+#include "conclave/client/settings/variables.h"
+
+namespace conclave {
+namespace {
+
+constexpr const char* kEndpointsVariable = "CONCLAVE_ENDPOINTS";
+constexpr const char* kCacertVariable = "CONCLAVE_CACERT";
+constexpr const char* kCertVariable = "CONCLAVE_CERT";
+constexpr const char* kKeyVariable = "CONCLAVE_KEY";
+constexpr const char* kUserVariable = "CONCLAVE_USER";
+constexpr const char* kPasswordVariable = "CONCLAVE_PASSWORD";
+constexpr const char* kPasswordFileVariable = "CONCLAVE_PASSWORD_FILE";
+
+// CONCLAVE_PASSWORD_FILE is not among these, because it has no effect without a user.
+bool sets_connection(const client::Variables& variables) {
+  constexpr std::array kNames{kEndpointsVariable, kCacertVariable, kCertVariable,
+                              kKeyVariable,       kUserVariable,   kPasswordVariable};
+  return std::ranges::any_of(kNames,
+                             [&](const char* name) { return !variables.value(name).empty(); });
+}
+
+// Turns variables into options. Each method leaves the default if its variable is not set.
+class OptionsReader {
+ public:
+  explicit OptionsReader(const client::Variables& variables) : variables_(variables) {}
+
+  Result<ClientOptions> read() const {
+    ClientOptions options;
+    Result<void> done = read_endpoints(options.endpoints);
+    if (done) done = read_timeout("CONCLAVE_COMMAND_TIMEOUT", options.request_timeout);
+    if (done) done = read_timeout("CONCLAVE_DIAL_TIMEOUT", options.dial_timeout);
+    if (done) done = read_path(kCacertVariable, options.tls.ca_file);
+    if (done) done = read_path(kCertVariable, options.tls.cert_file);
+    if (done) done = read_path(kKeyVariable, options.tls.key_file);
+    if (done) done = read_login(options);
+    if (!done) return done.error();
+    return options;
+  }
+
+ private:
+  Error wrong(const char* name, const std::string& complaint,
+              Errc code = Errc::invalid_argument) const {
+    return {code, printable(variables_.origin(name) + complaint)};
+  }
+
+  Result<void> read_endpoints(std::vector<std::string>& endpoints) const {
+    const std::string given = variables_.value(kEndpointsVariable);
+    if (given.empty()) return {};
+    endpoints.clear();
+    const std::string list = as_list(given);
+    for (const std::string_view item : split_at(list, ',')) {
+      if (trimmed(item).empty()) continue;
+      const auto parsed = client::parse_endpoint(endpoints.emplace_back(trimmed(item)));
+      if (!parsed) return wrong(kEndpointsVariable, ": " + parsed.error().message);
+    }
+    if (endpoints.empty()) return wrong(kEndpointsVariable, " names no address");
+    return {};
+  }
+
+  Result<void> read_timeout(const char* name, std::chrono::milliseconds& timeout) const {
+    const std::string given = variables_.value(name);
+    if (given.empty()) return {};
+    const std::string text(without_padding(given));
+    const auto parsed = client::parse_duration(text);
+    if (!parsed)
+      return wrong(name, std::string(" ") + client::kDurationComplaint + '"' + text + '"');
+    if (parsed->count() == 0) return wrong(name, " must be longer than zero");
+    timeout = *parsed;
+    return {};
+  }
+
+  // Client::connect() would notice an unreadable file too, but could not name the variable.
+  Result<void> read_path(const char* name, std::string& path) const {
+    path = path_as_meant(variables_.value(name));
+    if (path == "-" && std::string_view(name) == kPasswordFileVariable) path = "/dev/stdin";
+    if (path.empty() || ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) == 0) return {};
+    const std::string reason = std::generic_category().message(errno);
+    return wrong(name, ": cannot read " + path + ": " + reason, Errc::io);
+  }
+
+  // The fallback password keeps its line end, because a script may have stored it with the CR.
+  Result<void> read_login(ClientOptions& options) const {
+    const std::string login = variables_.value(kUserVariable);
+    if (login.empty()) return {};
+    const std::string password = variables_.value(kPasswordVariable);
+    const std::size_t colon = login.find(':');
+    const bool has_colon = colon != std::string::npos;
+    options.user = has_colon ? std::string(without_line_end(login)) : login;
+    if (!variables_.value(kPasswordFileVariable).empty()) {
+      if (password.empty() && !has_colon) {
+        return read_path(kPasswordFileVariable, options.password_file);
+      }
+      const char* other = password.empty() ? kUserVariable : kPasswordVariable;
+      return wrong(kPasswordFileVariable,
+                   " and " + variables_.origin(other) + " both give a password");
+    }
+    if (!password.empty()) {
+      options.password = as_line(password);
+      options.fallback_password = password;
+    } else if (has_colon) {
+      options.password = options.user.substr(colon + 1);
+      options.fallback_password = login.substr(colon + 1);
+      options.user.resize(colon);
+    } else {
+      // The command would ask for the password on the terminal.
+      return wrong(kUserVariable, " needs CONCLAVE_PASSWORD or CONCLAVE_PASSWORD_FILE");
+    }
+    return {};
+  }
+
+  const client::Variables& variables_;
+};
+
+}  // namespace
+
+Result<ClientOptions> client_options_from_environment(
+    const std::function<std::optional<std::string>(const std::string& name)>& variable) {
+  client::Variables variables(variable ? variable
+                                       : client::Variables::Reader(client::process_variable));
+  if (!sets_connection(variables)) {
+    if (const Result<bool> added = variables.add_settings_file(); !added) return added.error();
+  }
+  return OptionsReader(variables).read();
+}
+
+}  // namespace conclave

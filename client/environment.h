@@ -1,0 +1,42 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "conclave/base/result.h"
+#include "conclave/client/client.h"
+
+namespace conclave {
+
+// Returns the options with which the `conclave` command would connect in this environment. The
+// library reads variables and the settings file only in this call.
+//
+//   CONCLAVE_ENDPOINTS                               endpoints, separated by commas
+//   CONCLAVE_CACERT, CONCLAVE_CERT, CONCLAVE_KEY     tls
+//   CONCLAVE_USER                                    user, as NAME or NAME:PASSWORD
+//   CONCLAVE_PASSWORD, CONCLAVE_PASSWORD_FILE        password, password_file (- is standard input)
+//   CONCLAVE_DIAL_TIMEOUT, CONCLAVE_COMMAND_TIMEOUT  dial_timeout, request_timeout, such as 500ms
+//
+// An empty variable counts as unset. If the environment sets no endpoint, TLS file, user or
+// password, the unset variables come from /etc/conclave/connection.conf, or from the file that
+// CONCLAVE_SETTINGS_FILE names. Otherwise that file is ignored, so that its credentials go to no
+// other cluster. If there is no such file, the defaults of ClientOptions apply.
+//
+// The file has lines NAME=VALUE, which may begin with `export` and have quotes around the value. A
+// comment begins with # and needs a line of its own.
+//
+// If `variable` is set, the call asks it for each variable instead of the process's environment.
+// Otherwise no other thread may call setenv() meanwhile.
+//
+// Errors name the variable, and the file and line if it was set there. invalid_argument: a value is
+// malformed, or a user has no password or two; io: a file cannot be read, or the settings file has
+// no CONCLAVE_ENDPOINTS.
+//
+//   Result<ClientOptions> options = client_options_from_environment();
+//   if (!options) return options.error();
+//   Result<Client> client = Client::connect(*options);
+Result<ClientOptions> client_options_from_environment(
+    const std::function<std::optional<std::string>(const std::string& name)>& variable = {});
+
+}  // namespace conclave

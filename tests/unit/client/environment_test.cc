@@ -1,0 +1,143 @@
+#include "conclave/client/environment.h"
+
+#include <chrono>
+#include <fstream>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/support/fresh_directory.h"
+
+namespace conclave {
+namespace {
+
+class OptionsFromEnvironmentTest : public testing::Test {
+ protected:
+  using Values = std::map<std::string, std::string>;
+  using Endpoints = std::vector<std::string>;
+
+  OptionsFromEnvironmentTest() { std::ofstream(pem_) << "text"; }
+
+  void save(const std::string& bytes) const { std::ofstream(file_) << bytes; }
+  Result<ClientOptions> read(Values values = {}) const {
+    values.emplace("CONCLAVE_SETTINGS_FILE", file_);
+    return client_options_from_environment([&](const std::string& name) {
+      return values.contains(name) ? std::optional(values.at(name)) : std::nullopt;
+    });
+  }
+  std::string complaint(Values values = {}) const {
+    const Result<ClientOptions> options = read(std::move(values));
+    return options ? "accepted" : options.error().message;
+  }
+
+  test::FreshDirectory directory_;
+  const std::string file_ = directory_.path() + "/connection.conf";
+  const std::string pem_ = directory_.path() + "/a file.pem";
+};
+
+TEST_F(OptionsFromEnvironmentTest, WithoutSettingsTheDefaultsApply) {
+  EXPECT_EQ(read().value().endpoints, ClientOptions().endpoints);
+  save("CONCLAVE_ENDPOINTS=a:1\n");
+  for (const char* no_file : {"", "/dev/null"}) {
+    EXPECT_EQ(read({{"CONCLAVE_SETTINGS_FILE", no_file}}).value().endpoints,
+              ClientOptions().endpoints);
+  }
+}
+
+TEST_F(OptionsFromEnvironmentTest, VariablesLoseTheirPadding) {
+  const Values values{{"CONCLAVE_ENDPOINTS", " a:1, https://b:2\nc:3,\r"},
+                      {"CONCLAVE_DIAL_TIMEOUT", "1m 30s\r"},
+                      {"CONCLAVE_COMMAND_TIMEOUT", "7"},
+                      {"CONCLAVE_CACERT", pem_ + "\r"},
+                      {"CONCLAVE_CERT", "\r"}};
+  const ClientOptions options = read(values).value();
+  EXPECT_EQ(options.endpoints, (Endpoints{"a:1", "https://b:2", "c:3"}));
+  EXPECT_EQ(options.dial_timeout, std::chrono::seconds(90));
+  EXPECT_EQ(options.request_timeout, std::chrono::seconds(7));
+  EXPECT_EQ(options.tls.ca_file, pem_);
+  EXPECT_EQ(options.tls.cert_file, "");
+}
+
+TEST_F(OptionsFromEnvironmentTest, TheFileIsReadHoweverItWasSaved) {
+  const std::vector<std::string> lines{"CONCLAVE_KEY='" + pem_ + "'",
+                                       "# CONCLAVE_USER=nobody",
+                                       "",
+                                       "CONCLAVE_ENDPOINTS=old:1",
+                                       "  CONCLAVE_CERT = " + pem_,
+                                       "export CONCLAVE_ENDPOINTS=\"a:1,b:2\" "};
+  for (const char* line_end : {"\n", "\r\n", "\r"}) {
+    std::string text;
+    for (const std::string& line : lines) text += (text.empty() ? "" : line_end) + line;
+    std::string utf16 = "\xff\xfe";
+    for (const char letter : text) utf16 += {letter, '\0'};
+    for (const std::string& bytes : {text, text + line_end, "\xef\xbb\xbf" + text, utf16}) {
+      save(bytes);
+      const ClientOptions options = read().value();
+      EXPECT_EQ(options.endpoints, (Endpoints{"a:1", "b:2"}));
+      EXPECT_EQ(options.tls.key_file, pem_);
+      EXPECT_EQ(options.tls.cert_file, pem_);
+      EXPECT_EQ(options.user, "");
+    }
+  }
+}
+
+TEST_F(OptionsFromEnvironmentTest, AVariableOfTheConnectionTurnsTheFileOff) {
+  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_DIAL_TIMEOUT=9s\nCONCLAVE_COMMAND_TIMEOUT=wrong\n");
+  const Values each{{"CONCLAVE_ENDPOINTS", "b:2"}, {"CONCLAVE_CACERT", pem_},
+                    {"CONCLAVE_CERT", pem_},       {"CONCLAVE_KEY", pem_},
+                    {"CONCLAVE_USER", "ann:x"},    {"CONCLAVE_PASSWORD", "x"}};
+  for (const auto& [name, value] : each) {
+    EXPECT_EQ(read({{name, value}}).value().dial_timeout, ClientOptions().dial_timeout) << name;
+  }
+  const Values others{{"CONCLAVE_COMMAND_TIMEOUT", "3s"},
+                      {"CONCLAVE_ENDPOINTS", "\r"},
+                      {"CONCLAVE_USER", ""},
+                      {"CONCLAVE_PASSWORD_FILE", pem_}};
+  const ClientOptions merged = read(others).value();
+  EXPECT_EQ(merged.endpoints, Endpoints{"a:1"});
+  EXPECT_EQ(merged.dial_timeout, std::chrono::seconds(9));
+  EXPECT_EQ(merged.request_timeout, std::chrono::seconds(3));
+  EXPECT_EQ(merged.password_file, "");
+}
+
+TEST_F(OptionsFromEnvironmentTest, AUserHasExactlyOnePassword) {
+  for (const Values& values : {Values{{"CONCLAVE_USER", "ann:a:b \r"}},
+                               Values{{"CONCLAVE_USER", "ann"}, {"CONCLAVE_PASSWORD", "a:b \r"}}}) {
+    const ClientOptions options = read(values).value();
+    EXPECT_EQ(options.user, "ann");
+    EXPECT_EQ(options.password, "a:b ");
+    EXPECT_EQ(options.fallback_password, "a:b \r");
+  }
+  EXPECT_EQ(
+      read({{"CONCLAVE_USER", "ann"}, {"CONCLAVE_PASSWORD_FILE", pem_}}).value().password_file,
+      pem_);
+  EXPECT_EQ(complaint({{"CONCLAVE_USER", "ann:secret"}, {"CONCLAVE_PASSWORD_FILE", pem_}}),
+            "CONCLAVE_PASSWORD_FILE and CONCLAVE_USER both give a password");
+  EXPECT_EQ(complaint({{"CONCLAVE_USER", "ann"}}),
+            "CONCLAVE_USER needs CONCLAVE_PASSWORD or CONCLAVE_PASSWORD_FILE");
+}
+
+TEST_F(OptionsFromEnvironmentTest, AnErrorNamesTheVariableAndItsLine) {
+  const std::vector<std::pair<std::string, std::string>> mistakes{
+      {"CONCLAVE_ENDPOINTS", "a"},       {"CONCLAVE_ENDPOINTS", ","},
+      {"CONCLAVE_ENDPOINTS", "a:1 # b"}, {"CONCLAVE_ENDPOINTS", "a:1;b:2"},
+      {"CONCLAVE_DIAL_TIMEOUT", "soon"}, {"CONCLAVE_COMMAND_TIMEOUT", "0"},
+      {"CONCLAVE_CACERT", pem_ + ".no"}, {"CONCLAVE_USER", "ann"}};
+  for (const auto& [name, value] : mistakes) {
+    save("CONCLAVE_ENDPOINTS=a:1\n");
+    EXPECT_THAT(complaint({{name, value}}),
+                testing::AllOf(testing::StartsWith(name), testing::Not(testing::HasSubstr(file_))));
+    std::ofstream(file_) << "# ours\r\nCONCLAVE_ENDPOINTS=a:1\r\n" << name << '=' << value;
+    EXPECT_THAT(complaint(), testing::StartsWith(name + " (" + file_ + ":3)"));
+  }
+  save("CONCLAVE_ENDPOINTS=\n");
+  EXPECT_EQ(complaint(), file_ + " has no CONCLAVE_ENDPOINTS");
+}
+
+}  // namespace
+}  // namespace conclave
