@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "conclave/base/os/file.h"
 #include "conclave/base/os/program_start.h"
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"

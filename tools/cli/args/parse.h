@@ -81,19 +81,21 @@ inline std::string dashed(FlagId flag) {
 }
 
 using Environment = std::function<std::optional<std::string>(const std::string& name)>;
+// Returns how a message names a variable, for example with the file and line that set it.
+using VariableOrigin = std::function<std::string(const std::string& name)>;
 
 // The variable that stands for a global flag: "CONCLAVE_COMMAND_TIMEOUT".
 std::string variable_of(FlagId flag);
 
 // Parses a command line, without the program's name. Flags may stand before or after the verb and
 // among the operands; they take precedence over `environment`. Errors: invalid_argument, naming the
-// word that is wrong. If `origin_of` is set, messages name a variable by the text that it returns.
-using VariableOrigin = std::function<std::string(const std::string& name)>;
+// word that is wrong.
 Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<const Verb> verbs,
                                   const Environment& environment,
                                   const VariableOrigin& origin_of = {});
 
 using client::parse_duration;
+
 // A boolean may be spelled as Go's flags allow.
 std::optional<bool> parse_boolean(std::string_view text);
 std::optional<std::int64_t> parse_number(std::string_view text);
