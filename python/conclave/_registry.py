@@ -5,18 +5,24 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, Optional
 
-from ._child import Message, Ticket, log, may_wait
+from ._child import Child, Message, Ticket, log, may_wait
 from ._errors import Error, InvalidArgument
+from ._flag import Flag
 from ._link import Changes, Link, answer_of
 
 Status = Literal["starting", "up", "draining", "down"]
+# A flag to wait for, and the longest wait in seconds. A flag that nobody sets makes a pause.
+_Wait = tuple[Flag, Optional[float]]
 
 _RESTART_PAUSE_S = 1.0
 # How long, and how often, a worker that leaves looks whether another has taken its instance over.
 _TAKEOVER_WAIT_S = 0.25
 _TAKEOVER_POLL_S = 0.01
+# Workers that leave together pass the instance among themselves before one of them keeps it. So a
+# takeover counts only when it has lasted this long.
+_TAKEOVER_SETTLE_S = 0.1
 
 
 class Instance(NamedTuple):
@@ -83,12 +89,14 @@ class Registration:
         self._link = link
         self._request = request
         self._drain = drain
-        self._name = f"{request['service']}/{request['instance'] or request['address']}"
+        self._id = request["instance"] or request["address"]
+        self._name = f"{request['service']}/{self._id}"
         self._lock = threading.RLock()
         self._ticket: Ticket | None = None
         self._pid = 0  # of the process that has announced it
         self._state = "withdrawn"
         self._status: str = request["status"]
+        self._is_leaving = False
 
     @property
     def state(self) -> str:
@@ -131,34 +139,23 @@ class Registration:
     def withdraw(self) -> None:
         """Drains the instance, so that its clients move away, and then removes it.
 
-        If other workers announce the same instance, one of them keeps it listed instead.
+        If other workers announce the same instance, one of them keeps it listed instead. If they
+        all leave together, at least one of them waits for the drain.
         """
         try:
-            for step in self._step_aside():
-                step.wait()
-                time.sleep(_TAKEOVER_POLL_S)
-            if self._needs_drain():
-                self.set_status("draining")
-                time.sleep(self._drain)
-        finally:
-            ticket = self._send_withdrawal()
-        if ticket and may_wait():
-            ticket.answered.wait()
+            for flag, timeout in self._leave():
+                flag.wait(timeout)
+        except BaseException:
+            self._send_withdrawal()
+            raise
 
     async def withdraw_async(self) -> None:
-        import asyncio
-
         try:
-            for step in self._step_aside():
-                await step.answered
-                await asyncio.sleep(_TAKEOVER_POLL_S)
-            if self._needs_drain():
-                await self.set_status_async("draining")
-                await asyncio.sleep(self._drain)
-        finally:
-            ticket = self._send_withdrawal()
-        if ticket:
-            await ticket.answered
+            for flag, timeout in self._leave():
+                await flag.wait_async(timeout)
+        except BaseException:
+            self._send_withdrawal()
+            raise
 
     def __enter__(self) -> Registration:
         self.announce()
@@ -178,20 +175,56 @@ class Registration:
         is_over = self._link.is_closed or sys.is_finalizing()
         return self._ticket if self._pid == os.getpid() and not is_over else None
 
-    def _step_aside(self) -> Iterator[Ticket]:
-        """Yields the requests to wait for, until another worker has taken over or time is up."""
+    def _leave(self) -> Iterator[_Wait]:
+        """Carries out withdraw() and withdraw_async(), and yields what they have to wait for."""
+        self._is_leaving = True
+        yield from self._step_aside()
+        state = self.state
+        needs_drain = self._status == "up" and self._drain > 0 and may_wait()
+        if needs_drain and state in ("registered", "pending"):
+            ticket = self._send_status("draining")
+            yield ticket.answered, None
+            self._check(ticket, "set_status")
+            yield Flag(), self._drain
+        if (withdrawal := self._send_withdrawal()) and may_wait():
+            yield withdrawal.answered, None
+            if needs_drain and state == "replaced":
+                yield from self._drain_if_last(withdrawal.child)
+
+    def _step_aside(self) -> Iterator[_Wait]:
+        """Ends when another worker has taken the instance over, or when time is up."""
         deadline = time.monotonic() + _TAKEOVER_WAIT_S
-        while (own := self._own_ticket()) and may_wait() and time.monotonic() < deadline:
+        settled_at: float | None = None
+        while (own := self._own_ticket()) and may_wait():
             ticket = own.child.ticket()
             own.child.send(ticket, {"op": "step_aside", "of": own.id})
-            yield ticket
-            self._state = ticket.answer.get("state", self._state)
-            if "error" in ticket.answer or self._state == "replaced":
+            yield ticket.answered, None
+            if "error" in ticket.answer:
                 return
+            self._state, now = ticket.answer["state"], time.monotonic()
+            if self._state != "replaced":
+                settled_at = None
+            elif settled_at is None:
+                settled_at = now + _TAKEOVER_SETTLE_S
+            if now >= (deadline if settled_at is None else settled_at):
+                return
+            yield Flag(), _TAKEOVER_POLL_S
 
-    def _needs_drain(self) -> bool:
-        is_listed = self.state in ("registered", "pending") and self._status == "up"
-        return is_listed and self._drain > 0 and may_wait()
+    def _drain_if_last(self, child: Child) -> Iterator[_Wait]:
+        """Waits for the time of the drain, unless another worker still announces the instance.
+
+        If the cluster is slow, two workers that leave can each see the other as their successor.
+        But both ask again after their withdrawal, and the second of them finds no instance.
+        """
+        drained_at = time.monotonic() + self._drain
+        ticket = child.ticket()
+        request = {"op": "announced", "service": self._request["service"], "instance": self._id}
+        child.send(ticket, request)
+        yield ticket.answered, self._drain
+        # An earlier `conclave` refuses the operation, and the takeover then has to be believed.
+        is_refused = ticket.answer.get("error", {}).get("code") == "invalid_argument"
+        if not ticket.answer.get("announced") and not is_refused:
+            yield Flag(), drained_at - time.monotonic()
 
     def _check(self, ticket: Ticket, op: str) -> None:
         # If the child has died, the next one announces the instance.
@@ -203,6 +236,7 @@ class Registration:
             raise InvalidArgument(f"{self._name} is announced already")
         self._lock = threading.RLock()
         self._pid, self._status = os.getpid(), self._request["status"]
+        self._is_leaving = False
         return self._send()
 
     def _send(self) -> Ticket:
@@ -234,7 +268,7 @@ class Registration:
 
     def _on_state(self, state: str | None) -> None:
         self._state = state or "pending"
-        if state == "replaced" and (ticket := self._ticket):
+        if state == "replaced" and not self._is_leaving and (ticket := self._ticket):
             message = f"{self._name} has been announced by a process that was started later"
             ticket.child.warn(message)
         if state is None and self._own_ticket():

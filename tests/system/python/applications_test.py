@@ -1,8 +1,11 @@
 """The package inside applications: their exits, forks, workers, log handlers and tests."""
+import asyncio
 import logging
 import textwrap
 import threading
+import time
 import unittest.mock
+from concurrent.futures import ThreadPoolExecutor
 
 from python_rig import PYTHON, PythonRig, conclave
 
@@ -95,6 +98,41 @@ class Applications(PythonRig):
         self.assertEqual(seen, {api.pick()})
         older.withdraw()
         self.until("the instance's end", lambda: not api.instances())
+
+    def announce_workers(self, count: int, drain: float) -> list[conclave.Registration]:
+        workers = [self.connect().register("api", "10.0.0.7:80", drain=drain) for _ in range(count)]
+        for worker in workers:
+            worker.announce()
+        self.until("the newest worker", lambda: all(each.state == "replaced" for each in workers[:-1]))
+        return workers
+
+    def test_one_of_the_workers_that_stop_together_drains(self) -> None:
+        def in_threads(workers):
+            with ThreadPoolExecutor(len(workers)) as pool:
+                list(pool.map(conclave.Registration.withdraw, workers))
+
+        async def in_tasks(workers):
+            await asyncio.gather(*(each.withdraw_async() for each in workers))
+
+        for stop in (in_threads, lambda workers: asyncio.run(in_tasks(workers))) * 3:
+            workers = self.announce_workers(4, drain=1)
+            began = time.monotonic()
+            stop(workers)
+            self.assertGreaterEqual(time.monotonic() - began, 1)
+            self.assertFalse(self.leased_keys())
+
+    def test_a_worker_drains_if_its_successor_is_gone_by_its_withdrawal(self) -> None:
+        older, newer = self.announce_workers(2, drain=1)
+        send_withdrawal = older._send_withdrawal
+
+        def withdraw_after_the_successor():
+            newer._send_withdrawal().wait()
+            return send_withdrawal()
+
+        older._send_withdrawal = withdraw_after_the_successor
+        began = time.monotonic()
+        older.withdraw()
+        self.assertGreaterEqual(time.monotonic() - began, 1)
 
     def test_a_lock_is_released_through_the_object_that_acquired_it(self) -> None:
         lock = self.connect().lock("a", timeout=0)

@@ -95,6 +95,12 @@ class Protocol(PythonRig):
         parent.kill()
         self.until("the release", lambda: not self.queue("a"))
 
+    def test_announced_tells_whether_any_process_has_the_instance(self) -> None:
+        question = {"id": 1, "op": "announced", "service": "web", "instance": "rack/7"}
+        with self.connect().register("web", "10.0.0.7:80", id="rack/7", status="down"):
+            self.assertEqual(self.ask(**question), {"id": 1, "announced": True})
+        self.assertEqual(self.ask(**question), {"id": 1, "announced": False})
+
     def test_a_request_is_not_taken_for_the_password(self) -> None:
         self.assertEqual(self.conclave("pipe", "--user", "app").wait(), 123)
         self.assertIn("--user needs --password", self.recent())

@@ -1,8 +1,10 @@
 #include "conclave/pipe/registrations.h"
 
+#include <string>
 #include <utility>
 
 #include "conclave/pipe/holds.h"
+#include "conclave/registry/entries.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -75,6 +77,20 @@ Result<void> Registrations::step_aside(Call& call, Request& request) {
   Registration& registration = announced_.at(id).registration;
   registration.step_aside();
   calls_.answer(call, Json{{"state", word_for(registration.state())}});
+  return {};
+}
+
+// Asks the cluster, because a registration's own state may be a moment behind.
+Result<void> Registrations::look_up(Call& call, Request& request) {
+  call.name = request.needed_text("service");
+  const std::string id = request.needed_text("instance");
+  if (Result<void> good = request.check(); !good) return good;
+  const auto answer = [this, call](const Result<GetResult>& got) {
+    if (!got) return calls_.answer(call, got.error());
+    calls_.answer(call, Json{{"announced", !got->kvs.empty()}});
+  };
+  calls_.client().async_get({.key = registry::instance_key(call.name, id)}, {.stop = call.stop},
+                            answer);
   return {};
 }
 

@@ -13,11 +13,12 @@ class Registrations {
  public:
   explicit Registrations(Calls& calls) : calls_(calls) {}
 
-  // The operations `register`, `set_status` and `step_aside`. After an error the call has yet to be
-  // answered.
+  // The operations `register`, `set_status`, `step_aside` and `announced`. After an error the call
+  // has yet to be answered.
   Result<void> announce(Call& call, Request& request);
   Result<void> set_status(Call& call, Request& request);
   Result<void> step_aside(Call& call, Request& request);
+  Result<void> look_up(Call& call, Request& request);
 
   bool has(RequestId id) const { return announced_.contains(id); }
   void withdraw(const Call& call, RequestId id);

@@ -118,6 +118,7 @@ class Server {
     if (op == "leader") return read_leader(calls_, call, request);
     if (op == "register") return registrations_.announce(call, request);
     if (op == "step_aside") return registrations_.step_aside(call, request);
+    if (op == "announced") return registrations_.look_up(call, request);
     if (op == "set_status") return registrations_.set_status(call, request);
     if (op == "instances") return services_.instances(call, request);
     if (op == "pick") return services_.pick(call, request);
