@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import os
 import re
 import sys
 import tarfile
@@ -17,7 +18,11 @@ import zipfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-VERSION = re.findall(r'__version__ = "(.+)"', (HERE / "conclave/__init__.py").read_text())[0]
+RELEASE = re.findall(r'__version__ = "(.+)"', (HERE / "conclave/__init__.py").read_text())[0]
+# An unrelated project has the same name and the version 1.0.0. The epoch "1!" ranks this package
+# above that project, so that an upgrade keeps this package. A requirement such as `conclave<1`
+# refuses every version with an epoch, so the variable leaves the epoch out.
+VERSION = RELEASE if os.environ.get("CONCLAVE_WHEEL_EPOCH") == "0" else f"1!{RELEASE}"
 NAME = f"conclave-{VERSION}"
 INFO = f"{NAME}.dist-info"
 METADATA = f"""\

@@ -4,8 +4,9 @@ import platform
 import re
 import subprocess
 import sys
+import zipfile
 
-from python_rig import BIN, PYTHON, SOURCE, PythonRig
+from python_rig import BIN, PYTHON, SOURCE, PythonRig, conclave
 
 # Debian's Python, because Debian's pytest is installed for it.
 SYSTEM_PYTHON = "/usr/bin/python3"
@@ -60,6 +61,31 @@ class Source(Installed):
         os.environ["PATH"] = "/nowhere"
         self.assertEqual(self.start(self.python, "example.py").wait(), 1)
         self.assertRegex(self.recent(), "ProgramError: the program conclave is not on the PATH.*make wheel")
+
+    def offer_foreign_package(self) -> None:
+        """Puts a stand-in for the unrelated project of the same name into the folder `wheels`."""
+        (self.folder / "wheels").mkdir()
+        with zipfile.ZipFile(self.folder / "wheels/conclave-1.0.0-py3-none-any.whl", "w") as wheel:
+            for name, text in (("METADATA", "Metadata-Version: 2.1\nName: conclave\nVersion: 1.0.0\n"), ("RECORD", ""),
+                               ("WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")):
+                wheel.writestr(f"conclave-1.0.0.dist-info/{name}", text)
+
+    def assert_upgrades_keep_the_package(self, *requirements: str) -> None:
+        for requirement in requirements:
+            self.run_ok(self.python, "-m", "pip", "install", "--no-index", "--find-links", "wheels", "--upgrade", requirement)
+            version = self.run_ok(self.python, "-c", "import conclave; print(conclave.__version__)")
+            self.assertEqual(version.strip(), conclave.__version__, requirement)
+
+    def test_an_upgrade_does_not_bring_the_foreign_package(self) -> None:
+        self.offer_foreign_package()
+        self.install(f"conclave @ {(SOURCE / 'python').as_uri()}")
+        self.assert_upgrades_keep_the_package("conclave", "conclave>=0.4", "conclave>=1!0.6", f"conclave==1!{conclave.__version__}")
+
+    def test_without_the_epoch_upper_bounds_are_met(self) -> None:
+        self.offer_foreign_package()
+        os.environ["CONCLAVE_WHEEL_EPOCH"] = "0"
+        self.install(SOURCE / "python")
+        self.assert_upgrades_keep_the_package("conclave~=0.4", "conclave>=0.4,<1", f"conclave=={conclave.__version__}")
 
     def test_editable(self) -> None:
         self.install("--editable", SOURCE / "python")
