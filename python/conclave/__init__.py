@@ -25,6 +25,7 @@ from ._errors import (
 from ._flag import Flag
 from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
 from ._link import Changes
+from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
 
 __version__ = "0.6.0"
@@ -34,6 +35,7 @@ __all__ = [
     "Changes",
     "Closed",
     "Connection",
+    "Counters",
     "Election",
     "Error",
     "Flag",

@@ -11,7 +11,6 @@ import collections
 import io
 import itertools
 import json
-import logging
 import os
 import select
 import subprocess
@@ -24,11 +23,10 @@ from typing import Any
 
 from ._errors import InvalidArgument, ProgramError
 from ._flag import Flag
+from ._monitoring import LOG_THREAD_NAME, LogQueue
 from ._programs import HOW_TO_GET
 
 Message = dict[str, Any]
-
-log = logging.getLogger("conclave")
 
 _PROTOCOL = 1
 _LINE_MAX_BYTES = 4 << 20
@@ -118,8 +116,7 @@ class Child:
         self._readers: collections.deque[Flag] = collections.deque()  # see flush()
         self._is_busy = False  # The thread may have read what the holds do not show yet.
         self._heard_ns = _now_ns()
-        self._warnings: collections.deque[str] = collections.deque()
-        self._logger: threading.Thread | None = None
+        self._log = LogQueue()
         self._received = bytearray()
         self._stderr = b""
         self._has_greeted = False
@@ -156,6 +153,8 @@ class Child:
             raise
         # Unlike a bare descriptor, a file knows when another thread has closed it.
         self._wake = io.FileIO(wake, "w", closefd=False)
+        # An earlier `conclave` refuses this request, and works without the events.
+        self.send(self.ticket(), {"op": "log"})
         _children.add(self)
         self._thread.start()
         _reap_at_end_of_worker()
@@ -193,13 +192,13 @@ class Child:
             for flag in (ticket.answered, ticket.over, ticket.lost):
                 flag._wakers.clear()
         self._end("child_ended", "it belongs to the process from which this one was forked")
-        self._warnings.clear()
+        self._log.clear()
         self._pid = os.getpid()  # This comes last, because other threads then take no lock.
         _children.discard(self)
 
     def warn(self, message: str) -> None:
         """Logs without waiting for the handlers."""
-        self._warnings.append(message)
+        self._log.warn(message)
         self._wake_thread()
 
     def ticket(self) -> Ticket:
@@ -291,7 +290,7 @@ class Child:
 
     def _lose(self, ticket: Ticket, message: str) -> None:
         if not ticket.is_released:
-            self._warnings.append(message)
+            self._log.warn(message)
             ticket.lose(message)
 
     def _run(self) -> None:
@@ -304,8 +303,7 @@ class Child:
                 self._close_pipes()
                 _children.discard(self)
             self._reap()
-            self._logger = None  # It may be just about to end.
-            self._log_warnings()
+            self._log.start_logging(is_last_call=True)
             for ticket in list(self._registrations.values()):
                 if ticket.on_state:
                     ticket.on_state(None)
@@ -333,7 +331,7 @@ class Child:
             self._is_busy = False
             for reader in readers:
                 reader._set()
-            self._log_warnings()
+            self._log.start_logging()
 
     def _exchange(self) -> None:
         self._take_requests()
@@ -364,21 +362,6 @@ class Child:
                 if ticket.ends:
                     for table in (self._unanswered, self._holds, self._registrations):
                         table.pop(ticket.ends.id, None)
-
-    def _log_warnings(self) -> None:
-        """Hands them to another thread, because a handler may block, or call this package."""
-
-        def log_all() -> None:
-            with suppress(IndexError):
-                while True:
-                    log.warning("%s", self._warnings.popleft())
-
-        if self._warnings and not (self._logger and self._logger.is_alive()):
-            self._logger = threading.Thread(target=log_all, name="conclave-log", daemon=False)
-            try:
-                self._logger.start()
-            except RuntimeError:  # Python is exiting, or the system has no thread left.
-                log_all()
 
     def _read_stderr(self) -> bool:
         with suppress(BlockingIOError):
@@ -435,7 +418,9 @@ class Child:
             if ticket.on_state:
                 ticket.on_state(message["state"])
         elif event == "warning":
-            self._warnings.append(message["message"])
+            self._log.warn(message["message"])
+        elif event == "log":
+            self._log.add_event(message)
 
     def _greet(self, line: bytearray) -> None:
         with suppress(ValueError, KeyError, TypeError):
@@ -460,7 +445,7 @@ class Child:
         )
         if asked.returncode != 0:
             return "program", f"{self._program} is too old for this package. {HOW_TO_GET}"
-        return "invalid_argument", said
+        return "settings", said
 
     def _reap(self) -> int:
         try:
@@ -475,7 +460,7 @@ def _reap_at_end_of_worker() -> None:
 
     def close_idle_children() -> None:
         others = set(threading.enumerate()) - {threading.current_thread()}
-        if all(thread.daemon for thread in others):
+        if all(thread.daemon or thread.name == LOG_THREAD_NAME for thread in others):
             for child in _children.copy():
                 if not child._holds and not child._registrations:
                     child.close()

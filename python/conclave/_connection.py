@@ -10,6 +10,7 @@ from ._election import Election
 from ._errors import InvalidArgument
 from ._holds import Lock, Semaphore, put_request
 from ._link import Link, milliseconds
+from ._monitoring import Counters, counters_of
 from ._registry import Registration, Service, Status
 
 
@@ -203,6 +204,16 @@ class Connection:
 
     async def delete_async(self, key: str) -> bool:
         return bool((await self._link.call_async({"op": "delete", "key": key})).answer["deleted"])
+
+    def counters(self) -> Counters:
+        """Totals for your metrics. They are also answered while the cluster is unreachable.
+
+        They begin again at 0 in a forked process, and if the child process had to be replaced.
+        """
+        return counters_of(self._link.call({"op": "counters"}).answer)
+
+    async def counters_async(self) -> Counters:
+        return counters_of((await self._link.call_async({"op": "counters"})).answer)
 
     def close(self) -> None:
         """Releases everything, and waits for the child process. Remaining holds count as lost."""

@@ -56,6 +56,7 @@ _BY_CODE: dict[str, type[Error]] = {
     # The package makes these itself, when the child process has ended.
     "child_ended": Unavailable,
     "program": ProgramError,
+    "settings": InvalidArgument,
     "closed": Closed,
 }
 
@@ -63,6 +64,8 @@ _BY_CODE: dict[str, type[Error]] = {
 def error_of(op: str, code: str, message: str) -> Error:
     if (op, code) == ("pick", "not_found"):
         return NoInstance(message)
+    if (op, code) == ("counters", "invalid_argument"):
+        return ProgramError("counters need release 0.6 or later of the program conclave")
     if op in ("put", "delete") and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
     if op in ("get", "put", "delete") and code == "timed_out":

@@ -7,10 +7,11 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple, Optional
 
-from ._child import Child, Message, Ticket, log, may_wait
+from ._child import Child, Message, Ticket, may_wait
 from ._errors import Error, InvalidArgument
 from ._flag import Flag
 from ._link import Changes, Link, answer_of
+from ._monitoring import log
 
 Status = Literal["starting", "up", "draining", "down"]
 # A flag to wait for, and the longest wait in seconds. A flag that nobody sets makes a pause.

@@ -11,3 +11,4 @@ conclave_python_test(python_on_etcd long package_test.PackageOnEtcd bad_days_tes
 conclave_python_test(python_settings long settings_test)
 conclave_python_test(python_install long install_test.Source)
 conclave_python_test(python_applications processes applications_test)
+conclave_python_test(python_monitoring processes monitoring_test)

@@ -42,7 +42,7 @@ class Applications(PythonRig):
             next(cycle[0])
             gc.disable()
             del cycle
-            c._link.child()._log_warnings = gc.collect
+            c._link.child()._log.start_logging = gc.collect
             c.lock("a", timeout=60).acquire()""")
 
     def test_threads_begin_together_after_a_fork_in_c(self) -> None:

@@ -101,6 +101,36 @@ class Protocol(PythonRig):
             self.assertEqual(self.ask(**question), {"id": 1, "announced": True})
         self.assertEqual(self.ask(**question), {"id": 1, "announced": False})
 
+    def test_events_come_only_after_the_request_for_them(self) -> None:
+        self.assertIn("fence", self.ask(id=1, op="lock", name="a"))
+        self.pipe = self.open()
+        self.assertEqual(self.ask(id=1, op="log"), {"id": 1})
+        self.write(b'{"id":2,"op":"lock","name":"b"}')
+        events = {}
+        while "id" not in (message := self.read()):
+            self.assertEqual(message["event"], "log")
+            events[message["kind"]] = message
+        self.assertIn(self.endpoints, events["connected"]["endpoint"])
+        self.assertEqual(self.queue("b"), [f"b/{events['session_opened']['lease']}"])
+
+    def test_events_are_dropped_and_counted_while_the_reader_is_behind(self) -> None:
+        self.ask(id=1, op="put", key="big", value=base64.b64encode(os.urandom(900_000)).decode())
+        self.ask(id=2, op="log")
+        self.write(b'{"id":3,"op":"get","key":"big"}')
+        # The child has begun to write the long answer, and keeps the rest of it.
+        while not self.pipe.stdout.peek().startswith(b'{"id":3'):
+            self.pipe.stdout.readline()
+        # The first lock opens a session, which is an event.
+        self.write(b'{"id":4,"op":"lock","name":"a"}')
+        self.until("the lock", lambda: self.queue("a"))
+        while (message := self.read()).get("id") != 4:
+            self.assertNotEqual(message.get("event"), "log")
+        # A registration opens a session of its own.
+        self.write(b'{"id":5,"op":"register","service":"web","address":"a:1"}')
+        while (message := self.read()).get("event") != "log":
+            self.assertNotEqual(message.get("id"), 5)
+        self.assertGreater(message["dropped"], 0)
+
     def test_a_request_is_not_taken_for_the_password(self) -> None:
         self.assertEqual(self.conclave("pipe", "--user", "app").wait(), 123)
         self.assertIn("--user needs --password", self.recent())

@@ -86,7 +86,7 @@ class Blocking(unittest.TestCase):
         self.assertRaises(TypeError, self.c.lock("decorated"), lambda: (yield))
 
     def test_a_loss_is_never_silent(self):
-        with self.assertLogs("conclave") as logs, self.assertRaisesRegex(conclave.Lost, "lost the lock broken") as raised:
+        with self.assertLogs("conclave", "WARNING") as logs, self.assertRaisesRegex(conclave.Lost, "lost the lock broken") as raised:
             with self.c.lock("broken") as lock:
                 command("lock", "broken", "--break", lock.fence)
                 self.assertTrue(lock.lost.wait(60))
@@ -232,7 +232,7 @@ class Blocking(unittest.TestCase):
 
     def test_a_replaced_instance_says_so(self):
         with self.c.register("twice", "10.0.0.7:80", drain=0) as first, conclave.connect() as other:
-            with self.assertLogs("conclave") as logs, other.register("twice", "10.0.0.7:80", drain=0):
+            with self.assertLogs("conclave", "WARNING") as logs, other.register("twice", "10.0.0.7:80", drain=0):
                 until(lambda: first.state == "replaced" and logs.output)
             until(lambda: first.state == "registered")
 

@@ -20,6 +20,7 @@
 #include "conclave/pipe/holds.h"
 #include "conclave/pipe/keys.h"
 #include "conclave/pipe/leaders.h"
+#include "conclave/pipe/monitoring.h"
 #include "conclave/pipe/output.h"
 #include "conclave/pipe/registrations.h"
 #include "conclave/pipe/services.h"
@@ -62,8 +63,12 @@ class LineReader {
 // Passes each request to its operation, on the client's loop thread.
 class Server {
  public:
-  Server(const ServeOptions& options, Client& client, Output& output)
-      : calls_(options, client, output), holds_(calls_), registrations_(calls_), services_(calls_) {
+  Server(const ServeOptions& options, Client& client, Output& output, EventLog& events)
+      : calls_(options, client, output),
+        holds_(calls_),
+        registrations_(calls_),
+        services_(calls_),
+        events_(events) {
     calls_.executor().post([this] { tick(); });
   }
 
@@ -122,6 +127,8 @@ class Server {
     if (op == "set_status") return registrations_.set_status(call, request);
     if (op == "instances") return services_.instances(call, request);
     if (op == "pick") return services_.pick(call, request);
+    if (op == "log") return events_.subscribe(calls_, call, request);
+    if (op == "counters") return read_counters(calls_, call, request);
     if (op == "get" || op == "put" || op == "delete") {
       return access_key(calls_, holds_, call, request);
     }
@@ -159,6 +166,7 @@ class Server {
   Holds holds_;
   Registrations registrations_;
   Services services_;
+  EventLog& events_;
   Executor::TimerId tick_timer_ = 0;
   std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled
 };
@@ -210,6 +218,8 @@ Result<void> serve(ServeOptions options) {
   options.client.on_login_refused = [&output](const Error& error) {
     output.warn("the cluster refuses the login: " + error.message);
   };
+  EventLog events(output);
+  options.client.on_event = [&events](const ClientEvent& event) { events.report(event); };
   // The client ends its waits when it is destroyed, and their handlers need the server.
   std::optional<Server> server;
   Result<Client> client = Client::connect(options.client);
@@ -218,7 +228,7 @@ Result<void> serve(ServeOptions options) {
                {"protocol", kProtocol},
                {"release", options.release},
                {"ttl_ms", std::chrono::milliseconds(options.ttl).count()}});
-  read_requests(server.emplace(options, *client, output), output, parent);
+  read_requests(server.emplace(options, *client, output, events), output, parent);
   server->close();
   write_last_answers(output);
   return {};

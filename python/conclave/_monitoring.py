@@ -1,0 +1,98 @@
+"""What the package tells an application's log and metrics."""
+
+from __future__ import annotations
+
+import collections
+import logging
+import threading
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+log = logging.getLogger("conclave")
+
+LOG_THREAD_NAME = "conclave-log"
+
+# Every other kind of event has the level INFO, also a kind that a later `conclave` adds.
+_LEVELS = {
+    "retry": logging.DEBUG,
+    "disconnected": logging.WARNING,
+    "session_in_jeopardy": logging.WARNING,
+    "session_lost": logging.WARNING,
+}
+# Events are dropped while this many lines wait for a handler that blocks.
+_WAITING_LINES_MAX = 1000
+
+
+class Counters(NamedTuple):
+    """Totals since the connection's child process was started. Times are in seconds."""
+
+    calls: int  # requests to the cluster that have ended, without the session's renewals
+    failed_calls: int
+    retries: int  # attempts beyond the first of each request
+    reconnections: int  # connections beyond the first to each endpoint
+    lost_sessions: int
+    acquisitions: int  # locks, permits and leaderships that were granted
+    time_waiting: float  # for locks, permits and leaderships; added when a wait ends
+    time_holding: float  # added at each release or loss
+
+
+def counters_of(answer: Mapping[str, Any]) -> Counters:
+    seconds = {name: answer[f"{name}_ns"] / 1e9 for name in ("time_waiting", "time_holding")}
+    fields = {**answer, **seconds}
+    return Counters(*(fields[name] for name in Counters._fields))
+
+
+class LogQueue:
+    """Logs on a thread of its own, because a handler may block, or call this package.
+
+    Any thread may call warn(). The other methods are for the thread that talks to the child.
+    """
+
+    def __init__(self) -> None:
+        self._lines: collections.deque[tuple[int, str, dict[str, object]]] = collections.deque()
+        self._thread: threading.Thread | None = None
+        self._dropped = 0  # events, since the last one that was queued
+
+    def warn(self, message: str) -> None:
+        self._lines.append((logging.WARNING, message, {}))
+
+    def add_event(self, event: Mapping[str, Any]) -> None:
+        level = _LEVELS.get(event["kind"], logging.INFO)
+        self._dropped += event.get("dropped", 0)
+        # Without a handler, Python would print the warnings among the events to standard error.
+        # Logger.isEnabledFor() is avoided, because it takes a lock that the application may hold.
+        if not log.hasHandlers() or level < log.getEffectiveLevel():
+            return
+        if len(self._lines) >= _WAITING_LINES_MAX:
+            self._dropped += 1
+            return
+        message = event["message"]
+        if self._dropped:
+            message += f" ({self._dropped} earlier events were dropped, because the log was behind)"
+            self._dropped = 0
+        extra = {f"conclave_{name}": event.get(name) for name in ("kind", "endpoint", "lease")}
+        self._lines.append((level, message, extra))
+
+    def clear(self) -> None:
+        self._lines.clear()
+
+    def start_logging(self, *, is_last_call: bool = False) -> None:
+        """Starts a thread for the waiting lines, unless one is running.
+
+        A running thread may be just about to end, so the last call does not rely on that thread.
+        """
+        if self._lines and (is_last_call or not (self._thread and self._thread.is_alive())):
+            self._thread = threading.Thread(
+                target=self._log_all, name=LOG_THREAD_NAME, daemon=False
+            )
+            try:
+                self._thread.start()
+            except RuntimeError:  # Python is exiting, or the system has no thread left.
+                self._log_all()
+
+    def _log_all(self) -> None:
+        with suppress(IndexError):
+            while True:
+                level, message, extra = self._lines.popleft()
+                log.log(level, "%s", message, extra=extra)

@@ -1,0 +1,108 @@
+"""The client's events reach Python's `logging`, and its counters reach the connection."""
+import asyncio
+import logging
+import threading
+import time
+import unittest
+
+from python_rig import PYTHON, PythonRig, conclave
+
+
+class Recorder(logging.Handler):
+    """Keeps all records of the logger `conclave` during a test."""
+
+    def __init__(self, test: unittest.TestCase) -> None:
+        super().__init__()
+        self.records = []
+        self.emit = self.records.append
+        logger = logging.getLogger("conclave")
+        logger.addHandler(self)
+        test.addCleanup(logger.removeHandler, self)
+        logger.setLevel(logging.DEBUG)
+        test.addCleanup(logger.setLevel, logging.NOTSET)
+
+    def of(self, kind: str) -> list[logging.LogRecord]:
+        return [each for each in self.records if getattr(each, "conclave_kind", None) == kind]
+
+
+class Monitoring(PythonRig):
+    def test_the_log_and_the_counters_tell_of_an_outage(self) -> None:
+        recorder = Recorder(self)
+        c = self.connect(ttl=4)
+        lock = c.lock("a").acquire()
+        self.store.kill()
+        self.store.wait()
+        self.assertTrue(lock.lost.wait(60))
+        self.assertRaises(conclave.Unavailable, c.get, "k")
+        self.until("the session's loss", lambda: recorder.of("session_lost"))
+        self.restart_store()
+        c.lock("b", timeout=60).acquire().release()
+        self.until("the second session", lambda: len(recorder.of("session_opened")) >= 2)
+
+        for kind, level in {"connected": "INFO", "disconnected": "WARNING", "retry": "DEBUG", "session_opened": "INFO",
+                            "session_in_jeopardy": "WARNING", "session_lost": "WARNING"}.items():
+            self.assertEqual({each.levelname for each in recorder.of(kind)}, {level}, kind)
+        self.assertGreaterEqual(len(recorder.of("connected")), 2)
+        self.assertIn(self.endpoints, recorder.of("disconnected")[0].conclave_endpoint)
+        self.assertIn(recorder.of("session_lost")[0].conclave_lease, [each.conclave_lease for each in recorder.of("session_opened")])
+        counters = c.counters()
+        for name in ("failed_calls", "retries", "reconnections", "lost_sessions"):
+            self.assertGreater(getattr(counters, name), 0, name)
+
+    def test_the_counters_follow_calls_waits_and_holds(self) -> None:
+        c = self.connect()
+        self.assertEqual(c.counters(), conclave.Counters(0, 0, 0, 0, 0, 0, 0, 0))
+        began = time.monotonic()
+        with c.lock("a"):
+            self.assertRaises(conclave.Timeout, c.lock("a", timeout=1).acquire)
+        self.until("the hold's time", lambda: c.counters().time_holding > 0)
+        counters = asyncio.run(c.counters_async())
+        self.assertEqual(counters.acquisitions, 1)
+        self.assertGreaterEqual(counters.calls, 2)
+        self.assertTrue(0.9 <= counters.time_holding <= time.monotonic() - began, counters)
+        self.assertTrue(0 < counters.time_waiting <= time.monotonic() - began, counters)
+
+
+class StandIn(PythonRig):
+    """A script takes the place of `conclave`. It sends as many events as the key of a `get` says, and knows no other operation."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.script = self.folder / "conclave"
+        self.script.write_text(f"""#!{PYTHON} -u
+import json, sys
+print('{{"event":"hello","protocol":1,"ttl_ms":600000}}')
+for request in map(json.loads, sys.stdin):
+    answer = {{"error": {{"code": "invalid_argument", "message": "no such operation"}}}}
+    if request["op"] == "get":
+        for _ in range(int(request["key"])):
+            print('{{"event":"log","kind":"disconnected","message":"an event"}}')
+        print('{{"event":"warning","message":"a warning"}}')
+        answer = {{"value": None}}
+    print(json.dumps({{"id": request["id"], **answer}}))
+""")
+        self.script.chmod(0o755)
+
+    def test_events_are_printed_only_if_logging_is_configured(self) -> None:
+        for setup, printed in (("", "a warning\n"), ("logging.basicConfig(format='%(message)s')", "an event\na warning\n")):
+            text = f"import conclave, logging, sys\nsys.stderr = sys.stdout\n{setup}\nwith conclave.connect(program='./conclave') as c: c.get('1')"
+            self.succeed(self.start(PYTHON, "-c", text, output="said"))
+            self.assertEqual(sorted((self.folder / "said").read_text().splitlines()), sorted(printed.splitlines()))
+
+    def test_events_do_not_pile_up_behind_a_handler_that_blocks(self) -> None:
+        recorder, goes_on = Recorder(self), threading.Event()
+        self.addCleanup(goes_on.set)
+        recorder.emit = lambda record: (goes_on.wait(120), recorder.records.append(record))
+        c = self.connect(program=self.script)
+        c.get("5000")
+        goes_on.set()
+        self.until("the warning", lambda: recorder.records and recorder.records[-1].getMessage() == "a warning")
+        kept = len(recorder.of("disconnected"))
+        self.assertLess(kept, 1100)
+        c.get("1")
+        self.until("the next event", lambda: len(recorder.of("disconnected")) > kept)
+        self.assertIn(f"({5000 - kept} earlier events were dropped", recorder.of("disconnected")[-1].getMessage())
+
+    def test_counters_name_an_old_program_or_a_wrong_setting(self) -> None:
+        self.assertRaisesRegex(conclave.ProgramError, "0.6 or later", self.connect(program=self.script).counters)
+        self.assertRaisesRegex(conclave.InvalidArgument, "ttl", self.connect(ttl=0).counters)
