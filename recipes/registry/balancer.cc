@@ -26,6 +26,11 @@ std::uint64_t seed_of(const BalancerOptions& options) {
   return options.seed != 0 ? options.seed : random_seed();
 }
 
+// Whether a zone of `size` instances, of which `available` can take a request, serves it alone.
+bool zone_suffices(std::size_t available, std::size_t size) {
+  return available > 0 && 2 * available >= size;
+}
+
 // Returns the part of the sorted `indexes` that is less than `end`.
 std::span<const std::size_t> indexes_below(std::span<const std::size_t> indexes, std::size_t end) {
   return {indexes.begin(), std::ranges::lower_bound(indexes, end)};
@@ -71,8 +76,16 @@ Balancer::Pool& Balancer::pool_of(const std::string& service) {
 }
 
 void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service) {
-  const auto is_preferred = [this](const InstancePointer& known) {
-    return options_.zone.empty() || known->instance.zone == options_.zone;
+  const auto is_in_zone = [this](const InstancePointer& known) {
+    return known->instance.zone == options_.zone;
+  };
+  pool.zone_size =
+      static_cast<std::size_t>(std::ranges::count_if(service->instances(), is_in_zone));
+  const bool prefers_zone =
+      !options_.zone.empty() &&
+      zone_suffices(service->available_in(options_.zone).size(), pool.zone_size);
+  const auto is_preferred = [&](const InstancePointer& known) {
+    return !prefers_zone || is_in_zone(known);
   };
   std::vector<Candidate> candidates;
   std::map<std::string_view, std::size_t> index_by_id;
@@ -93,25 +106,31 @@ void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& ser
   for (const InstancePointer& known : service->available()) {
     if (!is_preferred(known)) add(known);
   }
-  // Start at a random instance, so that gateways that start together spread their requests. A turn
-  // among other candidates means nothing: two selections that alternate would skip every second
-  // one.
+  // A turn among other candidates means nothing: two selections that alternate would skip every
+  // second one.
   const auto renew = [&](Group& group, std::size_t size) {
     const bool same = std::ranges::equal(std::span(candidates).first(size),
                                          std::span(pool.candidates).first(group.size), {},
                                          &Candidate::load, &Candidate::load);
-    if (!same && size > 0) group.turn = random_.below(size);
+    if (!same) group.turn.reset();
     group.size = size;
     group.ring.clear();
   };
   renew(pool.preferred, preferred_size);
   renew(pool.all, candidates.size());
-  pool.zone_size =
-      static_cast<std::size_t>(std::ranges::count_if(service->instances(), is_preferred));
+  // Programs rely on the picks that a seed gives, so the number of random draws here is fixed: one
+  // for a new preferred group, under every policy, and none for the other group.
+  if (preferred_size > 0) turn_of(pool.preferred);
   pool.index_by_id = std::move(index_by_id);
   pool.candidates = std::move(candidates);
   pool.view = service;
   find_avoided(pool);
+}
+
+// A group starts at a random instance, so that gateways that start together spread their requests.
+std::size_t& Balancer::turn_of(Group& group) {
+  if (!group.turn) group.turn = random_.below(group.size);
+  return *group.turn;
 }
 
 void Balancer::report_failure(const Instance& instance, Instant now) {
@@ -169,7 +188,7 @@ std::vector<std::size_t> Balancer::Pool::skipped_by_retry(
 Balancer::Group& Balancer::Pool::group_for(Skipped skipped) {
   const std::size_t left = preferred.size - indexes_below(skipped, preferred.size).size();
   const bool is_only_zone = preferred.size == all.size;
-  return is_only_zone || (left > 0 && 2 * left >= zone_size) ? preferred : all;
+  return is_only_zone || zone_suffices(left, zone_size) ? preferred : all;
 }
 
 std::int64_t Balancer::Pool::total_weight(const Group& group, Skipped skipped) const {
@@ -215,9 +234,11 @@ std::size_t Balancer::choose(Pool& pool, std::string_view key, Skipped skipped) 
   Group& group = pool.group_for(skipped);
   skipped = indexes_below(skipped, group.size);
   switch (options_.policy) {
-    case BalancePolicy::round_robin:
-      while (std::ranges::binary_search(skipped, group.turn % group.size)) ++group.turn;
-      return group.turn++ % group.size;
+    case BalancePolicy::round_robin: {
+      std::size_t& turn = turn_of(group);
+      while (std::ranges::binary_search(skipped, turn % group.size)) ++turn;
+      return turn++ % group.size;
+    }
     case BalancePolicy::least_loaded:
       return pool.less_loaded(draw_by_weight(pool, group, skipped),
                               draw_by_weight(pool, group, skipped));

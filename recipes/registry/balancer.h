@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -117,8 +118,8 @@ class Balancer {
   // The first `size` candidates of a pool.
   struct Group {
     std::size_t size = 0;
-    std::vector<RingPoint> ring;  // by place; built when it is first needed
-    std::size_t turn = 0;
+    std::vector<RingPoint> ring;      // by place; built when it is first needed
+    std::optional<std::size_t> turn;  // for round_robin; see turn_of()
   };
   // Indexes of the candidates that a pick must not choose, in ascending order.
   using Skipped = std::span<const std::size_t>;
@@ -126,9 +127,9 @@ class Balancer {
   // The state for one service.
   struct Pool {
     std::shared_ptr<const ServiceView> view;  // the view that the fields below were built from
-    std::vector<Candidate> candidates;        // those in the preferred zone come first
+    std::vector<Candidate> candidates;        // those of `preferred` come first
     std::map<std::string_view, std::size_t> index_by_id;
-    Group preferred;  // the candidates in the preferred zone
+    Group preferred;  // the preferred zone, or all candidates if too little of it is available
     Group all;
     std::size_t zone_size = 0;         // the preferred zone's instances, including unavailable ones
     std::vector<std::size_t> avoided;  // indexes of candidates, in ascending order
@@ -144,6 +145,7 @@ class Balancer {
 
   Pool& pool_of(const std::string& service);
   void prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service);
+  std::size_t& turn_of(Group& group);
   void expire_failures(Instant now);
   void find_avoided(Pool& pool) const;
   std::size_t draw_by_weight(const Pool& pool, const Group& group, Skipped skipped);

@@ -122,6 +122,32 @@ TEST(Balancer, TheOwnZoneComesFirstWhileHalfOfItWorks) {
   EXPECT_EQ(shares(balancer, weak).size(), 2U);
 }
 
+// The expected picks are those of release 0.5. least_loaded is left out, because the order of its
+// two draws depends on the compiler.
+TEST(Balancer, ASeedGivesThePicksOfEarlierReleases) {
+  const auto picks = [](BalancePolicy policy, const std::string& zone) {
+    Balancer balancer({.policy = policy, .zone = zone, .seed = 7});
+    std::vector<Instance> instances{{.id = "a", .zone = "x"},
+                                    {.id = "b", .zone = "y"},
+                                    {.id = "c", .weight = 200, .zone = "x"},
+                                    {.id = "d", .zone = "y"},
+                                    {.id = "e", .zone = "y"}};
+    std::string ids;
+    // Each round toggles one instance. Zone y loses its majority, and then regains it.
+    for (const std::size_t toggled : {0U, 0U, 1U, 4U, 2U, 1U}) {
+      InstanceStatus& status = instances[toggled].status;
+      status = status == InstanceStatus::up ? InstanceStatus::down : InstanceStatus::up;
+      const auto view = service(instances);
+      for (int i = 0; i < 5; ++i) ids += balancer.pick(view)->id;
+    }
+    return ids;
+  };
+  EXPECT_EQ(picks(BalancePolicy::round_robin, ""), "debcdbcdeaeacdedacdadadaddabda");
+  EXPECT_EQ(picks(BalancePolicy::round_robin, "y"), "ebdebdebdedededdacdadadaddbdbd");
+  EXPECT_EQ(picks(BalancePolicy::weighted, ""), "ceeeeacacdeccccaacccaadaaadddb");
+  EXPECT_EQ(picks(BalancePolicy::weighted, "y"), "beeeebbdbdeededaaaccdaadabbddd");
+}
+
 TEST(Balancer, WhatWasTriedIsNotChosenAgain) {
   for (const auto policy : {BalancePolicy::round_robin, BalancePolicy::weighted,
                             BalancePolicy::least_loaded, BalancePolicy::consistent_hash}) {
