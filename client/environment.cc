@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <filesystem>
 #include <string_view>
 #include <system_error>
 #include <vector>
@@ -37,6 +38,19 @@ bool sets_connection(const client::Variables& variables) {
                               kKeyVariable,       kUserVariable,   kPasswordVariable};
   return std::ranges::any_of(kNames,
                              [&](const char* name) { return !variables.value(name).empty(); });
+}
+
+// Having found no settings file is an error if one was named, or if one may be hidden from this
+// user. The default address may be another store, with other locks.
+Result<void> check_no_file_is_meant(const std::optional<std::string>& named) {
+  if (named && (client::counts_as_unset(*named) || *named == "/dev/null")) return {};
+  const std::string path = named.value_or(client::kClientSettingsPath);
+  std::error_code failure;
+  const std::filesystem::file_type type = std::filesystem::status(path, failure).type();
+  if (!named && type == std::filesystem::file_type::not_found) return {};
+  const std::string origin = named ? std::string(client::kSettingsFileVariable) + ": " : "";
+  const std::string reason = failure ? failure.message() : "it is not a regular file";
+  return Error{Errc::io, printable(origin + "cannot read " + path + ": " + reason)};
 }
 
 // Turns variables into options. Each method leaves the default if its variable is not set.
@@ -135,10 +149,16 @@ class OptionsReader {
 
 Result<ClientOptions> client_options_from_environment(
     const std::function<std::optional<std::string>(const std::string& name)>& variable) {
-  client::Variables variables(variable ? variable
-                                       : client::Variables::Reader(client::process_variable));
+  const client::Variables::Reader environment =
+      variable ? variable : client::Variables::Reader(client::process_variable);
+  client::Variables variables(environment);
   if (!sets_connection(variables)) {
-    if (const Result<bool> added = variables.add_settings_file(); !added) return added.error();
+    const Result<bool> added = variables.add_settings_file();
+    if (!added) return added.error();
+    if (!*added) {
+      const Result<void> meant = check_no_file_is_meant(environment(client::kSettingsFileVariable));
+      if (!meant) return meant.error();
+    }
   }
   return OptionsReader(variables).read();
 }

@@ -21,10 +21,16 @@ namespace conclave {
 // An empty variable counts as unset. If the environment sets no endpoint, TLS file, user or
 // password, the unset variables come from /etc/conclave/connection.conf, or from the file that
 // CONCLAVE_SETTINGS_FILE names. Otherwise that file is ignored, so that its credentials go to no
-// other cluster. If there is no such file, the defaults of ClientOptions apply.
+// other cluster. The defaults of ClientOptions apply if the default file does not exist, or if
+// CONCLAVE_SETTINGS_FILE is "" or /dev/null. Unlike the command, this call fails if the named file
+// does not exist, or if the process may not search the file's directory.
 //
 // The file has lines NAME=VALUE, which may begin with `export` and have quotes around the value. A
 // comment begins with # and needs a line of its own.
+//
+// This call ignores CONCLAVE_PASSWORD_COPY. So if `conclave` got its password through a pipe and
+// runs your program, and your program runs as another user, the password file cannot be read. Give
+// such a program a password file of its own.
 //
 // If `variable` is set, the call asks it for each variable instead of the process's environment.
 // Otherwise no other thread may call setenv() meanwhile.

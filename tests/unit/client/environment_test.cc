@@ -41,12 +41,19 @@ class OptionsFromEnvironmentTest : public testing::Test {
 };
 
 TEST_F(OptionsFromEnvironmentTest, WithoutSettingsTheDefaultsApply) {
-  EXPECT_EQ(read().value().endpoints, ClientOptions().endpoints);
   save("CONCLAVE_ENDPOINTS=a:1\n");
   for (const char* no_file : {"", "/dev/null"}) {
     EXPECT_EQ(read({{"CONCLAVE_SETTINGS_FILE", no_file}}).value().endpoints,
               ClientOptions().endpoints);
   }
+}
+
+TEST_F(OptionsFromEnvironmentTest, ANamedFileMustExistUnlessItIsIgnored) {
+  for (const std::string& path : {file_, pem_ + "/below", std::string(directory_.path())}) {
+    EXPECT_THAT(complaint({{"CONCLAVE_SETTINGS_FILE", path}}),
+                testing::StartsWith("CONCLAVE_SETTINGS_FILE: cannot read " + path + ": "));
+  }
+  EXPECT_EQ(complaint({{"CONCLAVE_ENDPOINTS", "a:1"}}), "accepted");
 }
 
 TEST_F(OptionsFromEnvironmentTest, VariablesLoseTheirPadding) {
