@@ -7,4 +7,6 @@ cd "$(dirname "$0")/.."
 build=${1:-build-dist}
 packaging/dist.sh "$build"
 version=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$build/CMakeCache.txt")
+# The manual installs "conclave-*.whl", which must match only the new wheel.
+rm -f "$build"/conclave-*.whl
 python3 -B python/wheel_builder.py "$build" "$build/conclave-$version-linux-$(uname -m)" "manylinux_2_34_$(uname -m)"

@@ -58,7 +58,9 @@ if refused=$( (in_root /conclaved --no-such-flag) 2>&1) || ! grep -q no-such-fla
 fi
 
 # The wheel has the same programs, and pip accepts its tag. With an empty PATH, only its own can be found.
+touch build-dist/conclave-0.0.0-py3-none-any.whl
 wheel=$(packaging/wheel.sh | tail -n 1)
+test "$(echo build-dist/conclave-*.whl)" = "$wheel"
 python3 -m venv "$root/venv"
 "$root/venv/bin/pip" install -q --no-index "$wheel"
 PATH='' "$root/venv/bin/python" -c '

@@ -79,7 +79,10 @@ class Source(Installed):
     def test_an_upgrade_does_not_bring_the_foreign_package(self) -> None:
         self.offer_foreign_package()
         self.install(f"conclave @ {(SOURCE / 'python').as_uri()}")
-        self.assert_upgrades_keep_the_package("conclave", "conclave>=0.4", "conclave>=1!0.6", f"conclave==1!{conclave.__version__}")
+        self.assert_upgrades_keep_the_package("conclave", "conclave>=0.4", "conclave>=1!0.6", "conclave~=1!0.6", f"conclave==1!{conclave.__version__}")
+        for requirement, status in (("conclave>=1!0.6", 1), ("conclave~=1!0.6", 1), ("conclave<1!1", 0)):
+            download = self.start(self.python, "-m", "pip", "download", "--no-index", "--find-links", "wheels", requirement)
+            self.assertEqual(download.wait(), status, requirement)
 
     def test_without_the_epoch_upper_bounds_are_met(self) -> None:
         self.offer_foreign_package()
