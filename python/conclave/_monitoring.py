@@ -20,8 +20,8 @@ _LEVELS = {
     "session_in_jeopardy": logging.WARNING,
     "session_lost": logging.WARNING,
 }
-# Events are dropped while this many lines wait for a handler that blocks.
-_WAITING_LINES_MAX = 1000
+# Events are dropped while this many of them wait for a handler that blocks.
+_WAITING_EVENTS_MAX = 1000
 
 
 class Counters(NamedTuple):
@@ -46,16 +46,19 @@ def counters_of(answer: Mapping[str, Any]) -> Counters:
 class LogQueue:
     """Logs on a thread of its own, because a handler may block, or call this package.
 
+    Warnings, such as that of a lost lock, overtake the events and are never dropped.
+
     Any thread may call warn(). The other methods are for the thread that talks to the child.
     """
 
     def __init__(self) -> None:
-        self._lines: collections.deque[tuple[int, str, dict[str, object]]] = collections.deque()
+        self._warnings: collections.deque[str] = collections.deque()
+        self._events: collections.deque[tuple[int, str, dict[str, object]]] = collections.deque()
         self._thread: threading.Thread | None = None
         self._dropped = 0  # events, since the last one that was queued
 
     def warn(self, message: str) -> None:
-        self._lines.append((logging.WARNING, message, {}))
+        self._warnings.append(message)
 
     def add_event(self, event: Mapping[str, Any]) -> None:
         level = _LEVELS.get(event["kind"], logging.INFO)
@@ -64,7 +67,7 @@ class LogQueue:
         # Logger.isEnabledFor() is avoided, because it takes a lock that the application may hold.
         if not log.hasHandlers() or level < log.getEffectiveLevel():
             return
-        if len(self._lines) >= _WAITING_LINES_MAX:
+        if len(self._events) >= _WAITING_EVENTS_MAX:
             self._dropped += 1
             return
         message = event["message"]
@@ -72,17 +75,19 @@ class LogQueue:
             message += f" ({self._dropped} earlier events were dropped, because the log was behind)"
             self._dropped = 0
         extra = {f"conclave_{name}": event.get(name) for name in ("kind", "endpoint", "lease")}
-        self._lines.append((level, message, extra))
+        self._events.append((level, message, extra))
 
     def clear(self) -> None:
-        self._lines.clear()
+        self._warnings.clear()
+        self._events.clear()
 
     def start_logging(self, *, is_last_call: bool = False) -> None:
         """Starts a thread for the waiting lines, unless one is running.
 
         A running thread may be just about to end, so the last call does not rely on that thread.
         """
-        if self._lines and (is_last_call or not (self._thread and self._thread.is_alive())):
+        has_lines = self._warnings or self._events
+        if has_lines and (is_last_call or not (self._thread and self._thread.is_alive())):
             self._thread = threading.Thread(
                 target=self._log_all, name=LOG_THREAD_NAME, daemon=False
             )
@@ -94,5 +99,10 @@ class LogQueue:
     def _log_all(self) -> None:
         with suppress(IndexError):
             while True:
-                level, message, extra = self._lines.popleft()
-                log.log(level, "%s", message, extra=extra)
+                if self._warnings:
+                    log.warning("%s", self._warnings.popleft())
+                    continue
+                level, message, extra = self._events.popleft()
+                # Python's exit waits for this thread, and an outage brings events without end.
+                if threading.main_thread().is_alive():
+                    log.log(level, "%s", message, extra=extra)

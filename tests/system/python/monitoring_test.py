@@ -85,7 +85,9 @@ for request in map(json.loads, sys.stdin):
 
     def test_events_are_printed_only_if_logging_is_configured(self) -> None:
         for setup, printed in (("", "a warning\n"), ("logging.basicConfig(format='%(message)s')", "an event\na warning\n")):
-            text = f"import conclave, logging, sys\nsys.stderr = sys.stdout\n{setup}\nwith conclave.connect(program='./conclave') as c: c.get('1')"
+            text = (f"import conclave, logging, sys, threading\nsys.stderr = sys.stdout\n{setup}\n"
+                    "with conclave.connect(program='./conclave') as c: c.get('1')\n"
+                    "for each in threading.enumerate(): each.name == 'conclave-log' and each.join()")
             self.succeed(self.start(PYTHON, "-c", text, output="said"))
             self.assertEqual(sorted((self.folder / "said").read_text().splitlines()), sorted(printed.splitlines()))
 
@@ -96,12 +98,27 @@ for request in map(json.loads, sys.stdin):
         c = self.connect(program=self.script)
         c.get("5000")
         goes_on.set()
-        self.until("the warning", lambda: recorder.records and recorder.records[-1].getMessage() == "a warning")
+        self.until("the log's end", lambda: recorder.records and all(each.name != "conclave-log" for each in threading.enumerate()))
+        # At most one event was in the handler when the warning came.
+        self.assertIn("a warning", [each.getMessage() for each in recorder.records[:2]])
         kept = len(recorder.of("disconnected"))
         self.assertLess(kept, 1100)
         c.get("1")
         self.until("the next event", lambda: len(recorder.of("disconnected")) > kept)
         self.assertIn(f"({5000 - kept} earlier events were dropped", recorder.of("disconnected")[-1].getMessage())
+
+    def test_the_exit_waits_for_warnings_but_not_for_events(self) -> None:
+        self.succeed(self.start(PYTHON, "-c", """if True:
+            import conclave, logging, threading
+            handler = logging.Handler()
+            handler.emit = lambda record: (threading.main_thread().join(), print(record.getMessage()))
+            logging.getLogger("conclave").addHandler(handler)
+            with conclave.connect(program="./conclave") as c:
+                c.get("500")""", output="said"))
+        said = (self.folder / "said").read_text().splitlines()
+        self.assertIn("a warning", said)
+        # Each of at most two threads had taken one event before the main thread ended.
+        self.assertLessEqual(said.count("an event"), 2)
 
     def test_counters_name_an_old_program_or_a_wrong_setting(self) -> None:
         self.assertRaisesRegex(conclave.ProgramError, "0.6 or later", self.connect(program=self.script).counters)
