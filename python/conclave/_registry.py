@@ -66,21 +66,29 @@ class Service:
         ticket = await self._link.call_async({"op": "instances", **self._selector})
         return _instances_of(ticket.answer)
 
-    def pick(self, key: str | None = None) -> Instance:
+    def pick(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
         """One instance, at random by weight, or the same one for the same `key`.
 
-        Raises NoInstance if there is none.
+        For a retry, `tried` has the ids of the instances that have failed the request. One of them
+        is picked only if no other is left. Raises NoInstance if the service has no instance.
         """
-        ticket = self._link.call({"op": "pick", "key": key, **self._selector})
+        ticket = self._link.call(self._pick_request(key, tried))
         return _instance_of(ticket.answer["instance"])
 
-    async def pick_async(self, key: str | None = None) -> Instance:
-        ticket = await self._link.call_async({"op": "pick", "key": key, **self._selector})
+    async def pick_async(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
+        ticket = await self._link.call_async(self._pick_request(key, tried))
         return _instance_of(ticket.answer["instance"])
 
     def follow(self) -> Changes[tuple[Instance, ...]]:
         """Yields all instances, at once and after each change."""
         return Changes(self._link, {"op": "instances", **self._selector}, _instances_of)
+
+    def _pick_request(self, key: str | None, tried: Iterable[str]) -> Message:
+        request: Message = {"op": "pick", "key": key, **self._selector}
+        # An earlier `conclave` refuses the field, even if the list is empty.
+        if ids := [tried] if isinstance(tried, str) else list(tried):
+            request["tried"] = ids
+        return request
 
 
 class Registration:

@@ -223,6 +223,14 @@ class Blocking(unittest.TestCase):
                 self.assertEqual([each.id for each in self.c.service("web", tags="canary").instances()], ["w7"])
         self.assertEqual((w7.state, queue("+svc/web")), ("withdrawn", []))
 
+    def test_a_retry_skips_the_instances_that_it_has_tried(self):
+        with self.c.register("retried", "10.0.0.7:80", id="w7", drain=0), self.c.register("retried", "10.0.0.8:80", id="w8", drain=0):
+            service = self.c.service("retried")
+            for key in (None, "user-1"):
+                for tried, left in ((["w7", "gone"], "w8"), ("w8", "w7")):
+                    self.assertEqual({service.pick(key, tried=tried).id for _ in range(30)}, {left})
+                self.assertIn(service.pick(key, tried={"w7", "w8"}).id, ("w7", "w8"))
+
     def test_an_instance_drains_before_it_goes(self):
         registration = self.c.register("drained", "10.0.0.7:80", drain=3)
         registration.announce()

@@ -59,11 +59,16 @@ Result<void> Services::pick(Call& call, Request& request) {
   call.name = request.needed_text("service");
   const InstanceSelector selector = selector_of(request);
   const std::optional<std::string> key = request.text("key");
+  const std::vector<std::string> tried_ids = request.texts("tried");
   if (Result<void> good = request.check(); !good) return good;
-  with_directory(call, selector, false, [this, call, key](Followed& followed) {
+  with_directory(call, selector, false, [this, call, key, tried_ids](Followed& followed) {
     const auto service = followed.directory.value().view()->service(call.name);
-    const Pick picked =
-        key ? followed.by_key.pick(service, *key) : followed.by_weight.pick(service);
+    std::vector<InstancePointer> tried;
+    for (const std::string& id : tried_ids) {
+      if (InstancePointer known = service->find(id)) tried.push_back(std::move(known));
+    }
+    Balancer& balancer = key ? followed.by_key : followed.by_weight;
+    const Pick picked = balancer.pick(service, key.value_or(""), tried);
     if (!picked) {
       return calls_.answer(call, Error{Errc::not_found, call.name + " has no available instance"});
     }
