@@ -4,7 +4,7 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple, Optional
 
 from ._child import Child, Message, Ticket, may_wait
@@ -22,7 +22,7 @@ _RESTART_PAUSE_S = 1.0
 _TAKEOVER_WAIT_S = 0.25
 _TAKEOVER_POLL_S = 0.01
 # Workers that leave together pass the instance among themselves before one of them keeps it. So a
-# takeover counts only when it has lasted this long.
+# takeover spares a worker its drain only when the takeover has lasted this long.
 _TAKEOVER_SETTLE_S = 0.1
 
 
@@ -149,7 +149,8 @@ class Registration:
         """Drains the instance, so that its clients move away, and then removes it.
 
         If other workers announce the same instance, one of them keeps it listed instead. If they
-        all leave together, at least one of them waits for the drain.
+        all leave together, at least one of them waits for the drain. But a worker that was killed
+        counts as announcing until its TTL runs out, so the others may then leave without a drain.
         """
         try:
             for flag, timeout in self._leave():
@@ -187,9 +188,9 @@ class Registration:
     def _leave(self) -> Iterator[_Wait]:
         """Carries out withdraw() and withdraw_async(), and yields what they have to wait for."""
         self._is_leaving = True
-        yield from self._step_aside()
-        state = self.state
         needs_drain = self._status == "up" and self._drain > 0 and may_wait()
+        yield from self._step_aside(_TAKEOVER_SETTLE_S if needs_drain else 0)
+        state = self.state
         if needs_drain and state in ("registered", "pending"):
             ticket = self._send_status("draining")
             yield ticket.answered, None
@@ -200,7 +201,7 @@ class Registration:
             if needs_drain and state == "replaced":
                 yield from self._drain_if_last(withdrawal.child)
 
-    def _step_aside(self) -> Iterator[_Wait]:
+    def _step_aside(self, settle_s: float) -> Iterator[_Wait]:
         """Ends when another worker has taken the instance over, or when time is up."""
         deadline = time.monotonic() + _TAKEOVER_WAIT_S
         settled_at: float | None = None
@@ -214,7 +215,7 @@ class Registration:
             if self._state != "replaced":
                 settled_at = None
             elif settled_at is None:
-                settled_at = now + _TAKEOVER_SETTLE_S
+                settled_at = now + settle_s
             if now >= (deadline if settled_at is None else settled_at):
                 return
             yield Flag(), _TAKEOVER_POLL_S

@@ -121,6 +121,13 @@ class Applications(PythonRig):
             self.assertGreaterEqual(time.monotonic() - began, 1)
             self.assertFalse(self.leased_keys())
 
+    def test_a_replaced_worker_without_a_drain_leaves_at_once(self) -> None:
+        older, _newer = self.announce_workers(2, drain=0)
+        with unittest.mock.patch("conclave._registry._TAKEOVER_SETTLE_S", 3600):
+            leaving = threading.Thread(target=older.withdraw, daemon=True)
+            leaving.start()
+            self.until("the worker's end", lambda: not leaving.is_alive())
+
     def test_a_worker_drains_if_its_successor_is_gone_by_its_withdrawal(self) -> None:
         older, newer = self.announce_workers(2, drain=1)
         send_withdrawal = older._send_withdrawal
