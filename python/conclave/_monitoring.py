@@ -15,7 +15,6 @@ LOG_THREAD_NAME = "conclave-log"
 
 # Every other kind of event has the level INFO, also a kind that a later `conclave` adds.
 _LEVELS = {
-    "retry": logging.DEBUG,
     "disconnected": logging.WARNING,
     "session_in_jeopardy": logging.WARNING,
     "session_lost": logging.WARNING,

@@ -39,7 +39,7 @@ class Monitoring(PythonRig):
         c.lock("b", timeout=60).acquire().release()
         self.until("the second session", lambda: len(recorder.of("session_opened")) >= 2)
 
-        for kind, level in {"connected": "INFO", "disconnected": "WARNING", "retry": "DEBUG", "session_opened": "INFO",
+        for kind, level in {"connected": "INFO", "disconnected": "WARNING", "retry": "INFO", "session_opened": "INFO",
                             "session_in_jeopardy": "WARNING", "session_lost": "WARNING"}.items():
             self.assertEqual({each.levelname for each in recorder.of(kind)}, {level}, kind)
         self.assertGreaterEqual(len(recorder.of("connected")), 2)
