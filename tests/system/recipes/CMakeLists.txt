@@ -23,6 +23,13 @@ add_dependencies(recipes_cluster_test conclaved)
 add_test(NAME recipes_conclaved_cluster_test COMMAND recipes_cluster_test)
 set_tests_properties(recipes_conclaved_cluster_test PROPERTIES TIMEOUT 900 LABELS processes
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
+# A service behind a load balancer, on three members that fail in turn.
+conclave_test(recipes_one_address_test
+  SOURCES one_address_test.cc ../../support/peer_network.cc
+  LINKS conclave_client conclave_lock conclave_election conclave_registry conclave_semaphore
+  LABELS processes)
+target_compile_definitions(recipes_one_address_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_dependencies(recipes_one_address_test conclaved)
 # The semaphore on every kind of store: etcd, our own server, three members of it, and a server in the same process.
 add_executable(permit_holder permit_holder.cc)
 target_link_libraries(permit_holder PRIVATE conclave_warnings conclave_client conclave_semaphore)
