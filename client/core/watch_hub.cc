@@ -33,7 +33,16 @@ bool has_sound_progress(std::string_view version) {
   return numbers >= std::array{3, 5, 13} || (numbers >= std::array{3, 4, 31} && numbers[1] == 4);
 }
 
+bool has_empty_range(const Watch& watch) {
+  const bool is_open_ended = watch.range_end == std::string_view("\0", 1);
+  return !watch.range_end.empty() && !is_open_ended && watch.range_end <= watch.key;
+}
+
 }  // namespace
+
+bool is_made_up_header(const etcdserverpb::ResponseHeader& header, std::int64_t start_revision) {
+  return header.cluster_id() == 0 && start_revision > 0 && header.revision() == start_revision;
+}
 
 class WatchHub::Handle final : public WatchHandle {
  public:
@@ -78,7 +87,7 @@ std::unique_ptr<WatchHandle> WatchHub::watch(Watch watch, Sink sink) {
   if (entry.next_revision < 0) {
     fail_later(id, {Errc::invalid_argument, "a watch cannot start at a negative revision"});
   } else if (stream_.is_open()) {
-    create_on_stream(id, entry);
+    create_on_stream(id);
   } else {
     stream_.open();
   }
@@ -89,16 +98,18 @@ void WatchHub::end(WatchId id) {
   const auto found = entries_.find(id);
   if (found == entries_.end()) return;
   const Phase phase = found->second.phase;
+  const std::int64_t server_id = found->second.server_id;
   entries_.erase(found);
   if (entries_.empty()) return stream_.close();
   // A watch that is still being created is cancelled when its reply comes: before that, the server
   // may not know it.
-  if (phase == Phase::standing) cancel_on_stream(id);
+  if (phase == Phase::standing) cancel_on_stream(server_id);
 }
 
-void WatchHub::cancel_on_stream(WatchId id) {
+void WatchHub::cancel_on_stream(std::int64_t server_id) {
+  by_server_id_.erase(server_id);
   etcdserverpb::WatchRequest request;
-  request.mutable_cancel_request()->set_watch_id(id);
+  request.mutable_cancel_request()->set_watch_id(server_id);
   if (stream_.is_open()) stream_.send(request.SerializeAsString());
 }
 
@@ -115,6 +126,8 @@ void WatchHub::schedule_progress() {
 
 void WatchHub::ask_progress() {
   progress_asked_at_ = executor_->now();
+  // `etcd grpc-proxy` reports the version of the store behind it, but has no requests for progress.
+  if (numbering_ != Numbering::by_hub) return;
   if (!trusts_progress_->has_value()) return ask_version();
   if (*trusts_progress_ == false) return;
   for (auto& [id, entry] : entries_) entry.is_asked = entry.phase == Phase::standing;
@@ -154,19 +167,30 @@ void WatchHub::stream_opened() {
   progress_asked_at_ = executor_->now();
   schedule_progress();
   for (const auto& [id, entry] : entries_) {
-    if (entry.next_revision >= 0) create_on_stream(id, entry);
+    if (entry.next_revision >= 0) create_on_stream(id);
   }
 }
 
-void WatchHub::create_on_stream(WatchId id, const Entry& entry) {
-  etcdserverpb::WatchRequest request;
-  *request.mutable_create_request() = to_wire(entry.request);
-  request.mutable_create_request()->set_watch_id(id);
-  request.mutable_create_request()->set_start_revision(entry.next_revision);
-  stream_.send(request.SerializeAsString());
+void WatchHub::create_on_stream(WatchId id) {
   entries_.at(id).phase = Phase::creating;
-  creating_.push_back(id);
-  watch_for_silence();
+  unsent_.push_back(id);
+  send_creations();
+}
+
+void WatchHub::send_creations() {
+  while (!unsent_.empty() && (creating_.empty() || !creates_one_at_a_time_)) {
+    const auto found = entries_.find(unsent_.front());
+    unsent_.pop_front();
+    if (found == entries_.end()) continue;
+    const auto& [id, entry] = *found;
+    etcdserverpb::WatchRequest request;
+    *request.mutable_create_request() = to_wire(entry.request);
+    request.mutable_create_request()->set_watch_id(id);
+    request.mutable_create_request()->set_start_revision(entry.next_revision);
+    stream_.send(request.SerializeAsString());
+    creating_.push_back(id);
+    watch_for_silence();
+  }
 }
 
 // A server that does not answer the request to create a watch is frozen or cut off, so the hub
@@ -182,6 +206,10 @@ void WatchHub::watch_for_silence() {
 
 void WatchHub::stream_dropped() {
   creating_.clear();
+  unsent_.clear();
+  numbering_ = Numbering::unknown;
+  early_answers_.clear();
+  by_server_id_.clear();
   trusts_progress_.reset();
   executor_->cancel(std::exchange(progress_timer_, 0));
   executor_->cancel(std::exchange(silence_timer_, 0));
@@ -197,14 +225,51 @@ void WatchHub::received(std::string_view bytes) {
   if (!reply.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return stream_.leave_endpoint();
   }
+  if (numbering_ == Numbering::unknown && reply.created()) return learn_numbering(std::move(reply));
+  dispatch(reply);
+}
+
+// A refusal has the id -1 from every kind of server, and etcd's proxy may send it ahead of the
+// answers to older creations. So refusals wait until the kind of server is known, or until every
+// open creation is refused. Among themselves, refusals are always in order.
+void WatchHub::learn_numbering(etcdserverpb::WatchResponse answer) {
+  if (answer.watch_id() >= kFirstId) {
+    numbering_ = Numbering::by_hub;
+    creates_one_at_a_time_ = false;
+  } else if (!answer.canceled()) {
+    numbering_ = Numbering::by_server;
+    creates_one_at_a_time_ = true;
+    if (creating_.size() > 1) {
+      // The answer could belong to any of the open creations, so all begin again on a new stream.
+      stream_.close();
+      return stream_.open();
+    }
+  }
+  early_answers_.push_back(std::move(answer));
+  if (numbering_ == Numbering::unknown && early_answers_.size() < creating_.size()) {
+    return watch_for_silence();
+  }
+  // A sink may end the stream, or destroy the hub.
+  const std::weak_ptr same_stream = trusts_progress_;
+  for (etcdserverpb::WatchResponse& early : std::exchange(early_answers_, {})) {
+    if (!same_stream.expired()) dispatch(early);
+  }
+}
+
+void WatchHub::dispatch(etcdserverpb::WatchResponse& reply) {
   WatchId id = reply.watch_id();
   if (reply.created()) {
     id = take_creating(id);
     watch_for_silence();
+    send_creations();
     if (!reply.canceled()) {
       stream_.succeeded();
       return on_created(id, reply);
     }
+  } else if (numbering_ == Numbering::by_server) {
+    const auto found = by_server_id_.find(id);
+    if (found == by_server_id_.end()) return;
+    id = found->second;
   }
   if (id == kWholeStream && !reply.canceled()) {
     for (auto& [own_id, entry] : entries_) {
@@ -232,10 +297,19 @@ WatchHub::WatchId WatchHub::take_creating(WatchId named) {
 
 void WatchHub::on_created(WatchId id, const etcdserverpb::WatchResponse& reply) {
   const auto found = entries_.find(id);
-  if (found == entries_.end()) return cancel_on_stream(id);
+  if (found == entries_.end()) return cancel_on_stream(reply.watch_id());
   Entry& entry = found->second;
   entry.phase = Phase::standing;
+  entry.server_id = reply.watch_id();
   entry.token_renewed = false;
+  if (numbering_ == Numbering::by_server) {
+    by_server_id_[entry.server_id] = id;
+    if (is_made_up_header(reply.header(), entry.next_revision)) {
+      if (std::exchange(entry.announced, true)) return;
+      return deliver(entry,
+                     {.kind = WatchNotice::Kind::created, .revision = entry.next_revision - 1});
+    }
+  }
   const ResponseHeader header = from_wire(reply.header());
   endpoints_->answered_by(header.cluster_id);
   if (entry.cluster_id != 0 && header.cluster_id != entry.cluster_id) {
@@ -360,6 +434,11 @@ void WatchHub::on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply)
     return finish(
         id, {.kind = WatchNotice::Kind::failed, .error = verdict.error(reply.cancel_reason())});
   }
+  // `etcd grpc-proxy` gives no reason when it refuses such a range.
+  if (has_empty_range(entry.request)) {
+    return finish(id, {.kind = WatchNotice::Kind::failed,
+                       .error = {Errc::invalid_argument, "the range of the watch is empty"}});
+  }
   stream_.leave_endpoint();
 }
 
@@ -386,7 +465,13 @@ void WatchHub::deliver(const Entry& entry, const WatchNotice& notice) {
 }
 
 void WatchHub::finish(WatchId id, const WatchNotice& notice) {
-  const std::shared_ptr<Sink> sink = entries_.at(id).sink;
+  const Entry& entry = entries_.at(id);
+  const std::shared_ptr<Sink> sink = entry.sink;
+  // `etcd grpc-proxy` keeps a watch that the store has ended until its client cancels it. Until
+  // then it lets new watches of the same keys join that watch, and they would get no events.
+  if (numbering_ == Numbering::by_server && entry.phase == Phase::standing) {
+    cancel_on_stream(entry.server_id);
+  }
   entries_.erase(id);
   if (entries_.empty()) stream_.drop();
   (*sink)(notice);

@@ -16,6 +16,11 @@
 
 namespace conclave::client {
 
+// Whether the answer to a watch's creation has a header that `etcd grpc-proxy` has made up. The
+// proxy does that for a watch that joins one which it already has. Such a header names no cluster,
+// and its revision merely repeats the request's start revision.
+bool is_made_up_header(const etcdserverpb::ResponseHeader& header, std::int64_t start_revision);
+
 // Runs all watches of a client on one stream. When the stream is lost, the hub creates each watch
 // again elsewhere, from the revision after the last one that the watch has delivered.
 //
@@ -26,6 +31,11 @@ namespace conclave::client {
 // The store may compact the revision of a quiet watch's last event. So the hub asks for the
 // stream's progress from time to time, and resumes from there. It believes only servers that never
 // report progress ahead of events: conclaved, and etcd from 3.4.31 and 3.5.13 on.
+//
+// conclaved and etcd use the watch ids that the hub proposes, so the hub sends them all creations
+// at once. `etcd grpc-proxy` numbers the watches itself, and answers creations in any order. With
+// such a server, an answer can be matched to its request only if one creation is open at a time.
+// The first watch that a server accepts on a stream shows which kind of server it is.
 //
 // Threads: the executor's tasks. Handles must not outlive the hub.
 class WatchHub {
@@ -44,15 +54,23 @@ class WatchHub {
   using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice
   class Handle;
 
+  // A server that numbers watches itself counts from 0. The hub's ids begin far above that, so that
+  // an id in an answer cannot be one of them by chance.
+  static constexpr WatchId kFirstId = WatchId{1} << 32;
+
+  // Who chooses the ids that the present stream's answers carry.
+  enum class Numbering : std::uint8_t { unknown, by_hub, by_server };
+
   enum class Phase : std::uint8_t {
     waiting,   // there is no stream yet
-    creating,  // the request has been sent
+    creating,  // the request has been sent, or is in unsent_
     standing,
   };
   struct Entry {
     Watch request;
     std::shared_ptr<Sink> sink;
     Phase phase = Phase::waiting;
+    std::int64_t server_id = 0;  // while it stands: its id in the server's answers
     // The first revision that has not been delivered yet; 0: the watch begins with the next
     // revision, which only the server's answer will tell.
     std::int64_t next_revision = 0;
@@ -67,8 +85,9 @@ class WatchHub {
   void end(WatchId id);
   void stream_opened();
   void stream_dropped();
-  void create_on_stream(WatchId id, const Entry& entry);
-  void cancel_on_stream(WatchId id);
+  void create_on_stream(WatchId id);
+  void send_creations();
+  void cancel_on_stream(std::int64_t server_id);
   void watch_for_silence();
   void schedule_progress();
   void ask_progress();
@@ -76,6 +95,8 @@ class WatchHub {
   void advance(Entry& entry, std::int64_t revision) const;
 
   void received(std::string_view bytes);
+  void learn_numbering(etcdserverpb::WatchResponse answer);
+  void dispatch(etcdserverpb::WatchResponse& reply);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
   void check_doubted();
   void check_denied(WatchId id);
@@ -97,10 +118,18 @@ class WatchHub {
   Duration silence_limit_;
 
   std::map<WatchId, Entry> entries_;
-  WatchId next_id_ = 1;
+  WatchId next_id_ = kFirstId;
 
   ReconnectingStream stream_;
   std::deque<WatchId> creating_;  // in the order of their requests; replies come in the same
+  std::deque<WatchId> unsent_;    // creations that wait until creating_ is empty
+  Numbering numbering_ = Numbering::unknown;
+  // Whether the last server that accepted a watch has numbered it itself. A new stream assumes the
+  // same until its own server has accepted a watch.
+  bool creates_one_at_a_time_ = false;
+  // Answers to creations that came while numbering_ was unknown, and are not handled yet.
+  std::vector<etcdserverpb::WatchResponse> early_answers_;
+  std::map<std::int64_t, WatchId> by_server_id_;  // filled only with Numbering::by_server
   Executor::TimerId silence_timer_ = 0;
   Executor::TimerId progress_timer_ = 0;
   Instant progress_asked_at_{};

@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/client/core/refusals.h"
 #include "conclave/client/core/verdict.h"
+#include "conclave/client/core/watch_hub.h"
 #include "conclave/proxy/relayed.h"
 
 namespace conclave::proxy {
@@ -172,6 +173,8 @@ void StoreWatch::created(const WatchResponse& response) {
   watch_id_ = response.watch_id();
   failures_ = refusals_ = 0;
   backoff_.reset();
+  // A watch that is resumed through `etcd grpc-proxy` may learn nothing about the store.
+  if (is_created_ && client::is_made_up_header(header, next_revision_)) return;
   upstream_.endpoints.answered_by(header.cluster_id());
   if (cluster_id_ != 0 && header.cluster_id() != cluster_id_) {
     return end_replaced(header, "another cluster answers: " + hex(header.cluster_id()) +

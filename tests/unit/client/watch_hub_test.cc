@@ -65,6 +65,15 @@ class WatchHubTest : public CoreFixture {
     return reply;
   }
 
+  static WatchResponse refusal(const std::string& reason) {
+    WatchResponse reply;
+    reply.set_watch_id(-1);
+    reply.set_created(true);
+    reply.set_canceled(true);
+    reply.set_cancel_reason(reason);
+    return reply;
+  }
+
   void send(const WatchResponse& reply) {
     network_.stream().reply(reply);
     executor_.run();
@@ -397,6 +406,217 @@ TEST_F(WatchHubTest, NegativeStartIsRefusedWithoutAskingAnybody) {
   const auto watched = watch("x", -1);
   ASSERT_EQ(watched->count(Kind::failed), 1);
   EXPECT_EQ(watched->notices[0].error.code, Errc::invalid_argument);
+}
+
+TEST_F(WatchHubTest, RefusalsAheadOfEveryAcceptedWatchCostNoNewStream) {
+  open({"a:1"});
+  const auto first = watch("x");
+  const auto second = watch("y");
+  const auto third = watch("z");
+  network_.stream().take<WatchRequest>();
+  send(refusal("mvcc: watcher range is empty"));
+  create(0, 5);
+  create(0, 5);
+  EXPECT_EQ(first->count(Kind::failed), 1);
+  EXPECT_EQ(second->count(Kind::created), 1);
+  EXPECT_EQ(third->count(Kind::created), 1);
+  EXPECT_EQ(network_.streams().size(), 1U);
+}
+
+TEST_F(WatchHubTest, EachOfSeveralRefusedWatchesGetsItsOwnReason) {
+  open({"a:1"});
+  const auto first = watch("x");
+  const auto second = watch("y");
+  send(refusal("mvcc: watcher range is empty"));
+  send(refusal("etcdserver: permission denied"));
+  EXPECT_EQ(first->notices.at(0).error.code, Errc::invalid_argument);
+  EXPECT_EQ(second->notices.at(0).error.code, Errc::permission_denied);
+}
+
+// The test plays `etcd grpc-proxy`, which numbers the watches of each stream from 0.
+class RenumberingServerTest : public WatchHubTest {
+ protected:
+  void accept(std::int64_t id, std::uint64_t cluster = 0xa, std::int64_t revision = 5) {
+    WatchResponse reply;
+    reply.set_watch_id(id);
+    reply.set_created(true);
+    reply.mutable_header()->set_cluster_id(cluster);
+    reply.mutable_header()->set_revision(revision);
+    send(reply);
+  }
+  // Takes the only request that is open, which must create a watch of `key`.
+  std::int64_t take_creation(const std::string& key) {
+    EXPECT_EQ(network_.stream().received.size(), 1U);
+    const auto request = network_.stream().take<WatchRequest>().create_request();
+    EXPECT_EQ(request.key(), key);
+    return request.start_revision();
+  }
+  std::unique_ptr<Watched> standing(const std::string& key, std::int64_t id) {
+    auto watched = watch(key);
+    take_creation(key);
+    accept(id);
+    return watched;
+  }
+  std::int64_t take_cancellation() {
+    const auto request = network_.stream().take<WatchRequest>();
+    EXPECT_TRUE(request.has_cancel_request());
+    return request.cancel_request().watch_id();
+  }
+};
+
+TEST_F(RenumberingServerTest, EventsReachTheWatchThatTheAnswerNamed) {
+  open({"a:1"});
+  const auto first = standing("x", 0);
+  const auto second = watch("y");
+  const auto third = watch("z");
+  take_creation("y");
+  accept(1);
+  take_creation("z");
+  accept(2);
+  for (const std::int64_t id : {0, 1, 2, 3}) send(events(id, {6 + id}));
+  EXPECT_EQ(first->revisions(), (std::vector<std::int64_t>{6}));
+  EXPECT_EQ(second->revisions(), (std::vector<std::int64_t>{7}));
+  EXPECT_EQ(third->revisions(), (std::vector<std::int64_t>{8}));
+  EXPECT_EQ(network_.streams().size(), 1U);
+}
+
+TEST_F(RenumberingServerTest, AnAnswerToOneOfSeveralCreationsIsNotGuessedAt) {
+  for (const std::int64_t answered_first : {0, 1}) {
+    open({"a:1", "b:1"});
+    const auto first = watch("x");
+    const auto second = watch("y");
+    send(events(answered_first, {6}));
+    accept(answered_first);
+    EXPECT_TRUE(first->notices.empty() && second->notices.empty());
+    EXPECT_EQ(network_.stream().endpoint, "a:1") << "the server has not failed";
+    take_creation("x");
+    accept(0);
+    take_creation("y");
+    accept(1);
+    send(events(1, {6}));
+    EXPECT_EQ(first->count(Kind::events), 0);
+    EXPECT_EQ(second->count(Kind::events), 1);
+  }
+}
+
+TEST_F(RenumberingServerTest, ARefusalThatOvertakesDoesNotEndTheOlderWatch) {
+  open({"a:1"});
+  const auto allowed = watch("x");
+  const auto denied = watch("y");
+  const auto last = watch("z");
+  send(refusal("etcdserver: permission denied"));
+  accept(0);
+  take_creation("x");
+  accept(0);
+  take_creation("y");
+  send(refusal("etcdserver: permission denied"));
+  take_creation("z");
+  accept(1);
+  EXPECT_EQ(allowed->count(Kind::failed), 0);
+  EXPECT_EQ(denied->count(Kind::failed), 1);
+  EXPECT_EQ(last->count(Kind::created), 1);
+}
+
+TEST_F(RenumberingServerTest, AnEmptyRangeFailsAlthoughNoReasonIsGiven) {
+  open({"a:1"});
+  const auto other = standing("x", 0);
+  std::vector<WatchNotice> notices;
+  const auto handle = core_->watch({.key = "b", .range_end = "a"},
+                                   [&](const WatchNotice& notice) { notices.push_back(notice); });
+  send(refusal(""));
+  EXPECT_EQ(notices.at(0).error.code, Errc::invalid_argument);
+  EXPECT_EQ(network_.streams().size(), 1U);
+}
+
+TEST_F(RenumberingServerTest, CancellationsUseTheServersIds) {
+  open({"a:1"});
+  const auto gone = standing("x", 0);
+  const auto stays = standing("y", 1);
+  const auto pending = watch("p");
+  const auto unsent = watch("u");
+  take_creation("p");
+  gone->handle.reset();
+  pending->handle.reset();
+  unsent->handle.reset();
+  EXPECT_EQ(take_cancellation(), 0);
+  accept(2);
+  EXPECT_EQ(take_cancellation(), 2);
+  for (const std::int64_t id : {0, 2}) {
+    WatchResponse canceled;
+    canceled.set_watch_id(id);
+    canceled.set_canceled(true);
+    send(canceled);
+  }
+  EXPECT_TRUE(network_.stream().received.empty());
+  EXPECT_EQ(stays->notices.size(), 1U);
+  EXPECT_EQ(network_.streams().size(), 1U);
+}
+
+TEST_F(RenumberingServerTest, ACompactedWatchEndsAndIsCancelled) {
+  open({"a:1"});
+  const auto compacted = standing("x", 0);
+  const auto stays = standing("y", 1);
+  WatchResponse reply;
+  reply.set_canceled(true);
+  reply.set_compact_revision(40);
+  send(reply);
+  EXPECT_EQ(compacted->count(Kind::compacted), 1);
+  EXPECT_EQ(stays->notices.size(), 1U);
+  EXPECT_EQ(take_cancellation(), 0);
+}
+
+TEST_F(RenumberingServerTest, ProgressIsPassedOnButNeitherAskedForNorTrusted) {
+  open({"a:1"});
+  const auto first = standing("x", 0);
+  const auto second = standing("y", 1);
+  executor_.advance(120 * kSecond);
+  EXPECT_FALSE(network_.has_call());
+  EXPECT_TRUE(network_.stream().received.empty());
+  WatchResponse progress;
+  progress.mutable_header()->set_revision(50);
+  send(progress);
+  EXPECT_EQ(first->count(Kind::progress), 1);
+  EXPECT_EQ(second->count(Kind::progress), 0);
+  lose_stream();
+  EXPECT_EQ(take_creation("x"), 6);
+}
+
+TEST_F(RenumberingServerTest, AMadeUpHeaderIsNoSignOfAnotherStore) {
+  open({"a:1"});
+  const auto watched = watch("x", 6, 5);
+  accept(0, /*cluster=*/0, /*revision=*/6);
+  EXPECT_EQ(watched->notices.at(0).revision, 5) << "revision 6 may not exist yet";
+  for (const auto& [cluster, revision] : {std::pair(0xaU, 5), {0U, 6}, {0xaU, 5}}) {
+    lose_stream();
+    accept(0, cluster, revision);
+  }
+  EXPECT_FALSE(network_.has_call()) << "nothing suggests that the store has gone back";
+  send(events(0, {6}));
+  EXPECT_EQ(watched->notices.size(), 2U);
+  EXPECT_EQ(watched->revisions(), (std::vector<std::int64_t>{6}));
+}
+
+TEST_F(RenumberingServerTest, EachNewStreamMayReachAnotherKindOfServer) {
+  open({"a:1"});
+  const auto first = standing("x", 0);
+  const auto second = standing("y", 1);
+  const auto third = standing("z", 2);
+  lose_stream();
+  const std::int64_t first_id = create(6, 5);
+  EXPECT_EQ(network_.stream().received.size(), 2U) << "this server takes all at once";
+  create(6, 5);
+  create(6, 5);
+  send(events(1, {6}));
+  send(events(first_id, {7}));
+  lose_stream();
+  EXPECT_EQ(network_.stream().received.size(), 3U);
+  accept(2);
+  EXPECT_EQ(take_creation("x"), 8);
+  accept(0);
+  send(events(0, {8}));
+  send(events(2, {9}));
+  EXPECT_EQ(first->revisions(), (std::vector<std::int64_t>{7, 8}));
+  EXPECT_TRUE(second->revisions().empty() && third->revisions().empty());
 }
 
 class ReplacedStoreTest : public WatchHubTest {
