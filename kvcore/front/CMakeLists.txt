@@ -5,6 +5,7 @@ conclave_room(front
           calls/observe_call.cc calls/pacer.cc calls/range_stream_call.cc http/router.cc calls/snapshot_call.cc calls/watch_call.cc pages/web_answer.cc pages/web_routes.cc
           memory/evictions.cc json/json_request.cc json/lenient_json.cc json/json_responses.cc memory/memory_budget.cc grpc/packed_ranges.cc memory/request_cost.cc
           memory/response_bounds.cc memory/call_room.cc calls/unary_call.cc http/web_access.cc calls/renewal_rounds.cc calls/txn_batch_call.cc calls/txn_stream_call.cc
+          connections/cut_log.cc http/idle_stream_filter.cc
   DEPENDS base api tls
   LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
 

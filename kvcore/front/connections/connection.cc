@@ -6,6 +6,8 @@
 
 #include <sys/epoll.h>
 
+#include "conclave/tls/client_check.h"
+
 namespace conclave::front {
 namespace {
 
@@ -27,12 +29,13 @@ constexpr std::string_view kHttp2Begins = "PRI ";
 }  // namespace
 
 Connection::Connection(Loop& loop, std::unique_ptr<Socket> socket, const Service& service,
-                       FrontCounts& counts, std::shared_ptr<MemoryBudget> budget)
+                       FrontCounts& counts, CutLog& log, std::shared_ptr<MemoryBudget> budget)
     : loop_(loop),
       socket_(std::move(socket)),
       service_(service),
       certificate_name_(service.certificates_name_users ? socket_->certificate_name() : ""),
       counts_(counts),
+      log_(log),
       client_(std::make_shared<Client>(std::move(budget))),
       retained_(client_->share, MemoryKind::retained),
       unsent_(client_->share, MemoryKind::unsent),
@@ -57,30 +60,38 @@ void Connection::output_is_due() {
 
 void Connection::on_ping() {
   if (!liveness_.allows_ping(loop_.timers().now(), session_->answers())) {
-    counts_.cut(Cut::pings);
+    note_cut(Cut::pings, "it pings more often than --grpc-keepalive-min-time allows");
     session_->refuse("too_many_pings");  // clients recognise this text and ping less often
   }
 }
 
 void Connection::on_reset() {
   if (resets_.allows(loop_.timers().now())) return;
-  counts_.cut(Cut::resets);
+  note_cut(Cut::resets, "it cancels more requests than --max-resets-per-second allows");
   session_->refuse("too_many_resets");
 }
 
-void Connection::cut(Cut why) {
+// Counts and logs why the server ends this connection. Only the first reason counts.
+void Connection::note_cut(Cut why, std::string_view explanation) {
+  if (std::exchange(is_cut_noted_, true)) return;
   counts_.cut(why);
+  log_.write(why, loop_.timers().now(), tls::peer_address_of(socket_->fd()), explanation);
+}
+
+void Connection::cut(Cut why, std::string_view explanation) {
+  note_cut(why, explanation);
   end();
 }
 
 // A client of HTTP/1.1 is told nothing: it would take an error for the refusal of a request that
 // may have been carried out.
 void Connection::evict() {
+  note_cut(Cut::memory, "it holds too much of --max-client-memory");
   if (is_http2_ && session_ != nullptr) {
     session_->refuse("this connection holds too much of --max-client-memory");
     write_some();
   }
-  cut(Cut::memory);
+  end();
 }
 
 void Connection::recount() {
@@ -113,7 +124,8 @@ void Connection::look_after() {
   if (finished_at_ < now - kClosePatience) return end();
   if (is_over_ || finished_at_ != Time::max()) return;
   if (input_ended_at_ < now - kAnswerPatience) return end();
-  if (is_head_overdue()) return cut(Cut::slow_head);
+  if (is_head_overdue())
+    return cut(Cut::slow_head, "it has not sent a request's head within --header-timeout");
   rest_if_idle();
   recount();
   slow_detector_.sample(client_->share.held(), bytes_);
@@ -123,7 +135,7 @@ void Connection::look_after() {
     case Liveness::Verdict::ping:
       return session_ != nullptr ? session_->ping() : end();
     case Liveness::Verdict::gone:
-      return cut(Cut::silence);
+      return cut(Cut::silence, "it has not answered a ping within --grpc-keepalive-timeout");
   }
 }
 
@@ -173,7 +185,7 @@ void Connection::read_some() {
     liveness_.on_received(loop_.timers().now());
     counts_.received_bytes += received.bytes;
     bytes_ += received.bytes;
-    if (!take({buffer.data(), received.bytes})) return cut(Cut::protocol);
+    if (!take({buffer.data(), received.bytes})) return cut(Cut::protocol, session_->fault());
     output_is_due();
   }
   if (received.is_end) {
@@ -242,6 +254,7 @@ bool Connection::send(std::string& bytes) {
 // Leaves it to the client to close the connection, and drops what it still sends. If the server
 // closed first, the client could lose answers that it has not read yet.
 void Connection::finish() {
+  if (!session_->fault().empty()) note_cut(Cut::protocol, session_->fault());
   if (input_ended_at_ != Time::max()) return end();
   finished_at_ = loop_.timers().now();
   socket_->finish();

@@ -8,6 +8,7 @@
 #include <boost/intrusive/list.hpp>
 
 #include "conclave/base/os/socket.h"
+#include "conclave/front/connections/cut_log.h"
 #include "conclave/front/connections/liveness.h"
 #include "conclave/front/connections/loop.h"
 #include "conclave/front/connections/rate_limit.h"
@@ -44,7 +45,7 @@ class Connection final : public Pollable,
                          private Session::Host {
  public:
   Connection(Loop& loop, std::unique_ptr<Socket> socket, const Service& service,
-             FrontCounts& counts, std::shared_ptr<MemoryBudget> budget);
+             FrontCounts& counts, CutLog& log, std::shared_ptr<MemoryBudget> budget);
   ~Connection() override;
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -84,7 +85,8 @@ class Connection final : public Pollable,
   bool take(std::string_view bytes);
   bool send(std::string& bytes);
   void finish();
-  void cut(Cut why);
+  void note_cut(Cut why, std::string_view explanation);
+  void cut(Cut why, std::string_view explanation);
   bool is_head_overdue();
   void rest_if_idle();
 
@@ -93,6 +95,7 @@ class Connection final : public Pollable,
   const Service& service_;
   const std::string certificate_name_;  // "" if certificates name no users
   FrontCounts& counts_;
+  CutLog& log_;
   const std::shared_ptr<Client> client_;
   Charge retained_;
   Charge unsent_;
@@ -111,6 +114,7 @@ class Connection final : public Pollable,
   bool is_to_be_flushed_ = false;
   Time finished_at_ = Time::max();  // when the server finished sending; the client has to close
   bool is_over_ = false;
+  bool is_cut_noted_ = false;
   std::uint64_t bytes_ = 0;           // received and sent
   std::uint64_t bytes_before_ = 0;    // bytes_ at the last look_after()
   int idle_looks_ = 0;                // calls of look_after() without traffic

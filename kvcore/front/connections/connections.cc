@@ -74,7 +74,7 @@ void Connections::add(std::unique_ptr<Socket> socket, const Service& service) {
   if (open >= open_max_ && open - open_max_ >= service.extra_connections) return turn_away();
   const int fd = socket->fd();
   auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts,
-                                                 calls_->budget);
+                                                 cut_log_, calls_->budget);
   open_.push_back(*connection);
   loop_.watch(fd, std::move(connection));
 }

@@ -11,6 +11,7 @@
 
 #include "conclave/front/calls/calls.h"
 #include "conclave/front/connections/connection.h"
+#include "conclave/front/connections/cut_log.h"
 #include "conclave/front/connections/loop.h"
 
 namespace conclave::front {
@@ -53,6 +54,7 @@ class Connections {
   Loop& loop_;
   const std::shared_ptr<Calls> calls_;
   const std::uint64_t open_max_;
+  CutLog cut_log_{calls_->hooks.on_shortage};
   Time quiet_until_ = Time::min();  // of the report that connections are turned away
   boost::intrusive::list<Connection, boost::intrusive::constant_time_size<false>> open_;
 

@@ -64,13 +64,13 @@ void Handshakes::Handshake::on_ready(std::uint32_t) {
   }
   const int error = SSL_get_error(ssl_.get(), result);
   if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return;
-  all_.refuse(reason_of_failure(ssl_.get()));
+  all_.refuse(Cut::failed_handshake, reason_of_failure(ssl_.get()));
   end();
 }
 
 void Handshakes::Handshake::end_if_overdue() {
   if (is_over_ || all_.loop_.timers().now() < ends_) return;
-  all_.outcomes_.on_cut(Cut::slow_handshake);
+  all_.refuse(Cut::slow_handshake, tls::peer_address_of(fd_) + " took too long for the handshake");
   end();
 }
 
@@ -98,9 +98,9 @@ void Handshakes::look_after() {
   loop_.timers().at(loop_.timers().now() + kLookPause, [this] { look_after(); });
 }
 
-void Handshakes::refuse(const std::string& why) {
+void Handshakes::refuse(Cut kind, const std::string& why) {
   if (why.empty()) return;
-  outcomes_.on_cut(Cut::failed_handshake);
+  outcomes_.on_cut(kind);
   const Time now = loop_.timers().now();
   if (!outcomes_.on_refused || now - refused_at_ < kRefusalPause) return;
   refused_at_ = now;

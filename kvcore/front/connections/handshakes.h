@@ -70,7 +70,7 @@ class Handshakes {
   };
 
   void look_after();
-  void refuse(const std::string& why);
+  void refuse(Cut kind, const std::string& why);
 
   const std::unique_ptr<tls::ServerContext> context_;
   const Clock::duration time_max_;

@@ -313,6 +313,7 @@ void Http1Session::refuse(std::string_view why) {
 }
 
 void Http1Session::refuse_with(int status, std::string_view why) {
+  fault_ = "HTTP/1.1 status " + std::to_string(status) + ": " + std::string(why);
   // An answer that has begun cannot become another one; the connection just ends.
   if (!is_begun_) {
     due_ += status_line(status) + "content-type: text/plain; charset=utf-8\r\ncontent-length: " +

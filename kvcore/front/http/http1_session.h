@@ -32,6 +32,7 @@ class Http1Session final : public Session, private Exchange::Carrier {
   bool end_input() override;
   void write(std::string& out, std::size_t bytes_max) override;
   bool is_over() const override { return is_over_; }
+  std::string_view fault() const override { return fault_; }
   Holdings holdings() const override;
   void recount() override;
   void rest() override;
@@ -75,6 +76,7 @@ class Http1Session final : public Session, private Exchange::Carrier {
   bool is_over_ = false;
   bool is_receiving_ = false;
   std::uint64_t answers_ = 0;
+  std::string fault_;
 };
 
 }  // namespace conclave::front

@@ -10,7 +10,6 @@
 namespace conclave::front {
 namespace {
 
-constexpr std::size_t kHttp2HeadBytes = 9;
 // The most CONTINUATION frames for one head. nghttp2 counts a frame that arrives in pieces several
 // times.
 constexpr std::size_t kContinuationsMax = 32;
@@ -49,6 +48,14 @@ bool names_dependency(const nghttp2_frame& frame) {
   if (frame.hd.type == NGHTTP2_PRIORITY) return true;
   return frame.hd.type == NGHTTP2_HEADERS && (frame.hd.flags & NGHTTP2_FLAG_PRIORITY) != 0 &&
          (frame.headers.pri_spec.stream_id != 0 || frame.headers.pri_spec.exclusive != 0);
+}
+
+// Returns "" for a GOAWAY without an error.
+std::string fault_in(const nghttp2_goaway& goaway) {
+  if (goaway.error_code == NGHTTP2_NO_ERROR) return {};
+  std::string text = std::string("HTTP/2 ") + nghttp2_http2_strerror(goaway.error_code);
+  if (goaway.opaque_data_len == 0) return text;
+  return text.append(": ").append(view(goaway.opaque_data, goaway.opaque_data_len));
 }
 
 }  // namespace
@@ -133,7 +140,10 @@ struct Http2Session::Callbacks {
 
   // If an answer ends before its request does, tells the client to send no more of the request.
   static int on_frame_sent(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
-    if (frame->hd.type == NGHTTP2_GOAWAY) self(user).is_over_ = self(user).is_refused_;
+    if (frame->hd.type == NGHTTP2_GOAWAY) {
+      self(user).is_over_ = self(user).is_refused_;
+      if (self(user).fault_.empty()) self(user).fault_ = fault_in(frame->goaway);
+    }
     if (!ends_stream(*frame)) return 0;
     const Exchange* exchange = exchange_of(session, frame->hd.stream_id);
     if (exchange != nullptr && !exchange->is_complete_ && exchange->stops_its_request()) {
@@ -251,9 +261,18 @@ Http2Session::~Http2Session() {
 bool Http2Session::receive(std::string_view bytes) {
   is_receiving_ = true;
   visits_ = 0;
-  const ssize_t taken = nghttp2_session_mem_recv(
-      session_, reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+  ssize_t taken = 0;
+  while (!bytes.empty() && taken >= 0) {
+    const IdleStreamFilter::Step step = filter_.take(bytes);
+    if (!step.passed.empty()) {
+      taken = nghttp2_session_mem_recv(
+          session_, reinterpret_cast<const std::uint8_t*>(step.passed.data()), step.passed.size());
+    }
+    // A dropped reset counts against the host's limit like any other.
+    if (step.has_dropped_reset && !is_refused_) host_.on_reset();
+  }
   is_receiving_ = false;
+  if (taken < 0) fault_ = std::string("HTTP/2: ") + nghttp2_strerror(static_cast<int>(taken));
   return taken >= 0;
 }
 

@@ -9,6 +9,7 @@
 
 #include "conclave/front/http/head_rules.h"
 #include "conclave/front/http/http2_memory.h"
+#include "conclave/front/http/idle_stream_filter.h"
 #include "conclave/front/http/session.h"
 
 namespace conclave::front {
@@ -37,6 +38,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   bool end_input() override { return false; }  // HTTP/2 needs both directions
   void write(std::string& out, std::size_t bytes_max) override;
   bool is_over() const override;
+  std::string_view fault() const override { return fault_; }
   Holdings holdings() const override { return holdings_; }
   void recount() override;
   void rest() override;
@@ -63,12 +65,14 @@ class Http2Session final : public Session, private Exchange::Carrier {
   Host& host_;
   Http2Memory memory_;
   nghttp2_session* session_ = nullptr;
+  IdleStreamFilter filter_;
   Fields head_;
   HeadRules rules_;
   boost::intrusive::list<Exchange, StreamHook> streams_;
   std::size_t visits_ = 0;  // of streams by nghttp2, during receive()
   Holdings holdings_;
   std::uint64_t answers_ = 0;
+  std::string fault_;
   bool is_receiving_ = false;
   bool is_within_head_ = false;
   bool is_refused_ = false;

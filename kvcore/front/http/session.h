@@ -69,6 +69,9 @@ class Session {
 
   // All answers are written and no request can follow: the connection can be closed.
   virtual bool is_over() const = 0;
+  // Why the session has ended the connection, for the log; "" after an ordinary end. It is known
+  // once receive() has returned false or is_over() is true.
+  virtual std::string_view fault() const = 0;
 
   // The memory that the session holds for the client.
   struct Holdings {

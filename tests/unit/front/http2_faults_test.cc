@@ -32,10 +32,15 @@ const std::vector<Offence>& offences() {
        {{headers, end_headers, 1, "\x3f\xff\xff\x03" + call_head()}},
        compression_error},
       {"5.1: a body before the head", {{data, none, 1, "x"}}, protocol_error},
-      {"5.1: a reset before the head", {{rst_stream, none, 1, big_endian(8)}}, protocol_error},
-      {"5.1: more window before the head",
-       {{window_update, none, 1, big_endian(1)}},
+      {"5.1: a reset of a number that is the server's",
+       {{rst_stream, none, 2, big_endian(8)}},
        protocol_error},
+      {"6.2: a head that a reset of another request interrupts",
+       {{headers, none, 1, call_head()}, {rst_stream, none, 3, big_endian(8)}},
+       protocol_error},
+      {"6.4: a reset before the head, of a wrong length",
+       {{rst_stream, none, 1, "12345"}},
+       frame_size_error},
       {"5.1.1: a number that is the server's",
        {{headers, end_headers, 2, call_head()}},
        protocol_error},
@@ -125,6 +130,8 @@ TEST_F(Http2FaultsTest, EndTheConnectionWithTheirError) {
     ASSERT_TRUE(receive(offence.frames)) << offence.section;
     EXPECT_EQ(farewell(), std::optional<std::uint32_t>(offence.error)) << offence.section;
     EXPECT_TRUE(session_->is_over()) << offence.section;
+    EXPECT_NE(session_->fault().find(nghttp2_http2_strerror(offence.error)), std::string::npos)
+        << offence.section;
     for (const auto& request : requests_) EXPECT_FALSE(request->has_ended) << offence.section;
     session_.reset();
     for (const auto& request : requests_) EXPECT_TRUE(request->is_closed) << offence.section;
@@ -179,6 +186,58 @@ TEST_F(Http2FaultsTest, WhatComesForARequestThatIsOverIsPassedOver) {
                        {headers, end_headers | end_stream, 3, call_head()}}));
   EXPECT_EQ(requests_.size(), 2U);
   EXPECT_TRUE(requests_.back()->has_ended);
+}
+
+// Section 5.1 forbids these frames, but gRPC's C core sends them, and etcd passes them over.
+TEST_F(Http2FaultsTest, ResetsAndWindowsOfUnopenedRequestsArePassedOverInAnyPieces) {
+  const std::string like_a_reset = Frame{rst_stream, none, 99, big_endian(8)}.encoded();
+  const std::string bytes = concatenated({{rst_stream, none, 1, big_endian(8)},
+                                          {headers, none, 3, call_head()},
+                                          {continuation, end_headers, 3, ""},
+                                          {window_update, none, 5, big_endian(1)},
+                                          {rst_stream, none, 5, big_endian(8)},
+                                          {data, end_stream, 3, like_a_reset},
+                                          {rst_stream, none, 0x80000007, big_endian(8)},
+                                          {headers, end_headers, 9, call_head()},
+                                          {rst_stream, none, 9, big_endian(8)}});
+  for (std::size_t first = 0; first < bytes.size(); ++first) {
+    for (const std::size_t piece : {1U, 2U, 5U, 9U, 13U, 1000U}) {
+      SCOPED_TRACE(::testing::Message() << first << " bytes, and then " << piece << " at a time");
+      begin();
+      requests_.clear();
+      resets_ = 0;
+      ASSERT_TRUE(receive(bytes.substr(0, first)));
+      for (std::size_t at = first; at < bytes.size(); at += piece) {
+        ASSERT_TRUE(receive(bytes.substr(at, piece)));
+      }
+      ASSERT_EQ(farewell(), std::nullopt);
+      ASSERT_EQ(requests_.size(), 2U);
+      ASSERT_EQ(requests_[0]->body, like_a_reset);
+      ASSERT_TRUE(requests_[0]->has_ended && !requests_[0]->is_closed);
+      ASSERT_TRUE(requests_[1]->is_closed);
+      ASSERT_EQ(resets_, 4);
+    }
+  }
+}
+
+TEST_F(Http2FaultsTest, ResetsAfterGoingAwayLeaveTheOpenRequestsAlone) {
+  begin();
+  ASSERT_TRUE(receive({{headers, end_headers, 1, call_head()}}));
+  session_->go_away();
+  ASSERT_EQ(farewell(), std::optional<std::uint32_t>(no_error));
+  ASSERT_TRUE(receive({{headers, end_headers, 3, call_head()},
+                       {rst_stream, none, 3, big_endian(8)},
+                       {rst_stream, none, 5, big_endian(8)},
+                       {data, end_stream, 1, "x"}}));
+  EXPECT_EQ(farewell(), std::nullopt);
+  EXPECT_TRUE(requests_.at(0)->has_ended);
+  EXPECT_EQ(session_->fault(), "");
+}
+
+TEST_F(Http2FaultsTest, AResetDoesNotStandInForTheFirstSettings) {
+  session_ = std::make_unique<Http2Session>(Http2Session::Limits(), *this);
+  ASSERT_TRUE(receive(std::string(kPreface) + Frame{rst_stream, none, 1, big_endian(8)}.encoded()));
+  EXPECT_EQ(farewell(), std::optional<std::uint32_t>(protocol_error));
 }
 
 TEST_F(Http2FaultsTest, AnotherProtocolIsNotTaken) {

@@ -1,10 +1,14 @@
 // Clients that would wear the server out: each is cut off, and counted.
 
+#include <mutex>
+
 #include <arpa/inet.h>
+#include <gmock/gmock.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "conclave/front/connections/cut_log.h"
 #include "conclave/front/connections/rate_limit.h"
 
 #include "tests/unit/front/front_fixture.h"
@@ -81,6 +85,58 @@ TEST_F(ProtectionsTest, AFloodOfResetsEndsTheConnection) {
   flood.send(bytes);
   EXPECT_TRUE(flood.read_until("too_many_resets").ends_with("too_many_resets"));
   EXPECT_EQ(cuts("too_many_resets"), "1");
+}
+
+TEST_F(ProtectionsTest, AFloodOfResetsOfUnopenedRequestsEndsTheConnection) {
+  listen({.max_resets_per_second = 10});
+  const RawClient flood = client();
+  std::string bytes = std::string(kPreface) + Frame{settings}.encoded();
+  for (int i = 0; i < 200; ++i) bytes += Frame{rst_stream, none, 1, big_endian(8)}.encoded();
+  flood.send(bytes);
+  EXPECT_TRUE(flood.read_until("too_many_resets").ends_with("too_many_resets"));
+  EXPECT_EQ(cuts("too_many_resets"), "1");
+  EXPECT_EQ(cuts("protocol_error"), "0");
+}
+
+TEST_F(ProtectionsTest, TheLogSaysWhyTheServerClosedAConnection) {
+  std::mutex mutex;
+  std::vector<std::string> lines;
+  listen({.hooks = {.on_shortage = [&](const std::string& line) {
+            const std::lock_guard lock(mutex);
+            lines.push_back(line);
+          }}});
+  const std::string hello = std::string(kPreface) + Frame{settings}.encoded();
+  for (const std::string& bytes :
+       {hello + Frame{data, none, 0, "x"}.encoded(),
+        std::string("PRI * HTTP/3.0\r\n\r\nSM\r\n\r\n"), std::string("\x01\r\n\r\n"),
+        hello + concatenated(std::vector<Frame>(5, {ping, none, 0, "12345678"})),
+        std::string("GET /livez HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n"),
+        hello + Frame{goaway, none, 0, big_endian(0) + big_endian(0)}.encoded()}) {
+    const RawClient each = client();
+    each.send(bytes);
+    each.read_to_the_end();
+  }
+  client().send(hello);
+  EXPECT_EQ(cuts("protocol_error"), "3");
+  front_.reset();
+  using ::testing::HasSubstr;
+  EXPECT_THAT(lines, ::testing::ElementsAre(HasSubstr("PROTOCOL_ERROR: DATA"), HasSubstr("magic"),
+                                            HasSubstr("status 400"), HasSubstr("pings")));
+  EXPECT_THAT(lines, ::testing::Each(HasSubstr("closed the connection of 127.0.0.1:")));
+}
+
+TEST(CutLogTest, EachKindOfReasonHasALimitOfItsOwn) {
+  int lines = 0;
+  CutLog log([&](const std::string&) { ++lines; });
+  const Time now = Time() + std::chrono::hours(1);
+  for (int i = 0; i < 100; ++i) log.write(Cut::protocol, now, "a:1", "why");
+  EXPECT_EQ(lines, 5);
+  log.write(Cut::memory, now, "a:1", "why");
+  EXPECT_EQ(lines, 6);
+  for (int i = 0; i < 100; ++i) {
+    log.write(Cut::protocol, now + std::chrono::seconds(61), "a:1", "why");
+  }
+  EXPECT_EQ(lines, 7);
 }
 
 TEST_F(ProtectionsTest, AFloodOfPingsEndsTheConnection) {

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "conclave/front/connections/rate_limit.h"
+#include "conclave/front/connections/timers.h"
+#include "conclave/front/pages/front_counts.h"
+
+namespace conclave::front {
+
+// Tells the log why the server has closed connections. Each kind of reason gets five lines at once,
+// and then one a minute. So a client can neither fill the log nor hide another kind of reason.
+//
+// Not thread-safe.
+class CutLog {
+ public:
+  using Output = std::function<void(const std::string& text)>;
+
+  // `output` may be empty.
+  explicit CutLog(Output output) : output_(std::move(output)) {}
+
+  void write(Cut kind, Time now, std::string_view client, std::string_view explanation);
+
+ private:
+  const Output output_;
+  std::map<Cut, RateLimit> limits_;
+};
+
+}  // namespace conclave::front
