@@ -18,6 +18,7 @@ constexpr std::string_view kRangeMethod = "/etcdserverpb.KV/Range";
 constexpr Duration kCheckTimeout = std::chrono::seconds(5);
 constexpr std::string_view kStatusMethod = "/etcdserverpb.Maintenance/Status";
 constexpr std::int64_t kWholeStream = -1;
+constexpr int kTimesPassedOverMax = 3;
 // A gap ends a plain watch. One that follows a read has an owner who can read again, and thousands
 // of idle waiters have only such watches.
 constexpr Duration kPlainProgressInterval = std::chrono::seconds(4);
@@ -166,9 +167,13 @@ void WatchHub::stream_opened() {
   trusts_progress_ = std::make_shared<std::optional<bool>>();
   progress_asked_at_ = executor_->now();
   schedule_progress();
+  // Creations that got no answer go last, so that they cannot hold up the others on every stream.
+  std::vector<std::pair<std::optional<Instant>, WatchId>> order;
   for (const auto& [id, entry] : entries_) {
-    if (entry.next_revision >= 0) create_on_stream(id);
+    if (entry.next_revision >= 0) order.emplace_back(entry.unanswered_at, id);
   }
+  std::ranges::sort(order);
+  for (const auto& [unanswered_at, id] : order) create_on_stream(id);
 }
 
 void WatchHub::create_on_stream(WatchId id) {
@@ -200,8 +205,24 @@ void WatchHub::watch_for_silence() {
   if (creating_.empty()) return;
   silence_timer_ = executor_->run_at(executor_->now() + silence_limit_, [this] {
     silence_timer_ = 0;
-    stream_.leave_silent_endpoint();
+    on_silence();
   });
+}
+
+// `etcd grpc-proxy` may serve other watches and yet never answer one creation. Each attempt at that
+// creation costs all watches their stream, so the hub gives up after a few.
+void WatchHub::on_silence() {
+  const WatchId id = creating_.front();
+  const bool has_accepted_others = numbering_ == Numbering::by_server;
+  stream_.leave_silent_endpoint();
+  const auto found = entries_.find(id);
+  if (!creates_one_at_a_time_ || found == entries_.end()) return;
+  Entry& entry = found->second;
+  entry.unanswered_at = executor_->now();
+  if (!has_accepted_others || ++entry.times_passed_over < kTimesPassedOverMax) return;
+  finish(id, {.kind = WatchNotice::Kind::failed,
+              .error = {Errc::unavailable,
+                        "the server accepts other watches, but does not answer this one"}});
 }
 
 void WatchHub::stream_dropped() {
@@ -225,8 +246,17 @@ void WatchHub::received(std::string_view bytes) {
   if (!reply.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return stream_.leave_endpoint();
   }
+  if (is_repeated_acceptance(reply)) return;
   if (numbering_ == Numbering::unknown && reply.created()) return learn_numbering(std::move(reply));
   dispatch(reply);
+}
+
+// Whether `reply` accepts a watch although it cannot be the answer to any open creation.
+bool WatchHub::is_repeated_acceptance(const etcdserverpb::WatchResponse& reply) const {
+  if (!reply.created() || reply.canceled()) return false;
+  if (creating_.empty() || by_server_id_.contains(reply.watch_id())) return true;
+  const auto named = entries_.find(reply.watch_id());
+  return named != entries_.end() && named->second.phase == Phase::standing;
 }
 
 // A refusal has the id -1 from every kind of server, and etcd's proxy may send it ahead of the
@@ -302,20 +332,22 @@ void WatchHub::on_created(WatchId id, const etcdserverpb::WatchResponse& reply) 
   entry.phase = Phase::standing;
   entry.server_id = reply.watch_id();
   entry.token_renewed = false;
-  if (numbering_ == Numbering::by_server) {
-    by_server_id_[entry.server_id] = id;
-    if (is_made_up_header(reply.header(), entry.next_revision)) {
-      if (std::exchange(entry.announced, true)) return;
+  entry.unanswered_at.reset();
+  entry.times_passed_over = 0;
+  if (numbering_ == Numbering::by_server) by_server_id_[entry.server_id] = id;
+  if (is_made_up_header(reply.header(), entry.next_revision)) {
+    if (!std::exchange(entry.announced, true)) {
       return deliver(entry,
                      {.kind = WatchNotice::Kind::created, .revision = entry.next_revision - 1});
     }
+    // Only a read can tell whether the watch has resumed in the same store.
+    doubted_[id] = entry.seen_revision;
+    return check_doubted();
   }
   const ResponseHeader header = from_wire(reply.header());
   endpoints_->answered_by(header.cluster_id);
   if (entry.cluster_id != 0 && header.cluster_id != entry.cluster_id) {
-    return end_replaced(id, header,
-                        "another cluster answers: " + hex(header.cluster_id) + " instead of " +
-                            hex(entry.cluster_id));
+    return end_in_other_cluster(id, header);
   }
   entry.cluster_id = header.cluster_id;
   if (entry.next_revision == 0) entry.next_revision = header.revision + 1;
@@ -371,12 +403,24 @@ void WatchHub::checked(const std::map<WatchId, std::int64_t>& doubted,
   const std::weak_ptr<bool> alive = alive_;
   for (const auto& [id, seen] : doubted) {
     if (alive.expired()) return;
-    if (seen <= header.revision || !entries_.contains(id)) continue;
-    end_replaced(id, header,
-                 "the store has gone back from revision " + std::to_string(seen) + " to " +
-                     std::to_string(header.revision) + ", as after a restore");
+    if (!entries_.contains(id)) continue;
+    const std::uint64_t cluster_id = entries_.at(id).cluster_id;
+    if (cluster_id != 0 && header.cluster_id != 0 && header.cluster_id != cluster_id) {
+      endpoints_->answered_by(header.cluster_id);
+      end_in_other_cluster(id, header);
+    } else if (header.revision < seen) {
+      end_replaced(id, header,
+                   "the store has gone back from revision " + std::to_string(seen) + " to " +
+                       std::to_string(header.revision) + ", as after a restore");
+    }
   }
   if (!alive.expired()) check_doubted();
+}
+
+void WatchHub::end_in_other_cluster(WatchId id, const ResponseHeader& header) {
+  end_replaced(id, header,
+               "another cluster answers: " + hex(header.cluster_id) + " instead of " +
+                   hex(entries_.at(id).cluster_id));
 }
 
 void WatchHub::end_replaced(WatchId id, const ResponseHeader& header, const std::string& why) {

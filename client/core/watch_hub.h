@@ -80,6 +80,9 @@ class WatchHub {
     bool token_renewed = false;      // since a server last accepted the watch
     bool is_asked = false;           // it stood on this stream at a request for progress
     std::vector<Event> fragments;
+    // When its creation, as the only open one, last got no answer. An answer resets both fields.
+    std::optional<Instant> unanswered_at;
+    int times_passed_over = 0;  // unanswered by a server that had accepted other watches
   };
 
   void end(WatchId id);
@@ -89,12 +92,14 @@ class WatchHub {
   void send_creations();
   void cancel_on_stream(std::int64_t server_id);
   void watch_for_silence();
+  void on_silence();
   void schedule_progress();
   void ask_progress();
   void ask_version();
   void advance(Entry& entry, std::int64_t revision) const;
 
   void received(std::string_view bytes);
+  bool is_repeated_acceptance(const etcdserverpb::WatchResponse& reply) const;
   void learn_numbering(etcdserverpb::WatchResponse answer);
   void dispatch(etcdserverpb::WatchResponse& reply);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
@@ -102,6 +107,7 @@ class WatchHub {
   void check_denied(WatchId id);
   void count_keys(const Watch& watch, Caller::Done done);
   void checked(const std::map<WatchId, std::int64_t>& doubted, const Result<std::string>& bytes);
+  void end_in_other_cluster(WatchId id, const ResponseHeader& header);
   void end_replaced(WatchId id, const ResponseHeader& header, const std::string& why);
   void on_events(WatchId id, etcdserverpb::WatchResponse& reply);
   void on_progress(WatchId id, const etcdserverpb::ResponseHeader& header);
@@ -135,8 +141,8 @@ class WatchHub {
   Instant progress_asked_at_{};
   // About the server of the present stream. nullopt: it has not told its version yet.
   std::shared_ptr<std::optional<bool>> trusts_progress_;
-  // Watches that have seen a newer revision than the member that accepted them, each with that
-  // revision. Either the member lags, or the store was replaced.
+  // Watches whose store may have been replaced, each with the newest revision that it has seen. The
+  // server that accepted such a watch has reported an older revision, or has made up its header.
   std::map<WatchId, std::int64_t> doubted_;
   bool checking_ = false;
 

@@ -78,6 +78,13 @@ class WatchHubTest : public CoreFixture {
     network_.stream().reply(reply);
     executor_.run();
   }
+  void answer_read(std::int64_t revision, std::uint64_t cluster = 0) {
+    etcdserverpb::RangeResponse reply;
+    reply.mutable_header()->set_cluster_id(cluster);
+    reply.mutable_header()->set_revision(revision);
+    network_.take_call().answer(reply);
+    executor_.run();
+  }
   void lose_stream() {
     network_.stream().close(lost());
     executor_.advance(2 * kSecond);
@@ -457,6 +464,13 @@ class RenumberingServerTest : public WatchHubTest {
     accept(id);
     return watched;
   }
+  // Takes the creation of `key`, and says nothing until the hub has opened another stream.
+  void pass_over(const std::string& key) {
+    take_creation(key);
+    const std::size_t streams = network_.streams().size();
+    for (int i = 0; i < 10 && network_.streams().size() == streams; ++i) executor_.advance(kSecond);
+    EXPECT_EQ(network_.streams().size(), streams + 1);
+  }
   std::int64_t take_cancellation() {
     const auto request = network_.stream().take<WatchRequest>();
     EXPECT_TRUE(request.has_cancel_request());
@@ -589,11 +603,97 @@ TEST_F(RenumberingServerTest, AMadeUpHeaderIsNoSignOfAnotherStore) {
   for (const auto& [cluster, revision] : {std::pair(0xaU, 5), {0U, 6}, {0xaU, 5}}) {
     lose_stream();
     accept(0, cluster, revision);
+    if (cluster == 0) answer_read(5, 0xa);
   }
   EXPECT_FALSE(network_.has_call()) << "nothing suggests that the store has gone back";
   send(events(0, {6}));
   EXPECT_EQ(watched->notices.size(), 2U);
   EXPECT_EQ(watched->revisions(), (std::vector<std::int64_t>{6}));
+}
+
+TEST_F(RenumberingServerTest, AfterAMadeUpHeaderAReadFindsAReplacedStore) {
+  for (const auto& [cluster, revision] : {std::pair(0xaU, 4), {0xbU, 500}}) {
+    open({"a:1"});
+    const auto watched = standing("x", 0);
+    lose_stream();
+    accept(0, /*cluster=*/0, /*revision=*/6);
+    answer_read(revision, cluster);
+    ASSERT_EQ(watched->count(Kind::compacted), 1) << cluster;
+    EXPECT_EQ(watched->notices.back().error.reason, ErrorReason::store_replaced);
+  }
+}
+
+TEST_F(RenumberingServerTest, AnUnansweredCreationGoesLastAndFailsInTheEnd) {
+  open({"a:1"});
+  const auto gone = standing("g", 0);
+  const auto unanswered = watch("x");
+  const auto younger = watch("y");
+  gone->handle.reset();
+  network_.stream().received.pop_back();  // the cancellation
+  for (int silences = 0; silences < 3; ++silences) {
+    EXPECT_TRUE(unanswered->notices.empty());
+    pass_over("x");
+    take_creation("y");
+    accept(0);
+  }
+  EXPECT_EQ(unanswered->notices.at(0).kind, Kind::failed);
+  EXPECT_EQ(unanswered->notices.at(0).error.code, Errc::unavailable);
+  EXPECT_TRUE(network_.stream().received.empty());
+  send(events(0, {6}));
+  EXPECT_EQ(younger->revisions(), (std::vector<std::int64_t>{6}));
+}
+
+TEST_F(RenumberingServerTest, AServerThatAnswersNothingFailsNoWatch) {
+  open({"a:1"});
+  const auto first = standing("x", 0);
+  const auto second = standing("y", 1);
+  lose_stream();
+  for (int round = 0; round < 5; ++round) {
+    pass_over("x");
+    pass_over("y");
+  }
+  EXPECT_EQ(first->count(Kind::failed) + second->count(Kind::failed), 0);
+}
+
+TEST_F(RenumberingServerTest, AnAnswerForgivesEarlierSilences) {
+  open({"a:1"});
+  const auto first = standing("x", 0);
+  const auto second = watch("y");
+  for (int round = 0; round < 5; ++round) {
+    pass_over("y");
+    take_creation("x");
+    accept(0);
+    take_creation("y");
+    accept(1);
+    lose_stream();
+    take_creation("x");
+    accept(0);
+  }
+  EXPECT_EQ(second->count(Kind::failed), 0);
+}
+
+TEST_F(RenumberingServerTest, ASecondAcceptanceIsIgnored) {
+  open({"a:1"});
+  const auto first = standing("x", 0);
+  accept(0);
+  accept(7);
+  EXPECT_TRUE(network_.stream().received.empty()) << "nothing is cancelled";
+  const auto second = watch("y");
+  accept(0);
+  EXPECT_TRUE(second->notices.empty());
+  accept(1);
+  send(events(0, {6}));
+  send(events(1, {7}));
+  EXPECT_EQ(first->revisions(), (std::vector<std::int64_t>{6}));
+  EXPECT_EQ(second->revisions(), (std::vector<std::int64_t>{7}));
+}
+
+TEST_F(RenumberingServerTest, ASecondAcceptanceOfTheHubsOwnIdIsIgnored) {
+  open({"a:1"});
+  const auto first = watch("x");
+  const auto second = watch("y");
+  accept(create(0, 5));
+  EXPECT_TRUE(second->notices.empty());
 }
 
 TEST_F(RenumberingServerTest, EachNewStreamMayReachAnotherKindOfServer) {
@@ -630,12 +730,6 @@ class ReplacedStoreTest : public WatchHubTest {
     reply.mutable_header()->set_cluster_id(cluster);
     reply.mutable_header()->set_revision(revision);
     send(reply);
-  }
-  void answer_read(std::int64_t revision) {
-    etcdserverpb::RangeResponse reply;
-    reply.mutable_header()->set_revision(revision);
-    network_.take_call().answer(reply);
-    executor_.run();
   }
 };
 
@@ -682,6 +776,16 @@ TEST_F(ReplacedStoreTest, AMemberThatIsBehindEndsNothing) {
   answer_read(51);
   EXPECT_EQ(watched->notices.size(), 1U);
   EXPECT_FALSE(network_.has_call());
+}
+
+TEST_F(ReplacedStoreTest, AServerThatKeepsTheHubsIdsMayMakeUpHeadersToo) {
+  open({"a:1"});
+  const auto watched = watch("x");
+  create_at(0xa, 50);
+  lose_stream();
+  create_at(0, 51);
+  answer_read(50, 0xa);
+  EXPECT_EQ(watched->notices.size(), 1U);
 }
 
 TEST_F(ReplacedStoreTest, AWatchOfTheFutureWaitsForIt) {
