@@ -173,8 +173,10 @@ void StoreWatch::created(const WatchResponse& response) {
   watch_id_ = response.watch_id();
   failures_ = refusals_ = 0;
   backoff_.reset();
-  // A watch that is resumed through `etcd grpc-proxy` may learn nothing about the store.
-  if (is_created_ && client::is_made_up_header(header, next_revision_)) return;
+  // A header that `etcd grpc-proxy` has made up tells nothing about the store.
+  if (client::is_made_up_header(header, next_revision_)) {
+    return std::exchange(is_created_, true) ? check_for_restore() : owner_.on_created(header);
+  }
   upstream_.endpoints.answered_by(header.cluster_id());
   if (cluster_id_ != 0 && header.cluster_id() != cluster_id_) {
     return end_replaced(header, "another cluster answers: " + hex(header.cluster_id()) +

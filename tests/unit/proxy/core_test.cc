@@ -381,6 +381,32 @@ TEST_F(CoreTest, EventsMayOvertakeTheProofThatTheStoreIsTheSame) {
   EXPECT_EQ(core_->watches().store_watches(), 1U);
 }
 
+TEST_F(CoreTest, AMadeUpHeaderIsNoRevisionThatTheStoreHasHad) {
+  core_->watches().open(1, "");
+  WatchCreateRequest request;
+  request.set_key("a");
+  request.set_start_revision(6);
+  core_->watches().create(1, request);
+  const auto accept_and_break = [&](std::uint64_t cluster, std::int64_t revision) {
+    WatchResponse created;
+    created.set_created(true);
+    created.mutable_header()->set_cluster_id(cluster);
+    created.mutable_header()->set_revision(revision);
+    network_.stream().reply(created);
+    network_.stream().close({14, "Socket closed", true});
+    executor_.run();
+  };
+  accept_and_break(0, 6);
+  accept_and_break(0xa, 5);
+  EXPECT_FALSE(network_.has_call()) << "revision 6 has never existed";
+  accept_and_break(0, 6);
+  RangeResponse restored;
+  restored.mutable_header()->set_revision(4);
+  network_.take_call().answer(restored);
+  executor_.run();
+  EXPECT_EQ(core_->watches().store_watches(), 0U);
+}
+
 // The store ends the stream of a client that renews a lease it may not write.
 TEST_F(CoreTest, ARefusedRenewalDisturbsNoOther) {
   Asked<api::LeaseKeepAliveCall> allowed;
