@@ -73,6 +73,7 @@ Result<void> Front::Parts::bind(const Url& url, Offer offer, bool also_plain) {
     Handshakes::Outcomes outcomes{
         [this, &port](std::unique_ptr<Socket> socket) { add(std::move(socket), port.service); },
         options.tls.on_refused, [this](Cut why) { calls->counts.cut(why); }};
+    outcomes.on_too_slow = options.hooks.on_shortage;
     if (also_plain) {
       port.plain_service = service_for({offer, /*has_tls=*/false});
       outcomes.on_plain = [this, &port](std::unique_ptr<Socket> socket) {

@@ -64,13 +64,15 @@ void Handshakes::Handshake::on_ready(std::uint32_t) {
   }
   const int error = SSL_get_error(ssl_.get(), result);
   if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return;
-  all_.refuse(Cut::failed_handshake, reason_of_failure(ssl_.get()));
+  all_.refuse(reason_of_failure(ssl_.get()));
   end();
 }
 
 void Handshakes::Handshake::end_if_overdue() {
   if (is_over_ || all_.loop_.timers().now() < ends_) return;
-  all_.refuse(Cut::slow_handshake, tls::peer_address_of(fd_) + " took too long for the handshake");
+  all_.outcomes_.on_cut(Cut::slow_handshake);
+  all_.cut_log_.write(Cut::slow_handshake, all_.loop_.timers().now(), tls::peer_address_of(fd_),
+                      "its TLS handshake took too long");
   end();
 }
 
@@ -98,9 +100,9 @@ void Handshakes::look_after() {
   loop_.timers().at(loop_.timers().now() + kLookPause, [this] { look_after(); });
 }
 
-void Handshakes::refuse(Cut kind, const std::string& why) {
+void Handshakes::refuse(const std::string& why) {
   if (why.empty()) return;
-  outcomes_.on_cut(kind);
+  outcomes_.on_cut(Cut::failed_handshake);
   const Time now = loop_.timers().now();
   if (!outcomes_.on_refused || now - refused_at_ < kRefusalPause) return;
   refused_at_ = now;

@@ -8,6 +8,7 @@
 #include <boost/intrusive/list.hpp>
 
 #include "conclave/base/os/socket.h"
+#include "conclave/front/connections/cut_log.h"
 #include "conclave/front/connections/loop.h"
 #include "conclave/front/pages/front_counts.h"
 #include "conclave/tls/server_context.h"
@@ -28,6 +29,7 @@ class Handshakes {
     std::function<void(Cut)> on_cut;
     // Gets the clients that do not begin with TLS. If it is empty, they are refused.
     std::function<void(std::unique_ptr<Socket>)> on_plain{};
+    CutLog::Output on_too_slow{};  // gets a sentence for the log; may be empty
   };
 
   // A handshake that takes longer than `time_max` is dropped.
@@ -70,11 +72,12 @@ class Handshakes {
   };
 
   void look_after();
-  void refuse(Cut kind, const std::string& why);
+  void refuse(const std::string& why);
 
   const std::unique_ptr<tls::ServerContext> context_;
   const Clock::duration time_max_;
   const Outcomes outcomes_;
+  CutLog cut_log_{outcomes_.on_too_slow};
   Time refused_at_{};  // when on_refused was last called
   boost::intrusive::list<Handshake, boost::intrusive::constant_time_size<false>> under_way_;
   Loop loop_;

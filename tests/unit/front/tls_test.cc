@@ -11,6 +11,7 @@
 #include "tests/support/certificate.h"
 #include "tests/support/process.h"
 #include "tests/unit/front/front_fixture.h"
+#include "tests/unit/front/raw_client.h"
 
 namespace conclave::front {
 namespace {
@@ -106,6 +107,21 @@ TEST_F(TlsTest, TellsWhyATrustedCertificateIsRefused) {
   EXPECT_TRUE(why.ends_with(R"("localhost", which --client-cert-allowed-cn does not allow)"))
       << why;
   front_.reset();  // it may still be refusing
+}
+
+TEST_F(TlsTest, ASlowHandshakeIsLoggedApartFromRefusedCertificates) {
+  std::vector<std::string> cut;
+  std::vector<std::string> refused;
+  FrontOptions with = options(false);
+  with.tls_handshake_timeout = std::chrono::milliseconds(1);
+  with.hooks.on_shortage = [&](const std::string& line) { cut.push_back(line); };
+  with.tls.on_refused = [&](const std::string& why) { refused.push_back(why); };
+  listen(with);
+  RawClient(front_->urls().front()).read_to_the_end();
+  front_.reset();  // ends the thread that writes the lines
+  ASSERT_EQ(cut.size(), 1U);
+  EXPECT_TRUE(cut[0].starts_with("closed the connection of 127.0.0.1:")) << cut[0];
+  EXPECT_TRUE(refused.empty());
 }
 
 TEST_F(TlsTest, NewConnectionsGetTheCertificateThatTheFilesHoldNow) {
