@@ -14,6 +14,8 @@
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
 #include "conclave/client/convert.h"
+#include "conclave/client/endpoint.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/grpc/tls_files.h"
 
 namespace conclave {
@@ -121,6 +123,21 @@ std::unique_ptr<client::SettingsCheck> settings_check_of(const ClientOptions& op
       });
 }
 
+// gRPC needs its threads to finish a TCP connection, but connects to a Unix socket without them.
+Result<void> check_fork(const ClientOptions& options) {
+  if (!client::LoopExecutor::any_runs_here()) return forked_child_error();
+  const auto is_unix_socket = [](const std::string& text) {
+    const Result<client::Endpoint> endpoint = client::parse_endpoint(text);
+    return endpoint && !endpoint->socket_path.empty();
+  };
+  if (!client::lacks_grpc_threads() || std::ranges::any_of(options.endpoints, is_unix_socket)) {
+    return {};
+  }
+  return Error{Errc::invalid_argument,
+               "this process was forked while gRPC was still running in its parent, and cannot "
+               "connect: fork before the first client is made, or run another program"};
+}
+
 }  // namespace
 
 void Client::Destroy::operator()(Impl* impl) const {
@@ -136,6 +153,7 @@ void Client::Destroy::operator()(Impl* impl) const {
     // gRPC starts a thread when it shuts down.
     const ScopedSignalMask blocked;
     self->channels.reset();
+    client::note_client_ended();
     self->loop.retire();
   };
   // A thread cannot join itself.
@@ -153,7 +171,8 @@ Result<Client> Client::connect(ClientOptions options) {
       options.request_timeout <= options.request_timeout.zero()) {
     return Error{Errc::invalid_argument, "a timeout must be longer than zero"};
   }
-  if (!client::LoopExecutor::any_runs_here()) return forked_child_error();
+  if (const Result<void> usable = check_fork(options); !usable) return usable.error();
+  client::note_client_began();
   const auto shared = std::make_shared<Impl>(std::move(options));
   shared->self = shared;
   shared->loop.set_owner(shared);

@@ -1,17 +1,72 @@
 #include "conclave/client/grpc/process_settings.h"
 
 #include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <mutex>
+#include <thread>
 
 #include <absl/synchronization/mutex.h>
+#include <grpc/grpc.h>
 #include <grpcpp/grpcpp.h>
 #include <openssl/crypto.h>
+#include <pthread.h>
+
+#include "conclave/base/check.h"
 
 namespace conclave::client {
 namespace {
 
 std::atomic<bool> has_bandwidth_probes = true;
 
+// gRPC runs until its pause before the next attempt to connect is over, which takes up to 1.2 s.
+constexpr std::chrono::milliseconds kGrpcStopPatience{1500};
+
+// Fork handlers use these variables, so no mutex may guard them.
+std::atomic<int> live_clients = 0;
+std::atomic<std::chrono::steady_clock::time_point> last_client_ended_at;
+// False if something other than our clients keeps gRPC running, so that waiting is of no use.
+std::atomic<bool> expects_grpc_to_stop = true;
+std::atomic<bool> has_inherited_grpc = false;
+thread_local bool forks_with_grpc_running = false;
+
+void before_fork() {
+  forks_with_grpc_running = false;
+  // The child of a process with a client is refused anyway. In a process that has itself inherited
+  // a running gRPC, the mutex of grpc_is_initialized() may be locked for ever.
+  if (live_clients > 0 || has_inherited_grpc) return;
+  const auto deadline = last_client_ended_at.load() + kGrpcStopPatience;
+  while (expects_grpc_to_stop && grpc_is_initialized() != 0 &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+  forks_with_grpc_running = grpc_is_initialized() != 0;
+  expects_grpc_to_stop = !forks_with_grpc_running;
+}
+
 }  // namespace
+
+void note_client_began() {
+  static std::once_flag first;
+  std::call_once(first, [] { expects_grpc_to_stop = grpc_is_initialized() == 0; });
+  ++live_clients;
+}
+
+void note_client_ended() {
+  // Registered after gRPC's own handlers, so that before_fork() runs ahead of them.
+  static const int registered = ::pthread_atfork(before_fork, nullptr, [] {
+    if (forks_with_grpc_running) has_inherited_grpc = true;
+  });
+  CONCLAVE_CHECK(registered == 0, "no memory for a fork handler");
+  last_client_ended_at = std::chrono::steady_clock::now();
+  --live_clients;
+}
+
+bool lacks_grpc_threads() {
+  // With this variable, some builds of gRPC start their threads again in the child.
+  // The library never changes the environment. NOLINTNEXTLINE(concurrency-mt-unsafe)
+  return has_inherited_grpc && std::getenv("GRPC_ENABLE_FORK_SUPPORT") == nullptr;
+}
 
 void turn_off_deadlock_search() {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);

@@ -1,7 +1,19 @@
 #pragma once
 
-// Settings of the whole process. They are for a program's own code, never for the library.
+// What concerns gRPC in the whole process.
 namespace conclave::client {
+
+// Each client reports its beginning and its end. gRPC may need a moment after the last client to
+// end its threads, so a fork() in that moment waits for it, for at most a second and a half.
+void note_client_began();
+void note_client_ended();
+
+// True in a child that was forked after its parent's last client, but while gRPC was still running.
+// gRPC then relies on threads that the child does not have. That happens if the program uses gRPC
+// itself. gRPC 1.51 also never stops after a channel was destroyed in the middle of connecting.
+bool lacks_grpc_threads();
+
+// The following settings are for a program's own code, never for the library.
 
 // Debian's Abseil searches for deadlocks in each of gRPC's locks; see docs/library.md.
 void turn_off_deadlock_search();

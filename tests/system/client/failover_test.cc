@@ -101,20 +101,42 @@ TEST_F(Failover, AForkedChildGetsAnErrorAtOnce) {
   unwrap(client().put("k", "v"));
 }
 
-TEST_F(Failover, AProcessThatIsForkedAfterItsClientsMayConnect) {
-  start(1);
-  client_.reset();
-  if (!test::wait_until([] { return grpc_is_initialized() == 0; }, seconds(2))) {
-    GTEST_SKIP() << "gRPC has kept its threads after the last client, so no child can use it";
-  }
-  // On a busy machine connecting may take longer than a client waits for it.
+// gRPC goes on running for a moment after this client, until its next attempt to connect is due.
+void use_a_client_in_vain() {
+  Client client =
+      unwrap(Client::connect({.endpoints = {"127.0.0.1:" + std::to_string(test::free_port())}}));
+  EXPECT_FALSE(client.get("k", {.timeout = milliseconds(300)}));
+}
+
+bool child_connects_after_a_client(const std::string& binary) {
+  const test::EtcdCluster cluster(binary, 1);
+  use_a_client_in_vain();
   const auto check = [&] {
-    return test::wait_until([&] {
-      auto client = Client::connect({.endpoints = cluster_->endpoints()});
-      return client && client->put("k", "v").has_value();
-    });
+    auto client = Client::connect({.endpoints = cluster.endpoints()});
+    return client && test::wait_until([&] { return client->put("k", "v").has_value(); });
   };
-  EXPECT_EQ(in_forked_child(check), 0);
+  return in_forked_child(check) == 0;
+}
+
+// This style of death test starts the program anew, so no earlier test has left gRPC running.
+TEST_F(Failover, AProcessThatIsForkedAfterItsClientsMayConnect) {
+  if (binary_.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(::_exit(child_connects_after_a_client(binary_) ? 0 : 1), ::testing::ExitedWithCode(0),
+              "");
+}
+
+TEST_F(Failover, AChildThatIsForkedWhileGrpcStillRunsGetsAnError) {
+  use_a_client_in_vain();
+  grpc_init();
+  const std::string endpoint = "127.0.0.1:" + std::to_string(test::free_port());
+  const auto is_refused = [&] {
+    const auto client = Client::connect({.endpoints = {endpoint}});
+    return !client && client.error().code == Errc::invalid_argument;
+  };
+  EXPECT_EQ(in_forked_child([&] { return is_refused() && in_forked_child(is_refused) == 0; }), 0);
+  EXPECT_FALSE(is_refused()) << "the parent goes on";
+  grpc_shutdown();
 }
 
 TEST_F(Failover, WritesWatchesAndLeasesOutliveEachMember) {

@@ -90,3 +90,12 @@ conclave_test(recipes_library_test
   TIMEOUT 300)
 target_include_directories(recipes_library_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)
+# All of them through `etcd grpc-proxy`, which numbers watches itself and renews leases at its own pace: Debian's, and 3.7.
+foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes library)
+  foreach(program IN ITEMS etcd etcd-3.7)
+    string(MAKE_C_IDENTIFIER recipes_${recipe}_behind_${program}_proxy name)
+    add_test(NAME ${name} COMMAND recipes_${recipe}_test)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS etcd
+      ENVIRONMENT "CONCLAVE_TEST_SERVER=${CONCLAVE_PEERS_DIR}/${program};CONCLAVE_TEST_PROXY=${CONCLAVE_PEERS_DIR}/${program}")
+  endforeach()
+endforeach()
