@@ -49,11 +49,16 @@ struct SimChannels::Answer {
 
 class SimChannels::MemberChannel final : public Channel {
  public:
+  // `member` is 0 for the balancer.
   MemberChannel(SimChannels& channels, raft::NodeId member)
-      : channels_(channels), member_(member) {}
+      : channels_(channels), is_balanced_(member == 0), member_(member) {}
   ~MemberChannel() override { *alive_ = false; }
   MemberChannel(const MemberChannel&) = delete;
   MemberChannel& operator=(const MemberChannel&) = delete;
+
+  void abandon_connection() override {
+    if (is_balanced_) member_ = 0;
+  }
 
   void unary(std::string_view method, std::string request, std::string_view, Instant deadline,
              UnaryDone done) override {
@@ -66,10 +71,10 @@ class SimChannels::MemberChannel final : public Channel {
     });
     if (channels_.is_cut()) return;
     channels_.world().after(
-        channels_.delay(),
-        [this, alive = alive_, shared, method = std::string(method), request = std::move(request)] {
+        channels_.delay(), [this, alive = alive_, shared, member = connected_member(),
+                            method = std::string(method), request = std::move(request)] {
           if (*alive) {
-            arrive(method, request, {std::make_shared<Answer>(channels_, alive_, shared)});
+            arrive(member, method, request, {std::make_shared<Answer>(channels_, alive_, shared)});
           }
         });
   }
@@ -77,9 +82,22 @@ class SimChannels::MemberChannel final : public Channel {
   std::unique_ptr<Stream> open(std::string_view method, std::string_view, StreamSink sink) override;
 
  private:
-  void arrive(const std::string& method, const std::string& request,
+  // A connection through the balancer stays with its member, until the client abandons the
+  // connection or the member's process ends.
+  raft::NodeId connected_member() {
+    if (!is_balanced_) return member_;
+    const SimNode* node = channels_.cluster_.find(member_);
+    if (node == nullptr || node->state() == SimNode::State::stopped || node->lives() != life_) {
+      node = &channels_.cluster_.any_node();
+      member_ = node->id();
+      life_ = node->lives();
+    }
+    return member_;
+  }
+
+  void arrive(raft::NodeId member, const std::string& method, const std::string& request,
               const std::shared_ptr<Answer>& answer) {
-    SimNode* node = channels_.cluster_.find(channels_.resolve(member_));
+    SimNode* node = channels_.cluster_.find(channels_.resolve(member));
     if (node == nullptr || node->state() == SimNode::State::stopped) {
       return answer->give(connection_lost(false), "");
     }
@@ -120,7 +138,9 @@ class SimChannels::MemberChannel final : public Channel {
   }
 
   SimChannels& channels_;
-  const raft::NodeId member_;
+  const bool is_balanced_;
+  raft::NodeId member_;     // 0: there is no connection through the balancer
+  std::uint64_t life_ = 0;  // the member's lives() when the balancer chose that member
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
@@ -271,7 +291,7 @@ class Held final : public Stream {
 
 std::unique_ptr<Stream> SimChannels::MemberChannel::open(std::string_view method, std::string_view,
                                                          StreamSink sink) {
-  const raft::NodeId member = channels_.resolve(member_);
+  const raft::NodeId member = channels_.resolve(connected_member());
   std::shared_ptr<MemberStream> stream;
   if (method.ends_with("/Watch")) {
     stream = std::make_shared<WatchOnMember>(channels_, member, std::move(sink));

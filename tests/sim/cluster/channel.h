@@ -18,9 +18,12 @@ namespace conclave::sim {
 // silent when it is paused or the client is cut off.
 //
 // An endpoint is the id of a member, such as "7:2379". If that member was removed, the endpoint
-// leads to another one, like a name that an operator keeps up to date.
+// leads to another one, like a name that an operator keeps up to date. The endpoint kBalancer
+// leads each new connection to a random member, healthy or not.
 class SimChannels final : public ChannelFactory {
  public:
+  static constexpr char kBalancer[] = "0:2379";
+
   SimChannels(Cluster& cluster, SimExecutor& executor) : cluster_(cluster), executor_(executor) {}
 
   Result<std::unique_ptr<Channel>> open(const std::string& endpoint) override;

@@ -93,6 +93,8 @@ Plan draw_plan(World& world, int nodes) {
   }
   plan.has_users = world.chance(1, 4);
   if (world.chance(1, 3)) plan.slice_work = 1 + world.random().below(20);
+  // This draws from a copy of the generator, so that the seeds without a balancer keep their runs.
+  plan.has_balancer = Random(world.random()).chance(1, 3);
   return plan;
 }
 

@@ -57,6 +57,7 @@ struct Plan {
   bool has_users = false;                              // authentication is on
   std::size_t slice_work = 0;  // above zero: entries are applied in slices as tiny as this
   Duration history{};          // above zero: older history goes by itself, and no operator compacts
+  bool has_balancer = false;   // the users' processes know only one address for all members
   Level first_level = kOwnLevel;  // of every member's program, until a test changes it
 
   bool has(Fault fault) const { return faults.contains(fault); }

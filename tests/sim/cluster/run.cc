@@ -57,6 +57,7 @@ class Run {
         faults_(cluster_, network_, leases_, lease_client_, operator_, drains_) {
     trace_.note("seed ", seed, ", ", plan_.nodes, " nodes");
     for (const Fault fault : plan_.faults) trace_.note("plan: ", name_of(fault));
+    if (plan_.has_balancer) trace_.note("plan: the users connect through a balancer");
   }
 
   // The members hold objects of their callers, so they are destroyed first.

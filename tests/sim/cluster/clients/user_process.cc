@@ -21,6 +21,7 @@ UserProcess::UserProcess(Cluster& cluster)
               options.endpoints.begin() +
                   static_cast<std::ptrdiff_t>(world.random().below(options.endpoints.size())),
               options.endpoints.end());
+  if (cluster.plan().has_balancer) options.endpoints = {SimChannels::kBalancer};
   options.seed = world.random().next();
   auto store = client::StoreCore::open(executor_, channels_, std::move(options));
   CONCLAVE_CHECK(store, "endpoints of members are well-formed");
