@@ -31,7 +31,7 @@ StoreWatch::StoreWatch(const Upstream& upstream, client::Caller& caller, const S
       owner_(owner),
       next_revision_(start_revision) {
   upstream_.endpoints.on_stalled(alive_, [this](client::Endpoints::Index index) {
-    if (stream_ && endpoint_ == index && upstream_.endpoints.size() > 1)
+    if (stream_ && connection_.endpoint == index && upstream_.endpoints.size() > 1)
       reopen(/*endpoint_failed=*/true);
   });
   connect();
@@ -57,11 +57,11 @@ void StoreWatch::connect() {
 }
 
 void StoreWatch::open() {
-  endpoint_ = upstream_.endpoints.current();
-  stream_ = upstream_.endpoints.channel(endpoint_).open(
-      kWatchMethod, scope_.token,
-      {.message = [this](std::string_view bytes) { received(bytes); },
-       .closed = [this](const CallStatus& status) { closed(status); }});
+  connection_ = upstream_.dialer.connections().current(upstream_.endpoints.current());
+  Channel& channel = upstream_.endpoints.channel(connection_.endpoint);
+  stream_ = channel.open(kWatchMethod, scope_.token,
+                         {.message = [this](std::string_view bytes) { received(bytes); },
+                          .closed = [this](const CallStatus& status) { closed(status); }});
   etcdserverpb::WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(scope_.key);
@@ -73,7 +73,8 @@ void StoreWatch::open() {
   // A server that does not answer the creation hangs or cannot be reached.
   silence_timer_ = upstream_.executor.run_at(upstream_.executor.now() + kSilenceLimit, [this] {
     silence_timer_ = 0;
-    const client::Endpoints::Index silent = endpoint_;
+    const client::Endpoints::Index silent = connection_.endpoint;
+    upstream_.dialer.connections().note_silence(connection_);
     reopen(/*endpoint_failed=*/true);
     upstream_.endpoints.stalled(silent);
   });
@@ -85,7 +86,7 @@ void StoreWatch::drop_stream() {
 }
 
 void StoreWatch::reopen(bool endpoint_failed) {
-  if (endpoint_failed) upstream_.endpoints.failed(endpoint_);
+  if (endpoint_failed) upstream_.endpoints.failed(connection_.endpoint);
   drop_stream();
   const bool tried_all = ++failures_ % upstream_.endpoints.size() == 0;
   const Duration pause = tried_all ? backoff_.next(upstream_.random) : Duration::zero();
@@ -133,7 +134,10 @@ void StoreWatch::closed(const CallStatus& status) {
   }
   const Verdict verdict = client::judge(status);
   const bool refused = verdict.fate == Fate::refused && verdict.code != Errc::unavailable;
-  if (!refused && verdict.fate != Fate::token_rejected) return reopen(/*endpoint_failed=*/true);
+  if (!refused && verdict.fate != Fate::token_rejected) {
+    upstream_.dialer.connections().note_failure(connection_, status);
+    return reopen(/*endpoint_failed=*/true);
+  }
   drop_stream();
   WatchResponse response;
   response.set_created(!is_created_);
@@ -171,6 +175,7 @@ void StoreWatch::received(std::string_view bytes) {
 void StoreWatch::created(const WatchResponse& response) {
   const ResponseHeader& header = response.header();
   watch_id_ = response.watch_id();
+  upstream_.dialer.connections().note_answer(connection_);
   failures_ = refusals_ = 0;
   backoff_.reset();
   // A header that `etcd grpc-proxy` has made up tells nothing about the store.

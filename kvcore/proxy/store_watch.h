@@ -102,7 +102,7 @@ class StoreWatch {
   bool is_checking_ = false;        // a request checks whether the store was restored
 
   std::unique_ptr<Stream> stream_;
-  client::Endpoints::Index endpoint_ = 0;
+  client::ConnectionId connection_;
   bool is_paused_ = false;
   bool connects_on_resume_ = false;
   client::Dialer::WaiterId connecting_ = 0;
