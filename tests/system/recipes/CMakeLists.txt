@@ -23,13 +23,6 @@ add_dependencies(recipes_cluster_test conclaved)
 add_test(NAME recipes_conclaved_cluster_test COMMAND recipes_cluster_test)
 set_tests_properties(recipes_conclaved_cluster_test PROPERTIES TIMEOUT 900 LABELS processes
   ENVIRONMENT "CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>")
-# A service behind a load balancer, on three members that fail in turn.
-conclave_test(recipes_one_address_test
-  SOURCES one_address_test.cc ../../support/peer_network.cc
-  LINKS conclave_client conclave_lock conclave_election conclave_registry conclave_semaphore
-  LABELS processes)
-target_compile_definitions(recipes_one_address_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-add_dependencies(recipes_one_address_test conclaved)
 # The semaphore on every kind of store: etcd, our own server, three members of it, and a server in the same process.
 add_executable(permit_holder permit_holder.cc)
 target_link_libraries(permit_holder PRIVATE conclave_warnings conclave_client conclave_semaphore)
@@ -90,12 +83,23 @@ conclave_test(recipes_library_test
   TIMEOUT 300)
 target_include_directories(recipes_library_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)
-# All of them through `etcd grpc-proxy`, which numbers watches itself and renews leases at its own pace: Debian's, and 3.7.
-foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes library)
+# The recipes and plain watches through `etcd grpc-proxy`, which numbers watches itself and renews leases at its own pace.
+function(behind_etcd_proxy prefix)
   foreach(program IN ITEMS etcd etcd-3.7)
-    string(MAKE_C_IDENTIFIER recipes_${recipe}_behind_${program}_proxy name)
-    add_test(NAME ${name} COMMAND recipes_${recipe}_test)
+    string(MAKE_C_IDENTIFIER ${prefix}_behind_${program}_proxy name)
+    add_test(NAME ${name} COMMAND ${ARGN})
     set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS etcd
       ENVIRONMENT "CONCLAVE_TEST_SERVER=${CONCLAVE_PEERS_DIR}/${program};CONCLAVE_TEST_PROXY=${CONCLAVE_PEERS_DIR}/${program}")
   endforeach()
+endfunction()
+foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes library)
+  behind_etcd_proxy(recipes_${recipe} recipes_${recipe}_test)
 endforeach()
+behind_etcd_proxy(client_watches client_etcd_test --gtest_filter=Watches.*)
+# A service behind a load balancer, on three members that fail in turn.
+conclave_test(recipes_one_address_test
+  SOURCES one_address_test.cc ../../support/peer_network.cc
+  LINKS conclave_client conclave_lock conclave_election conclave_registry conclave_semaphore
+  LABELS processes)
+target_compile_definitions(recipes_one_address_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_dependencies(recipes_one_address_test conclaved)

@@ -41,15 +41,13 @@ class WatchHubTest : public CoreFixture {
   }
 
   // Takes a create request from the stream and answers it.
-  std::int64_t create(std::int64_t expected_start, std::int64_t revision,
-                      std::uint64_t cluster = 0) {
+  std::int64_t create(std::int64_t expected_start, std::int64_t revision) {
     const auto request = network_.stream().take<WatchRequest>();
     EXPECT_TRUE(request.has_create_request());
     EXPECT_EQ(request.create_request().start_revision(), expected_start);
     WatchResponse reply;
     reply.set_watch_id(request.create_request().watch_id());
     reply.set_created(true);
-    reply.mutable_header()->set_cluster_id(cluster);
     reply.mutable_header()->set_revision(revision);
     send(reply);
     return reply.watch_id();
@@ -704,10 +702,15 @@ TEST_F(RenumberingServerTest, EachNewStreamMayReachAnotherKindOfServer) {
   const auto second = standing("y", 1);
   const auto third = standing("z", 2);
   lose_stream();
-  const std::int64_t first_id = create(6, 5, 0xa);
+  const auto accept_proposed_id = [this] {
+    const std::int64_t id = network_.stream().take<WatchRequest>().create_request().watch_id();
+    accept(id);
+    return id;
+  };
+  const std::int64_t first_id = accept_proposed_id();
   EXPECT_EQ(network_.stream().received.size(), 2U) << "this server takes all at once";
-  create(6, 5, 0xa);
-  create(6, 5, 0xa);
+  accept_proposed_id();
+  accept_proposed_id();
   send(events(1, {6}));
   send(events(first_id, {7}));
   lose_stream();
