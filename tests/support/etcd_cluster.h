@@ -54,8 +54,8 @@ inline bool accepts_connections(std::uint16_t port) {
 // Real etcd processes on free ports of this machine, with their data in a temporary directory. Each
 // member can be killed, paused, continued and restarted.
 //
-// With a proxy_binary(), the endpoints are those of proxies without TLS, one for each member. A proxy
-// is killed and restarted with its member, but goes on running while the member is paused.
+// With a proxy_binary(), the endpoints are those of proxies without TLS, one for each member. A
+// proxy is killed and restarted with its member, but goes on running while the member is paused.
 class EtcdCluster {
  public:
   // `flags` go to every member; a --cert-file among them makes the client URLs https.
