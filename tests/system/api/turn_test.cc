@@ -165,7 +165,8 @@ TEST_P(TurnTest, AWaiterThatLosesItsLeaseIsTold) {
 
 TEST_P(TurnTest, AWaiterThatGivesUpLeavesNoKey) {
   EXPECT_EQ(lock("name: 'a' lease: 5"), "@1 a/5");
-  EXPECT_EQ(lock("name: 'a' lease: 6", seconds(1)), "DEADLINE_EXCEEDED Deadline Exceeded");
+  // The text after the status depends on which side notices the deadline first.
+  EXPECT_TRUE(lock("name: 'a' lease: 6", seconds(1)).starts_with("DEADLINE_EXCEEDED "));
   await("a/6", false);
 }
 
