@@ -44,7 +44,7 @@ extern Database database;
 
 Result<void> answer_503();
 void apply(const Event& event);
-void forward(const Request& request, const std::string& address);
+bool forward(const Request& request, const std::string& address);
 void hand_to_a_worker(Lock lock);
 bool install(const std::string& version);
 std::string load();
@@ -60,6 +60,7 @@ void serve_for_a_moment(Fence fence);
 void stop_work_on(const OwnedShard& shard);
 void upgrade();
 void use(Fence fence);
+void use(const Instance& instance);
 void verify();
 void work();
 void work_on(const OwnedShard& shard);

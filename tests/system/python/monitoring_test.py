@@ -1,11 +1,13 @@
 """The client's events reach Python's `logging`, and its counters reach the connection."""
 import asyncio
 import logging
+import re
 import threading
 import time
 import unittest
 
 from python_rig import PYTHON, PythonRig, conclave
+from rig import get
 
 
 class Recorder(logging.Handler):
@@ -30,6 +32,9 @@ class Monitoring(PythonRig):
         recorder = Recorder(self)
         c = self.connect(ttl=4)
         lock = c.lock("a").acquire()
+        # Only a request that is under way can be retried, so the holder's watch has to be open.
+        port = int(self.endpoints.rpartition(":")[2])
+        self.until("a watch", lambda: re.search(r"^etcd_debugging_mvcc_watcher_total [1-9]", get(port, "/metrics")[1], re.M))
         self.store.kill()
         self.store.wait()
         self.assertTrue(lock.lost.wait(60))

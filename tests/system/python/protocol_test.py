@@ -111,7 +111,7 @@ class Protocol(PythonRig):
             self.assertEqual(message["event"], "log")
             events[message["kind"]] = message
         self.assertIn(self.endpoints, events["connected"]["endpoint"])
-        self.assertEqual(self.queue("b"), [f"b/{events['session_opened']['lease']}"])
+        self.assertEqual([key.partition("+")[0] for key in self.queue("b")], [f"b/{events['session_opened']['lease']}"])
 
     def test_events_are_dropped_and_counted_while_the_reader_is_behind(self) -> None:
         self.ask(id=1, op="put", key="big", value=base64.b64encode(os.urandom(900_000)).decode())
