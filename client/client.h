@@ -75,7 +75,11 @@ struct CallOptions {
 //
 // Fork. A child that was forked while its parent had a client cannot use any client, neither that
 // one nor a new one: every call fails at once with Errc::invalid_argument. Connect after the fork,
-// or run another program in the child.
+// or run another program in the child. A child that is forked after the last client has gone can
+// connect if gRPC has stopped by then, and fork() waits up to 1.5 s for that. gRPC may go on
+// running, as it does if your program uses it too. connect() then fails in the child with
+// Errc::invalid_argument, unless an endpoint is a Unix socket or GRPC_ENABLE_FORK_SUPPORT is set:
+// in those two cases it depends on the build of gRPC whether the child works, hangs or aborts.
 //
 // Threads: every method may be called from any thread at any time. The client owns one loop thread,
 // on which all your tasks and callbacks run; the clients of a process share one more for gRPC. A

@@ -24,6 +24,7 @@ constexpr std::chrono::milliseconds kGrpcStopPatience{1500};
 
 // Fork handlers use these variables, so no mutex may guard them.
 std::atomic<int> live_clients = 0;
+// Its constructor only stores a zero. NOLINTNEXTLINE(bugprone-throwing-static-initialization)
 std::atomic<std::chrono::steady_clock::time_point> last_client_ended_at;
 // False if something other than our clients keeps gRPC running, so that waiting is of no use.
 std::atomic<bool> expects_grpc_to_stop = true;

@@ -56,6 +56,7 @@ class [[nodiscard]] Registration {
   // For workers that share a port, and so announce the same id. Lets any of the others take the
   // instance over, whenever it was started; state() then becomes `replaced`. Call it a moment
   // before you drain, so that the address stays listed while one worker serves. It does not block.
+  // Workers that leave together can replace each other, so skip the drain only if `replaced` lasts.
   void step_aside();
 
   // Blocks until the store has the instance as it was last set. Errors: timed_out: `deadline` has
