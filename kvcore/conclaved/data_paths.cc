@@ -40,6 +40,11 @@ std::string bash_quoted(const std::string& path) {
 
 }  // namespace
 
+bool has_data_apart_from(const std::string& directory, const std::string& other) {
+  std::error_code error;
+  return has_member_data(directory) && !std::filesystem::equivalent(directory, other, error);
+}
+
 Result<std::string> choose_data_path(const std::string& meant, const std::string& given,
                                      const std::string& origin, std::vector<std::string>& notices) {
   // The operator may have corrected the setting, and not the directory's name.
@@ -48,11 +53,7 @@ Result<std::string> choose_data_path(const std::string& meant, const std::string
     notices.push_back(origin + " names a directory without data, but there are data in " +
                       bash_quoted(left) + ", which are not used");
   }
-  std::error_code error;
-  if (given == meant || !has_member_data(given) ||
-      std::filesystem::equivalent(given, meant, error)) {
-    return meant;
-  }
+  if (given == meant || !has_data_apart_from(given, meant)) return meant;
   const std::string cause =
       origin + " has an invisible character, as from a file with Windows line ends, and ";
   if (has_member_data(meant)) {

@@ -17,4 +17,7 @@ namespace conclave::server {
 Result<std::string> choose_data_path(const std::string& meant, const std::string& given,
                                      const std::string& origin, std::vector<std::string>& notices);
 
+// Whether `directory` holds a member's data, and is not the same directory as `other`.
+bool has_data_apart_from(const std::string& directory, const std::string& other);
+
 }  // namespace conclave::server

@@ -1,7 +1,6 @@
 #include "conclave/conclaved/given_flags.h"
 
 #include <algorithm>
-#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -12,6 +11,7 @@
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/conclaved/config_file.h"
+#include "conclave/conclaved/data_paths.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_values.h"
 
@@ -20,6 +20,7 @@ namespace {
 
 constexpr std::string_view kOwnPrefix = "CONCLAVE_";
 constexpr std::string_view kEtcdPrefix = "ETCD_";
+constexpr std::string_view kDefaultPrefix = "CONCLAVE_DEFAULT_";
 
 std::string unknown(const std::string& origin, std::string_view name, std::string_view prefix) {
   const auto nearest = nearest_flag(name);
@@ -56,6 +57,23 @@ std::string value_as_meant(const Flag& flag, std::string_view text) {
   return list.empty() ? as_list(text) : list;
 }
 
+// The notices about those settings of one flag that differ from the last one, which counts.
+std::vector<std::string> conflicts_among(const Flag& flag, const std::vector<GivenFlag>& settings) {
+  std::vector<std::string> notices;
+  for (const GivenFlag& setting : settings) {
+    const GivenFlag& last = settings.back();
+    const bool is_same = flag.is_boolean() ? parse_bool(setting.text) == parse_bool(last.text)
+                                           : setting.text == last.text;
+    if (is_same) continue;
+    std::string notice =
+        setting.origin == last.origin
+            ? last.origin + " is given with different values; the last one counts"
+            : last.origin + " overrides " + setting.origin + ", which has another value";
+    if (std::ranges::count(notices, notice) == 0) notices.push_back(std::move(notice));
+  }
+  return notices;
+}
+
 class Gatherer {
  public:
   // Stores the value of a known flag, which may have any name that etcd has used for it. Replaces
@@ -64,6 +82,8 @@ class Gatherer {
     const std::string_view name = current_name(given_name);
     if (const Flag* flag = find_flag(name)) {
       std::string text = value_as_meant(*flag, raw_text);
+      if (!origin.starts_with(kDefaultPrefix))
+        settings_[flag->name].push_back({text, origin, raw_text});
       flags_.values.erase(flag->name);
       const bool says_nothing = text.empty() && !flag->is_parsed();
       if (!says_nothing) {
@@ -85,7 +105,16 @@ class Gatherer {
   }
   void note(std::string text) { flags_.notices.push_back(std::move(text)); }
 
+  // Discards what has been taken for the flag, so that no notice reports a conflict with it.
+  void forget(const Flag& flag) {
+    flags_.values.erase(flag.name);
+    settings_.erase(flag.name);
+  }
+
   GivenFlags finish() {
+    for (const auto& [name, settings] : settings_) {
+      for (std::string& text : conflicts_among(*find_flag(name), settings)) note(std::move(text));
+    }
     for (auto& [name, text] : idle_) flags_.notices.push_back(std::move(text));
     return std::move(flags_);
   }
@@ -93,6 +122,8 @@ class Gatherer {
 
  private:
   GivenFlags flags_;
+  // What the operator has set for each flag, in rising precedence.
+  std::map<std::string, std::vector<GivenFlag>> settings_;
   std::map<std::string, std::string> idle_;  // one line for each flag, however often it is given
 };
 
@@ -137,7 +168,11 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
                             Gatherer& gatherer) {
   for (const auto& [variable, text] : environment) {
     if (!variable.starts_with(prefix) || without_line_end(text).empty()) continue;
-    const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
+    if (prefix == kOwnPrefix && variable.starts_with(kDefaultPrefix)) continue;
+    const std::string suffix = variable.substr(prefix.size());
+    if (prefix == kDefaultPrefix && environment.contains(std::string(kOwnPrefix) + suffix))
+      continue;
+    const std::string name = flag_of_variable(suffix);
     if (is_known_flag(name)) {
       if (Result<void> taken = gatherer.take(name, text, variable); !taken) return taken;
     } else if (prefix == kEtcdPrefix || nearest_flag(name)) {
@@ -149,21 +184,39 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
   return {};
 }
 
-std::optional<std::string> config_file_of(const std::vector<Argument>& arguments,
-                                          const Environment& environment) {
-  std::string path;
+// The images of releases up to 0.6 kept the data in their own directory, whatever ETCD_DATA_DIR
+// said. To follow that variable would replace such a store by another one, which would hand out
+// locks and fences again.
+Result<void> keep_default_data(const Environment& environment, Gatherer& gatherer) {
+  const auto fallback = environment.find("CONCLAVE_DEFAULT_DATA_DIR");
+  const auto given = gatherer.flags().values.find(kDataDir.name);
+  if (fallback == environment.end() || environment.contains("CONCLAVE_DATA_DIR") ||
+      given == gatherer.flags().values.end() || given->second.origin != "ETCD_DATA_DIR" ||
+      !has_data_apart_from(fallback->second, given->second.text)) {
+    return {};
+  }
+  gatherer.note(fallback->first + " overrides ETCD_DATA_DIR, because there are data in " +
+                fallback->second + "; to use " + given->second.text +
+                ", stop the server and move the data there");
+  gatherer.forget(kDataDir);
+  return gatherer.take(kDataDir.name, fallback->second, fallback->first);
+}
+
+// The settings that name a configuration file, in rising precedence.
+std::vector<GivenFlag> config_files_of(const std::vector<Argument>& arguments,
+                                       const Environment& environment) {
+  std::vector<GivenFlag> files;
+  const auto add = [&files](const std::string& text, const std::string& origin) {
+    if (!without_line_end(text).empty()) files.push_back({path_as_meant(text), origin, text});
+  };
   for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
     const auto found = environment.find(std::string(prefix) + "CONFIG_FILE");
-    if (found != environment.end() && !without_line_end(found->second).empty()) {
-      path = path_as_meant(found->second);
-    }
+    if (found != environment.end()) add(found->second, found->first);
   }
   for (const Argument& argument : arguments) {
-    if (argument.name == kConfigFile.name && !without_line_end(argument.text).empty()) {
-      path = path_as_meant(argument.text);
-    }
+    if (argument.name == kConfigFile.name) add(argument.text, argument.origin);
   }
-  return path.empty() ? std::nullopt : std::optional(path);
+  return files;
 }
 
 // With a configuration file, flags and variables are ignored. Names them in the log, since an
@@ -216,12 +269,15 @@ Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
   if (gatherer.flags().asks_for_help || gatherer.flags().asks_for_version) {
     return gatherer.finish();
   }
-  if (const auto path = config_file_of(*split_arguments, environment)) {
-    note_ignored(*path, *split_arguments, environment, gatherer);
-    if (Result<void> taken = take_file(*path, gatherer); !taken) return taken.error();
+  if (const auto files = config_files_of(*split_arguments, environment);
+      !files.empty() && !files.back().text.empty()) {
+    const std::string& path = files.back().text;
+    for (std::string& text : conflicts_among(kConfigFile, files)) gatherer.note(std::move(text));
+    note_ignored(path, *split_arguments, environment, gatherer);
+    if (Result<void> taken = take_file(path, gatherer); !taken) return taken.error();
     return gatherer.finish();
   }
-  for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
+  for (const std::string_view prefix : {kDefaultPrefix, kEtcdPrefix, kOwnPrefix}) {
     if (Result<void> taken = take_variables(prefix, environment, gatherer); !taken) {
       return taken.error();
     }
@@ -230,6 +286,7 @@ Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
     const Result<void> taken = gatherer.take(argument.name, argument.text, argument.origin);
     if (!taken) return taken.error();
   }
+  if (Result<void> kept = keep_default_data(environment, gatherer); !kept) return kept.error();
   return gatherer.finish();
 }
 

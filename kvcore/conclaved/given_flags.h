@@ -29,7 +29,12 @@ struct GivenFlags {
 
 // Collects the flags. If a flag is given several times, the last one counts. The command line takes
 // precedence over CONCLAVE_<NAME>, and that over ETCD_<NAME>. With a --config-file, only the file
-// counts.
+// counts. If two settings of a flag differ, a notice names both. It has no values, because a value
+// may be a secret.
+//
+// A container image sets its defaults as CONCLAVE_DEFAULT_<NAME>. Every other setting replaces such
+// a default without a notice, and an empty CONCLAVE_<NAME> turns it off. There is one exception: if
+// the default data directory has data, ETCD_DATA_DIR does not replace it.
 //
 // Flags have the form of Go's: one dash or two, and the value after "=" or as the next argument. A
 // BOOL takes its value only after "=". Values lose the invisible characters that cannot be meant,

@@ -1,5 +1,6 @@
 #include "conclave/conclaved/given_flags.h"
 
+#include <filesystem>
 #include <fstream>
 
 #include <gtest/gtest.h>
@@ -82,7 +83,69 @@ TEST(GivenFlags, TheFlagWinsOverOurVariableAndThatOverEtcds) {
   EXPECT_EQ(text(given, "max-txn-ops"), "1");
   EXPECT_EQ(text(given, "election-timeout"), "2");
   EXPECT_EQ(given.values.at("name").origin, "CONCLAVE_NAME");
-  EXPECT_TRUE(given.notices.empty());
+  EXPECT_EQ(given.notices,
+            (std::vector<std::string>{
+                "--election-timeout overrides ETCD_ELECTION_TIMEOUT, which has another value",
+                "CONCLAVE_NAME overrides ETCD_NAME, which has another value"}));
+}
+
+TEST(GivenFlags, EachSettingThatLosesIsNamedWithoutItsValue) {
+  const Environment environment = {{"ETCD_INITIAL_CLUSTER_TOKEN", "secret-1"},
+                                   {"CONCLAVE_INITIAL_CLUSTER_TOKEN", "secret-2"}};
+  EXPECT_EQ(
+      gather({"--initial-cluster-token=secret-3"}, environment).notices,
+      (std::vector<std::string>{
+          "--initial-cluster-token overrides ETCD_INITIAL_CLUSTER_TOKEN, which has another value",
+          "--initial-cluster-token overrides CONCLAVE_INITIAL_CLUSTER_TOKEN, which has another "
+          "value"}));
+  EXPECT_EQ(gather({"--name=a", "--name=b", "--name="}).notices,
+            std::vector<std::string>{"--name is given with different values; the last one counts"});
+  EXPECT_TRUE(gather({"--pre-vote", "--name=a"}, {{"ETCD_PRE_VOTE", "1"}, {"ETCD_NAME", "a\r"}})
+                  .notices.empty())
+      << "settings that agree";
+}
+
+TEST(GivenFlags, ADefaultRanksBelowEverySetting) {
+  const auto name_with = [](const std::vector<std::string>& arguments, Environment environment) {
+    environment["CONCLAVE_DEFAULT_NAME"] = "image";
+    const GivenFlags given = gather(arguments, environment);
+    EXPECT_TRUE(given.notices.empty()) << given.notices[0];
+    return text(given, "name");
+  };
+  EXPECT_EQ(name_with({}, {}), "image");
+  EXPECT_EQ(name_with({}, {{"ETCD_NAME", "a"}}), "a");
+  EXPECT_EQ(name_with({}, {{"CONCLAVE_NAME", "a"}}), "a");
+  EXPECT_EQ(name_with({"--name=a"}, {}), "a");
+  EXPECT_EQ(name_with({}, {{"ETCD_NAME", ""}}), "image");
+  EXPECT_EQ(name_with({}, {{"CONCLAVE_NAME", ""}}), "not given");
+}
+
+TEST(GivenFlags, DataInTheDefaultDirectoryAreNotLeftForEtcdsVariable) {
+  const test::FreshDirectory directory;
+  const std::string image = directory.path() + "/image";
+  const std::string volume = directory.path() + "/volume";
+  Environment environment = {{"CONCLAVE_DEFAULT_DATA_DIR", image}, {"ETCD_DATA_DIR", volume}};
+  std::filesystem::create_directories(image + "/lost+found");
+  EXPECT_EQ(text(gather({}, environment), "data-dir"), volume);
+
+  std::ofstream(image + "/member") << "x";
+  const GivenFlags kept = gather({}, environment);
+  EXPECT_EQ(text(kept, "data-dir"), image);
+  EXPECT_EQ(kept.notices,
+            std::vector<std::string>{
+                "CONCLAVE_DEFAULT_DATA_DIR overrides ETCD_DATA_DIR, because there are data in " +
+                image + "; to use " + volume + ", stop the server and move the data there"});
+  std::filesystem::create_directories(volume + "/member");
+  EXPECT_EQ(text(gather({}, environment), "data-dir"), image) << "the volume has etcd's old data";
+  EXPECT_EQ(text(gather({"--data-dir", volume}, environment), "data-dir"), volume);
+
+  environment["ETCD_DATA_DIR"] = image + "/";
+  EXPECT_TRUE(gather({}, environment).notices.empty()) << "both name the same directory";
+  environment["ETCD_DATA_DIR"] = volume;
+  for (const std::string& own : {volume, std::string()}) {
+    environment["CONCLAVE_DATA_DIR"] = own;
+    EXPECT_EQ(text(gather({}, environment), "data-dir"), volume);
+  }
 }
 
 TEST(GivenFlags, EtcdFlagsWithoutEffectAreAcceptedAndLogged) {
@@ -221,6 +284,19 @@ TEST_F(ConfigFile, CountsAlone) {
             std::vector<std::string>{"only what is set in " + path +
                                      " counts, as with etcd; ignored: --data-dir, --name, "
                                      "ETCD_MAX_TXN_OPS"});
+}
+
+TEST_F(ConfigFile, GetsNoDefaultOfAnImage) {
+  const GivenFlags given = gather({"--config-file", write("name: a\n")},
+                                  {{"CONCLAVE_DEFAULT_LISTEN_CLIENT_URLS", "http://0.0.0.0:2379"}});
+  EXPECT_EQ(text(given, "listen-client-urls"), "not given");
+  EXPECT_TRUE(given.notices.empty());
+}
+
+TEST_F(ConfigFile, ThatLosesToAnotherIsNamed) {
+  EXPECT_EQ(gather({"--config-file", write("name: a\n")}, {{"ETCD_CONFIG_FILE", "/other"}}).notices,
+            std::vector<std::string>{
+                "--config-file overrides ETCD_CONFIG_FILE, which has another value"});
 }
 
 TEST_F(ConfigFile, IsRefusedWithItsPlace) {
