@@ -5,6 +5,15 @@
 #
 #   podman build -t conclave-dev --target development .    Debian 12 with everything that build and tests need
 #   podman run -it -v .:/conclave conclave-dev make test
+#
+# To build the first image without compiling, give the folder of an unpacked release tarball as the context:
+#
+#   podman build -t conclave -f Containerfile --build-arg PROGRAMS=prebuilt FOLDER
+#
+# The build arguments VERSION, REVISION and SOURCE fill the image's labels of the same names.
+
+# The stage that supplies the programs: compiled or prebuilt.
+ARG PROGRAMS=compiled
 
 FROM debian:12 AS packages
 WORKDIR /conclave
@@ -17,18 +26,34 @@ FROM packages AS development
 RUN scripts/setup.sh test && rm -r build && git config --system --add safe.directory /conclave
 CMD ["bash"]
 
-FROM packages AS programs
+FROM packages AS compiled
 COPY . .
 RUN make dist && mkdir programs && tar -C programs --strip-components=1 -xzf build-dist/conclave-*.tar.gz
 
-FROM debian:12-slim
+FROM scratch AS prebuilt
+COPY conclaved conclave LICENSE /conclave/programs/
+COPY licenses /conclave/programs/licenses
+
+FROM ${PROGRAMS} AS programs
+
+FROM debian:12-slim AS image
 COPY --from=programs /conclave/programs/conclaved /conclave/programs/conclave /usr/bin/
 COPY --from=programs /conclave/programs/LICENSE /conclave/programs/licenses /usr/share/doc/conclave/
-RUN useradd --system --create-home --home-dir /var/lib/conclave conclave
-USER conclave
+# Kubernetes can verify runAsNonRoot only for a numeric user. The ids must stay 999, because existing volumes belong to them.
+RUN groupadd --system --gid 999 conclave && \
+    useradd --system --uid 999 --gid 999 --create-home --home-dir /var/lib/conclave conclave
+USER 999:999
 VOLUME /var/lib/conclave
-# Flags win over variables. Clients on the host reach the published port as localhost, which is what is advertised.
-# The image is closed to web pages by ETCD_CORS, so that a variable with either prefix can open it.
-ENV CONCLAVE_DATA_DIR=/var/lib/conclave/data CONCLAVE_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_CORS=none
+# These settings rank below every flag and variable that the user gives. ETCD_CORS closes the image to web pages.
+ENV CONCLAVE_DEFAULT_DATA_DIR=/var/lib/conclave/data CONCLAVE_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_CORS=none
 EXPOSE 2379 2380
 ENTRYPOINT ["conclaved"]
+ARG VERSION
+ARG REVISION
+ARG SOURCE
+LABEL org.opencontainers.image.title="Conclave" \
+      org.opencontainers.image.description="Locks, elections, semaphores and a service registry, on a server with etcd's v3 API" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.version="${VERSION}" \
+      org.opencontainers.image.revision="${REVISION}" \
+      org.opencontainers.image.source="${SOURCE}"
