@@ -46,6 +46,8 @@ conclave_python_test(rollout_command_etcd long rollout_test.OnEtcd rollout_plan_
 conclave_python_test(moving processes moving_test.Files moving_test.WithCurrentEtcd)
 conclave_python_test(moving_old_etcd long moving_test.WithDebiansEtcd)
 conclave_python_test(cli_age processes age_test)
+conclave_python_test(cli_identity processes identity_test.OnConclaved identity_test.SecondCluster)
+conclave_python_test(cli_identity_etcd long identity_test.OnEtcd)
 conclave_python_test(cli_setup processes setup_test)
 conclave_python_test(cli_rights processes rights_test.OnConclaved)
 conclave_python_test(cli_rights_etcd long rights_test.OnEtcd)

@@ -11,17 +11,24 @@
 namespace conclave::cli {
 namespace {
 
-using Addresses = std::vector<std::string>;
+using console::MemberLink;
+using MemberLinks = std::vector<MemberLink>;
 
 constexpr NumberFlag kHashRevFlag{"rev"};
 
 // Connects, and calls `ask` with the endpoints that the flags name. Returns its exit status.
-int ask_endpoints(const Arguments& arguments,
-                  const std::function<int(Client&, const Addresses&)>& ask) {
+int ask_endpoints(const Arguments& arguments, const std::function<int(MemberLinks&)>& ask) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const auto endpoints = asked_endpoints(*client, arguments);
-  return endpoints ? ask(*client, *endpoints) : fail(endpoints.error());
+  auto links = asked_endpoints(*client, arguments);
+  if (!links) return fail(links.error());
+  for (MemberLink& link : *links) {
+    const console::MemberAddress& address = link.address();
+    if (!link.locate() || link.endpoint() == address.url) continue;
+    say(address.name + " is asked at " + link.endpoint() + ", because another server answers at " +
+        address.url + "; set its --advertise-client-urls to an address of its own");
+  }
+  return ask(*links);
 }
 
 struct Revisions {
@@ -30,12 +37,13 @@ struct Revisions {
   std::int64_t common = 0;
   std::string empty;  // an endpoint that holds nothing, while others do
 };
-Revisions common_revision(Client& client, const Addresses& endpoints) {
+Revisions common_revision(MemberLinks& links) {
   constexpr std::int64_t kEmptyStoreRevision = 1;
   Revisions found;
   std::int64_t highest = 0;
-  for (const std::string& endpoint : endpoints) {
-    const auto reply = client::call_at<api::StatusCall>(client, endpoint);
+  for (MemberLink& link : links) {
+    const std::string& endpoint = link.address().url;
+    const auto reply = link.call<api::StatusCall>();
     if (!reply) continue;
     const std::int64_t revision = reply->header().revision();
     if (revision == kEmptyStoreRevision) found.empty = endpoint;
@@ -47,8 +55,8 @@ Revisions common_revision(Client& client, const Addresses& endpoints) {
 }
 
 // An alarm concerns the whole cluster, whichever member has raised it.
-Result<void> check_no_alarm(Client& client, const std::string& endpoint) {
-  const auto reply = client::call_at<api::AlarmCall>(client, endpoint);
+Result<void> check_no_alarm(MemberLink& link) {
+  const auto reply = link.call<api::AlarmCall>();
   if (!reply)
     return Error{reply.error().code, "no list of alarms: " + reply.error().message,
                  reply.error().reason};
@@ -70,11 +78,12 @@ int failed_to(const char* what, const std::string& endpoint, const Error& error)
 int run_endpoint_status(const Arguments& arguments) {
   const auto options = print_options(arguments);
   if (!options) return fail(options.error());
-  return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
+  return ask_endpoints(arguments, [&](MemberLinks& links) {
     std::vector<EndpointStatus> all;
     int last_failure = 0;
-    for (const std::string& endpoint : endpoints) {
-      const auto reply = client::call_at<api::StatusCall>(client, endpoint);
+    for (MemberLink& link : links) {
+      const std::string& endpoint = link.address().url;
+      const auto reply = link.call<api::StatusCall>();
       if (reply) all.push_back({endpoint, *reply});
       if (!reply) last_failure = failed_to("get the status of", endpoint, reply.error());
     }
@@ -86,15 +95,16 @@ int run_endpoint_status(const Arguments& arguments) {
 int run_endpoint_health(const Arguments& arguments) {
   const auto options = print_options(arguments);
   if (!options) return fail(options.error());
-  return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
+  return ask_endpoints(arguments, [&](MemberLinks& links) {
     std::vector<EndpointHealth> all;
     int last_failure = 0;
-    for (const std::string& endpoint : endpoints) {
+    for (MemberLink& link : links) {
+      const std::string& endpoint = link.address().url;
       const Instant begin = BootClock::now();
-      auto healthy = check_not_stalled(client, endpoint);
-      if (healthy) healthy = read_linearizably(client, endpoint);
+      auto healthy = check_not_stalled(link);
+      if (healthy) healthy = read_linearizably(link);
       const Duration took = BootClock::now() - begin;
-      if (healthy) healthy = check_no_alarm(client, endpoint);
+      if (healthy) healthy = check_no_alarm(link);
       all.push_back({endpoint, healthy.has_value(), took, healthy ? "" : healthy.error().message});
       if (!healthy) last_failure = static_cast<int>(status_of(healthy.error().code));
     }
@@ -109,15 +119,15 @@ int run_endpoint_hashkv(const Arguments& arguments) {
   const auto options = print_options(arguments);
   if (!options) return fail(options.error());
   const std::int64_t asked = arguments.get(kHashRevFlag);
-  return ask_endpoints(arguments, [&](Client& client, const Addresses& endpoints) {
-    const Revisions revisions =
-        asked > 0 ? Revisions{asked, ""} : common_revision(client, endpoints);
+  return ask_endpoints(arguments, [&](MemberLinks& links) {
+    const Revisions revisions = asked > 0 ? Revisions{asked, ""} : common_revision(links);
     etcdserverpb::HashKVRequest request;
     request.set_revision(revisions.common);
     std::vector<EndpointHash> all;
     int last_failure = 0;
-    for (const std::string& endpoint : endpoints) {
-      const auto reply = client::call_at<api::HashKvCall>(client, endpoint, request);
+    for (MemberLink& link : links) {
+      const std::string& endpoint = link.address().url;
+      const auto reply = link.call<api::HashKvCall>(request);
       if (reply) all.push_back({endpoint, *reply});
       if (!reply) last_failure = failed_to("get the hash of", endpoint, reply.error());
     }
@@ -131,11 +141,11 @@ int run_endpoint_hashkv(const Arguments& arguments) {
 }
 
 int run_defrag(const Arguments& arguments) {
-  return ask_endpoints(arguments, [](Client& client, const Addresses& endpoints) {
+  return ask_endpoints(arguments, [](MemberLinks& links) {
     int last_failure = 0;
-    for (const std::string& endpoint : endpoints) {
-      const auto reply =
-          client::call_at<api::DefragmentCall>(client, endpoint, {}, {}, CallKind::write);
+    for (MemberLink& link : links) {
+      const std::string& endpoint = link.address().url;
+      const auto reply = link.call<api::DefragmentCall>({}, CallKind::write);
       if (!reply) {
         last_failure = failed_to("defragment", endpoint, reply.error());
       } else if (const int printed = print("Defragmented endpoint " + endpoint + "\n");
@@ -163,7 +173,11 @@ constexpr std::string_view kHashDetails =
 
 constexpr std::string_view kHealthDetails =
     "A member is healthy if no alarm is raised and it answers a linearizable read. Such a read "
-    "needs a majority of the members. The command fails if any endpoint is unhealthy.";
+    "needs a majority of the members. The command fails if any endpoint is unhealthy.\n"
+    "\n"
+    "With --cluster, an answer counts only if it comes from the member that was meant. If "
+    "another member answers at a member's URL, the command looks for the right one at its other "
+    "URLs, on the host of its peer URL, at --endpoints, and by new connections.";
 
 constexpr Verb kEndpointVerbs[] = {
     {.name = "endpoint status",

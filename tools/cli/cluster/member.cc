@@ -2,6 +2,7 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <utility>
 
 #include <unistd.h>
 
@@ -106,23 +107,23 @@ int run_member_promote(const Arguments& arguments) {
 
 struct LeadingMember {
   std::uint64_t member = 0;
-  std::string endpoint;
+  console::MemberLink link;
 };
 
 // Finds the member that reports itself as the leader: only the leader can hand over the leadership.
 Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
-  const auto endpoints = asked_endpoints(client, arguments);
+  auto endpoints = asked_endpoints(client, arguments);
   if (!endpoints) return endpoints.error();
   std::optional<Error> silence;
   std::uint64_t elsewhere = 0;
-  for (const std::string& endpoint : *endpoints) {
-    auto reply = client::call_at<api::StatusCall>(client, endpoint);
+  for (console::MemberLink& link : *endpoints) {
+    auto reply = link.call<api::StatusCall>();
     if (!reply) {
       silence = reply.error();
       continue;
     }
     const std::uint64_t member = reply->header().member_id();
-    if (reply->leader() == member) return LeadingMember{member, endpoint};
+    if (reply->leader() == member) return LeadingMember{member, std::move(link)};
     if (reply->leader() != 0) elsewhere = reply->leader();
   }
   if (elsewhere != 0) {
@@ -140,12 +141,11 @@ int run_move_leader(const Arguments& arguments) {
   if (!options) return fail(options.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const auto leader = find_leader(*client, arguments);
+  auto leader = find_leader(*client, arguments);
   if (!leader) return fail(leader.error());
   etcdserverpb::MoveLeaderRequest request;
   request.set_targetid(*target);
-  const auto reply =
-      client::call_at<api::MoveLeaderCall>(*client, leader->endpoint, request, {}, CallKind::write);
+  const auto reply = leader->link.call<api::MoveLeaderCall>(request, CallKind::write);
   if (!reply) {
     Error error = of_store(reply.error());
     if (error.reason == ErrorReason::not_a_voter) {

@@ -75,12 +75,13 @@ Result<std::string> download_from_any(Client& client, std::vector<std::string> e
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     const std::string endpoint = endpoints[i];
     if (given > 1) {
-      if (const auto read = read_linearizably(client, endpoint, options); !read) {
+      console::MemberLink link(client, {endpoint}, options);
+      if (const auto read = read_linearizably(link); !read) {
         no_quorum = read.error();
         continue;
       }
       // A stalled member comes last. It may still be able to send what its store has.
-      if (i < given && !check_not_stalled(client, endpoint, options)) {
+      if (i < given && !check_not_stalled(link)) {
         endpoints.push_back(endpoint);
         continue;
       }

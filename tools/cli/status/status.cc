@@ -67,6 +67,7 @@ std::string if_any(std::int64_t count, std::string_view what) {
 }
 
 std::string row_text(const MemberState& member) {
+  if (member.split) return "has other data" + (member.address.empty() ? "" : ", " + member.address);
   std::string text(name_of(member.role));
   if (member.role >= MemberState::Role::unreachable) return text + ", " + member.address;
   text += ", " + human_size(static_cast<std::uint64_t>(member.size_bytes));

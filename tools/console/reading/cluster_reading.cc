@@ -9,6 +9,7 @@
 #include "conclave/client/api_call.h"
 #include "conclave/client/core/cluster_check.h"
 #include "conclave/client/grpc/tls_files.h"
+#include "conclave/console/reading/member_link.h"
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/session/key_roots.h"
 
@@ -73,21 +74,29 @@ void ask_at_once(Client& client, const std::vector<std::string>& endpoints,
   for (std::size_t i = 0; i < asked.size(); ++i) answers.emplace_back(endpoints[i], asked[i].get());
 }
 
-// Returns the id of the cluster that has listed them; 0: unknown.
-std::uint64_t list_members(Client& client, const ClusterState& before, const CallOptions& options,
-                           std::vector<MemberState>& members) {
+bool is_absent_founder(const etcdserverpb::Member& member) {
+  // A member that was added later has no name either until it has joined.
+  return !member.name().empty() && member.clienturls().empty();
+}
+
+// Returns the server's list, which is empty if there is no answer.
+etcdserverpb::MemberListResponse list_members(Client& client, const ClusterState& before,
+                                              const CallOptions& options,
+                                              std::vector<MemberState>& members) {
   const auto list = client::call<api::MemberListCall>(client, {}, options);
   if (!list) {
     for (const MemberState& one : before.members)
       members.push_back({one.id, one.name, one.address});
-    return 0;
+    return {};
   }
   for (const etcdserverpb::Member& one : list->members()) {
-    members.push_back({one.id(), one.name().empty() ? hex(one.id()) : one.name(),
-                       one.clienturls().empty() ? "" : one.clienturls(0)});
+    members.push_back({.id = one.id(),
+                       .name = one.name().empty() ? hex(one.id()) : one.name(),
+                       .address = one.clienturls().empty() ? "" : one.clienturls(0),
+                       .is_absent_founder = is_absent_founder(one)});
   }
   std::ranges::sort(members, {}, &MemberState::name);
-  return list->header().cluster_id();
+  return *list;
 }
 
 bool is_address_of(const MemberState& member, const std::string& endpoint) {
@@ -140,6 +149,79 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
   });
 }
 
+bool has_answered(const EndpointAnswers& answers, std::uint64_t member_id) {
+  return std::ranges::any_of(answers,
+                             [&](const auto& one) { return one.second.member_id == member_id; });
+}
+
+// Looks for the members at whose address another server has answered. `heard` has all answers so
+// far, also those of other clusters. Adds the answers of the members that it finds to `answers`.
+void find_misaddressed(Client& client, const etcdserverpb::MemberListResponse& list,
+                       const ClusterState& before, const CallOptions& options,
+                       const EndpointAnswers& heard, EndpointAnswers& answers,
+                       ClusterState& cluster) {
+  // The console asks again and again, so it spends little on a member that it has missed before.
+  constexpr int kRetriesAfterMiss = 2;
+  for (MemberAddress& address : member_addresses(list, {})) {
+    const auto member = std::ranges::find(cluster.members, address.member_id, &MemberState::id);
+    const bool has_other_server = std::ranges::any_of(heard, [&member](const auto& one) {
+      return one.second.member_id != 0 && is_address_of(*member, one.first);
+    });
+    if (address.url != member->address || !has_other_server || has_answered(heard, member->id))
+      continue;
+    const auto earlier = std::ranges::find(before.members, member->id, &MemberState::id);
+    if (earlier != before.members.end() && !earlier->wrong_address.empty()) {
+      address.retries = kRetriesAfterMiss;
+    }
+    MemberLink link(client, address, options);
+    if (const Result<void> located = link.locate(); !located) {
+      member->wrong_address = located.error().message;
+      continue;
+    }
+    EndpointAnswer answer{link.call<api::StatusCall>(), address.cluster_id, address.member_id};
+    if (answer.status || answer.is_refused())
+      answers.emplace_back(link.endpoint(), std::move(answer));
+  }
+}
+
+// Members that start empty with their former flags found a cluster with the same ids as before. A
+// member that still has its data refuses their Raft leader, and so looks as if it were cut off. But
+// a member that is only cut off cannot be ahead of the leader, or have data without having joined.
+bool has_other_history(Client& client, const EndpointAnswer& answer, const EndpointAnswers& answers,
+                       const CallOptions& options) {
+  constexpr std::int64_t kEmptyStoreRevision = 1;
+  if (!answer.status || answer.status->leader() != 0) return false;
+  const std::int64_t revision = answer.status->header().revision();
+  const auto leader =
+      std::ranges::find_if(answers, [](const auto& one) { return one.second.leads(); });
+  if (leader == answers.end() || revision <= kEmptyStoreRevision) return false;
+  MemberLink link(client, {leader->first, leader->second.cluster_id, leader->second.member_id},
+                  options);
+  // The leader is asked again, because its first answer may be older than the member's.
+  const auto status = link.call<api::StatusCall>();
+  if (!status || status->leader() != leader->second.member_id) return false;
+  if (revision > status->header().revision()) return true;
+  const auto list = link.call<api::MemberListCall>();
+  return list && std::ranges::any_of(list->members(), [&answer](const etcdserverpb::Member& one) {
+           return one.id() == answer.member_id && is_absent_founder(one);
+         });
+}
+
+// Marks the members that run with other data, under the cluster's id or under another one.
+void find_splits(Client& client, const CallOptions& options, const EndpointAnswers& heard,
+                 const EndpointAnswers& answers, ClusterState& cluster) {
+  for (MemberState& member : cluster.members) {
+    const bool is_in_cluster = has_answered(answers, member.id);
+    for (const auto& [endpoint, answer] : is_in_cluster ? answers : heard) {
+      if (answer.member_id != member.id) continue;
+      if (!is_in_cluster || has_other_history(client, answer, answers, options)) {
+        member.split = MemberState::Split{answer.status ? answer.status->header().revision() : 0};
+      }
+      break;
+    }
+  }
+}
+
 void describe_member(MemberState& member, const etcdserverpb::StatusResponse& status,
                      std::uint64_t newest_index) {
   using Role = MemberState::Role;
@@ -190,7 +272,7 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
   const CallOptions options{std::min(kMemberTimeout, client.options().request_timeout), stop};
   // This call also logs in, so that the time for a login is not held against a member.
   ClusterState cluster;
-  const std::uint64_t listing_cluster = list_members(client, before, options, cluster.members);
+  const auto list = list_members(client, before, options, cluster.members);
   // The endpoints come first: what the members advertise may not be reachable from here.
   EndpointAnswers answers;
   ask_at_once(client, client.options().endpoints, options, answers);
@@ -204,15 +286,20 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
     }
   }
   ask_at_once(client, remaining, options, answers);
-  separate_foreign(client, listing_cluster, options, answers, cluster);
+  const EndpointAnswers heard = answers;
+  separate_foreign(client, list.header().cluster_id(), options, answers, cluster);
+  find_misaddressed(client, list, before, options, heard, answers, cluster);
+  find_splits(client, options, heard, answers, cluster);
   std::uint64_t newest_index = 0;
   for (const auto& [endpoint, answer] : answers) {
-    if (!answer.status) continue;
+    const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
+    if (!answer.status || (member != cluster.members.end() && member->split)) continue;
     newest_index = std::max<std::uint64_t>(newest_index, answer.status->raftindex());
     cluster.revision = std::max<std::int64_t>(cluster.revision, answer.status->header().revision());
     cluster.has_leader = cluster.has_leader || answer.status->leader() != 0;
   }
   for (MemberState& member : cluster.members) {
+    if (member.split) member.split->cluster_revision = cluster.revision;
     for (const auto& [endpoint, answer] : answers) {
       if (answer.status && answer.member_id == member.id) {
         describe_member(member, *answer.status, newest_index);

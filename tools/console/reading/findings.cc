@@ -15,10 +15,32 @@ constexpr std::int64_t kNoticeableSpacePercent = 80;
 constexpr std::int64_t kCriticalSpacePercent = 95;
 constexpr std::size_t kFindingBytesMax = 500;
 
+// Only the operator knows which side has the data that matter, so the advice keeps both.
+std::string split_text(const MemberState::Split& split) {
+  std::string text = "runs with other data than the rest of the cluster";
+  if (split.own_revision != 0 && split.cluster_revision != 0) {
+    text += " (its revision is " + std::to_string(split.own_revision) + ", theirs is " +
+            std::to_string(split.cluster_revision) + ")";
+  }
+  return text +
+         ". If they have started empty, only this member has the earlier data. Delete no "
+         "data directory: stop the clients, save a snapshot of each side, and restore all "
+         "members from the right one";
+}
+
+std::string unreachable_text(const MemberState& member) {
+  if (!member.wrong_address.empty()) return "was not reached: " + member.wrong_address;
+  if (!member.is_absent_founder) return "does not answer";
+  return "has never told this cluster its address. If it is running with data, the others may "
+         "have founded a second cluster: keep its data directory, and add its address to "
+         "--endpoints";
+}
+
 std::vector<summary::Finding> member_findings(const MemberState& member,
                                               const ClusterState& cluster) {
+  if (member.split) return {{true, "split", split_text(*member.split)}};
   if (member.role == MemberState::Role::unreachable) {
-    return {{true, "unreachable", "does not answer"}};
+    return {{true, "unreachable", unreachable_text(member)}};
   }
   summary::Summary found;
   if (!member.knows_leader && cluster.has_leader) {
@@ -98,7 +120,8 @@ std::vector<Finding> findings_of(const StoreState& state) {
         {true, "split",
          "is split, so two clients can hold the same lock: " + joined(foreign, ", ") +
              (foreign.size() == 1 ? " is" : " are") + " not in the same cluster as " +
-             state.cluster.own_endpoint});
+             state.cluster.own_endpoint +
+             "; delete no data directory before you have a snapshot of each side"});
   }
   for (const summary::Finding& finding : findings_of_age(state.cluster))
     add(Section::cluster, "", finding);

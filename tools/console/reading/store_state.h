@@ -36,6 +36,16 @@ struct MemberState {
   std::vector<std::string> warnings{};        // such as a certificate that expires soon
   bool knows_leader = true;
   bool is_etcd = false;
+  std::string wrong_address{};     // says who answers at `address` in this member's place
+  bool is_absent_founder = false;  // it is listed by name, but has never told the cluster its URLs
+  // Set if the member runs with other data than the cluster that lists it.
+  struct Split {
+    std::int64_t own_revision = 0;  // 0: it does not tell this user
+    std::int64_t cluster_revision = 0;
+
+    friend bool operator==(const Split&, const Split&) = default;
+  };
+  std::optional<Split> split{};
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
