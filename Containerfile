@@ -34,7 +34,8 @@ FROM scratch AS prebuilt
 COPY conclaved conclave LICENSE /conclave/programs/
 COPY licenses /conclave/programs/licenses
 
-FROM ${PROGRAMS} AS programs
+# The default is repeated here, because buildah 1.28 overlooks that of ARG when it decides which stages to build.
+FROM ${PROGRAMS:-compiled} AS programs
 
 FROM debian:12-slim AS image
 COPY --from=programs /conclave/programs/conclaved /conclave/programs/conclave /usr/bin/
@@ -48,9 +49,9 @@ VOLUME /var/lib/conclave
 ENV CONCLAVE_DEFAULT_DATA_DIR=/var/lib/conclave/data CONCLAVE_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_CORS=none
 EXPOSE 2379 2380
 ENTRYPOINT ["conclaved"]
-ARG VERSION
-ARG REVISION
-ARG SOURCE
+ARG VERSION=""
+ARG REVISION=""
+ARG SOURCE=""
 LABEL org.opencontainers.image.title="Conclave" \
       org.opencontainers.image.description="Locks, elections, semaphores and a service registry, on a server with etcd's v3 API" \
       org.opencontainers.image.licenses="Apache-2.0" \
