@@ -45,7 +45,8 @@ constexpr TextFlag kListenClientUrls{
     "URLs on which clients are served; unix://PATH is a socket, and port 0 means any free port"};
 constexpr TextFlag kAdvertiseClientUrls{
     "advertise-client-urls", "URLS", "",
-    "URLs that member list shows to clients; by default, those of --listen-client-urls"};
+    "URLs that member list shows to clients; by default, those of --listen-client-urls. In a "
+    "cluster, the host of the member's peer URL then replaces a wildcard address"};
 constexpr NumberFlag kHeartbeatInterval{"heartbeat-interval", "MS", "100",
                                         "time between the Raft leader's heartbeats"};
 constexpr NumberFlag kElectionTimeout{
@@ -133,9 +134,10 @@ constexpr TextFlag kInitialCluster{
     "member whose data is damaged may need it to find the others"};
 constexpr TextFlag kInitialClusterToken{"initial-cluster-token", "TOKEN", "conclave-cluster",
                                         "makes the cluster's id differ from others"};
-constexpr TextFlag kInitialClusterState{"initial-cluster-state", "STATE", "new",
-                                        "new, or existing if this member was added to a running "
-                                        "cluster. It matters only at the member's first start"};
+constexpr TextFlag kInitialClusterState{
+    "initial-cluster-state", "STATE", "new",
+    "what a member without data does: new founds a cluster, existing joins the cluster to which it "
+    "was added, and auto asks the other members whether to found, join, recover or wait"};
 constexpr BooleanFlag kForceNewCluster{
     "force-new-cluster", "false",
     "the other members are lost for good: continue as a cluster of one with this member's data. "

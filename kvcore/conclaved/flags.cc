@@ -6,6 +6,8 @@
 #include <span>
 #include <sstream>
 #include <string_view>
+#include <tuple>
+#include <utility>
 
 #include <boost/program_options.hpp>
 
@@ -309,9 +311,16 @@ void read_cluster(FlagReader& values, Config& config) {
   const std::vector<Url> listen = values.urls(kListenPeerUrls);
   node.peer_urls = url_texts(values.urls(kInitialAdvertisePeerUrls));
   node.cluster_token = values.get(kInitialClusterToken);
-  node.joins = values.one_of<bool>(kInitialClusterState, {{"new", false}, {"existing", true}});
+  std::tie(node.joins, node.is_state_auto) = values.one_of<std::pair<bool, bool>>(
+      kInitialClusterState,
+      {{"new", {false, false}}, {"existing", {true, false}}, {"auto", {false, true}}});
   node.force_new_cluster = values.get(kForceNewCluster);
   node.pre_vote = values.get(kPreVote);
+  // Without pre-votes the first founder would enter new terms by itself. The empty members could
+  // then not rule out that they had voted in those terms, and would wait for ever.
+  if (node.is_state_auto && !std::exchange(node.pre_vote, true)) {
+    values.note_flag(kPreVote, "is ignored: --initial-cluster-state=auto needs pre-votes");
+  }
   node.strict_reconfig_check = values.get(kStrictReconfigCheck);
   node.max_learners = values.get(kMaxLearners, 0, 1000);
   read_initial_cluster(values, config);

@@ -31,6 +31,8 @@ struct NodeOptions {
   std::string wal_dir;                   // directory for a new member's log; empty: in data_dir
   std::vector<std::string> client_urls;  // advertised to clients
   std::vector<std::string> peer_urls;    // advertised to other members
+  // Those of client_urls in which "localhost" stands for a wildcard address.
+  std::vector<std::string> wildcard_client_urls;
   // The members of the new cluster, or of the cluster to join, including this one. Empty: this
   // member is a cluster of one, and opens no port for others unless listen_peer_urls is set.
   struct InitialMember {
@@ -39,6 +41,9 @@ struct NodeOptions {
   };
   std::vector<InitialMember> initial_cluster;
   bool joins = false;  // the cluster exists, and this member was added to it
+  // A member without data asks the others whether to found the cluster, to recover or to wait; see
+  // replica/membership/empty_start.h. Needs `pre_vote`.
+  bool is_state_auto = false;
   // Why a new member cannot start with these options. A member that has data ignores it.
   std::optional<Error> bootstrap_error;
   // The other members are lost for good, so this one continues as a cluster of one with its data.
@@ -73,6 +78,10 @@ struct NodeOptions {
   std::function<void(const std::string&)> notice;
   // The same for routine events, which need no action. If it is empty, `notice` gets them.
   std::function<void(const std::string&)> news;
+  // Node::start() calls this many times a second, on its own thread, while it waits for other
+  // members. `reason` is for the operator; it is empty while an answer is merely under way. If the
+  // function returns false, the start ends with Errc::cancelled. Must not block. May be empty.
+  std::function<bool(const std::string& reason)> keeps_waiting;
   std::uint64_t seed =
       0;  // of the random numbers for elections and lease ids; 0: drawn from the system
 };
@@ -91,10 +100,13 @@ class Node : public RequestHandler, public Driven {
  public:
   using OnFailure = std::function<void(const Error&)>;
 
-  // Blocks until the stored state is loaded. Errors, each with the path and what to do: Errc::io
-  // (the directory cannot be made or written), Errc::unavailable (another process has it open),
-  // Errc::refused (it is of a member that was removed, or of a later version), Errc::corrupt
-  // (stored bytes are damaged or missing, and no other member has answered to replace them).
+  // Blocks until the stored state is loaded. A member without data may also wait for the others,
+  // without a limit; see NodeOptions::keeps_waiting.
+  //
+  // Errors, each with the path and what to do: Errc::io (the directory cannot be made or written),
+  // Errc::unavailable (another process has it open), Errc::refused (it is of a member that was
+  // removed, or of a later version), Errc::corrupt (stored bytes are damaged or missing, and no
+  // other member has answered to replace them).
   static Result<std::unique_ptr<Node>> start(NodeOptions options, OnFailure on_failure);
 
   // Refuses new requests, while those under way are still answered. A leader hands its leadership

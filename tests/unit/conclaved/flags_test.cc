@@ -337,7 +337,7 @@ INSTANTIATE_TEST_SUITE_P(
               "--auto-compaction-mode=revision: needs --auto-compaction-retention, the count of "
               "revisions to keep"},
         Wrong{{"--initial-cluster-state=old"},
-              "--initial-cluster-state=old: not one of: existing, new"},
+              "--initial-cluster-state=old: not one of: auto, existing, new"},
         Wrong{{"--listen-peer-urls=https://127.0.0.1:1"},
               "--listen-peer-urls=https://127.0.0.1:1: https needs --peer-cert-file and "
               "--peer-key-file"},
