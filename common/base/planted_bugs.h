@@ -55,6 +55,8 @@ struct PlantedBugs {
   bool progress_goes_back = false;   // tells a watcher a lower progress than another member did
   bool vote_back_too_early = false;  // a damaged member votes before it has caught up
   bool lost_parts_taken_for_new = false;    // a member without log and store starts as a new one
+  bool founds_despite_silence = false;      // an empty member founds without all peers' answers
+  bool founds_despite_history = false;      // an empty member founds although a peer has entries
   bool level_ignores_absent = false;        // the cluster's level rises while a member is away
   bool proposes_above_level = false;        // proposes an entry that an older member cannot apply
   bool snapshot_lacks_leases = false;       // a snapshot omits the leases

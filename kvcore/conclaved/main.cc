@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <string_view>
+#include <utility>
 
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -27,6 +28,7 @@
 #include "conclave/conclaved/log.h"
 #include "conclave/conclaved/own_store.h"
 #include "conclave/conclaved/service_manager.h"
+#include "conclave/conclaved/waiting_handler.h"
 #include "conclave/front/front.h"
 #include "conclave/node/node.h"
 #include "conclave/proxy/proxy.h"
@@ -297,6 +299,61 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log,
   return kStopped;
 }
 
+// Looks after signals, probes and the log while Node::start() waits for other members.
+class StartWait {
+ public:
+  StartWait(int signal_fd, Log& log, const ServiceManager& manager,
+            CertificateMonitor& certificates)
+      : signal_fd_(signal_fd), log_(log), manager_(manager), certificates_(certificates) {}
+
+  // See NodeOptions::keeps_waiting. The first reason opens the front.
+  bool keeps_waiting(const std::string& reason, front::Front& front) {
+    if (!reason.empty() && reason != reason_) {
+      handler_.set_reason(reason);
+      if (std::exchange(reason_, reason).empty()) serving_ = front.serve(handler_);
+      log_.warn("waiting to start: " + reason);
+      manager_.tell("STATUS=waiting to start: " + reason);
+    }
+    pollfd signals{signal_fd_, POLLIN, 0};
+    if (poll(&signals, 1, 0) > 0) signal_ = next_signal(signal_fd_, -1, 0, certificates_);
+    return serving_ && !signal_;
+  }
+  // Puts the node behind the front, whether or not there was a wait.
+  Result<void> serve(Node& node, front::Front& front) {
+    if (reason_.empty()) return front.serve(node, &node);
+    front.drive(node);
+    handler_.hand_over(node);
+    return {};
+  }
+  // Returns the exit status after Node::start() has failed with this error.
+  int give_up(const Error& error, const Config& config) {
+    if (!signal_) return cannot_start(serving_ ? error : serving_.error(), config);
+    manager_.tell("STOPPING=1");
+    begin_stopping(*signal_, log_);
+    log_.info("stopped");
+    return kStopped;
+  }
+
+ private:
+  const int signal_fd_;
+  Log& log_;
+  const ServiceManager& manager_;
+  CertificateMonitor& certificates_;
+  WaitingHandler handler_;
+  std::string reason_;
+  Result<void> serving_;
+  std::optional<std::string> signal_;
+};
+
+void advertise(const std::vector<Url>& listen_urls, NodeOptions& options) {
+  options.client_urls.clear();
+  for (const Url& url : listen_urls) {
+    const std::string text = advertised_url(url).text();
+    options.client_urls.push_back(text);
+    if (is_wildcard_host(url.host)) options.wildcard_client_urls.push_back(text);
+  }
+}
+
 int serve(Config config, int signal_fd) {
   if (const Result<void> made = make_own_certificates(config); !made) {
     return cannot_start(made.error(), config);
@@ -321,19 +378,16 @@ int serve(Config config, int signal_fd) {
   options.news = [&log](const std::string& text) { log.info(text); };
   // The node is declared first, so that it is destroyed after the front, whose thread drives it.
   std::unique_ptr<Node> node;
+  StartWait wait(signal_fd, log, manager, certificates);
   Result<std::unique_ptr<front::Front>> front = front::Front::open(config.front);
   if (!front) return cannot_start(front.error(), config);
-  if (config.advertises_listen_urls) {
-    options.client_urls.clear();
-    for (const Url& url : (*front)->urls()) {
-      options.client_urls.push_back(advertised_url(url).text());
-    }
-  }
+  if (config.advertises_listen_urls) advertise((*front)->urls(), options);
+  options.keeps_waiting = [&](const std::string& why) { return wait.keeps_waiting(why, **front); };
   Result<std::unique_ptr<Node>> started =
       Node::start(std::move(options), [&failure](const Error& error) { failure.post(error); });
-  if (!started) return cannot_start(started.error(), config);
+  if (!started) return wait.give_up(started.error(), config);
   node = *std::move(started);
-  if (Result<void> serving = (*front)->serve(*node, node.get()); !serving) {
+  if (Result<void> serving = wait.serve(*node, **front); !serving) {
     node->stop();
     return cannot_start(serving.error(), config);
   }

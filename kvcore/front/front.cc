@@ -179,6 +179,10 @@ Result<void> Front::serve(RequestHandler& handler, Driven* driven) {
   return {};
 }
 
+void Front::drive(Driven& driven) {
+  parts_->loop.drive(&driven);
+}
+
 Result<std::unique_ptr<Front>> Front::listen(const FrontOptions& options, RequestHandler& handler,
                                              Driven* driven) {
   auto front = open(options);

@@ -77,6 +77,8 @@ class Front {
   // are refused until serve().
   static Result<std::unique_ptr<Front>> open(const FrontOptions& options);
   Result<void> serve(RequestHandler& handler, Driven* driven = nullptr);
+  // Gives the front a Driven that did not exist yet when serve() was called.
+  void drive(Driven& driven);
 
   ~Front();  // like shutdown(0)
   Front(const Front&) = delete;

@@ -118,6 +118,9 @@ class RequestHandler {
   virtual bool is_cut_off() const { return false; }
   // Whether this member is a learner, which refuses nearly all calls.
   virtual bool is_learner() const { return false; }
+  // Why this member, since its start, has not become able to take the place of another one; empty
+  // once it has. Until then it may refuse even reads of its own store with Refusal::no_leader.
+  virtual std::string why_not_joined() const { return ""; }
 };
 
 }  // namespace conclave::front

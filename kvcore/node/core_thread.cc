@@ -288,6 +288,7 @@ void CoreThread::step() {
   if (stopping_) replica_->flush();
   if (Result<void> processed = replica_->process(now); !processed) fail(processed.error());
   status_.update(*replica_, failure_.has_value(), now);
+  if (links_ != nullptr) links_->note_standing(*replica_);
   carry_out(replica_->take_output());
   connect_if_due();
   if (links_ != nullptr) links_->follow(*replica_);

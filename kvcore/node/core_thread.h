@@ -74,6 +74,7 @@ class CoreThread final : public Node {
   bool has_leader() const override { return status_.has_leader; }
   bool is_cut_off() const override { return status_.is_cut_off; }
   bool is_learner() const override { return status_.is_learner; }
+  std::string why_not_joined() const override { return status_.why_not_joined(); }
 
  private:
   // A call that the replica has not answered. Its index in slots_ is the id of its request.

@@ -44,23 +44,11 @@ Identity read_identity(ByteReader& reader) {
   return identity;
 }
 
-std::optional<std::uint64_t> find_member(const ClusterDescription& description,
-                                         const std::vector<std::string>& peer_urls) {
-  for (const replica::Member& member : description.membership.all()) {
-    if (joined(member.peer_urls) == joined(peer_urls)) return member.id;
-  }
-  // This comes second, because earlier releases let two members have one address in two spellings.
-  for (const replica::Member& member : description.membership.all()) {
-    if (are_same_addresses(member.peer_urls, peer_urls)) return member.id;
-  }
-  return std::nullopt;
-}
-
 Result<Identity> identity_from_others(const NodeOptions& options) {
   const Result<ClusterDescription> description = ask_others(options, urls_of_others(options));
   if (!description) return description.error();
-  if (const auto own = find_member(*description, options.peer_urls)) {
-    return Identity{description->cluster_id, *own, 0, true};
+  if (const auto* own = replica::find_by_peer_urls(description->membership, options.peer_urls)) {
+    return Identity{description->cluster_id, own->id, 0, true};
   }
   return Error{Errc::refused, "the cluster knows no member with the peer URLs" +
                                   joined(options.peer_urls) +
@@ -99,12 +87,14 @@ Result<ClusterDescription> ask_others(const NodeOptions& options,
   Result<ClusterDescription> best = Error{Errc::unavailable, "no description"};
   const auto is_enough = [&](const std::string& answer) {
     Result<ClusterDescription> told = decode_description(answer);
-    const bool knows = told && find_member(*told, options.peer_urls).has_value();
+    const bool knows =
+        told && replica::find_by_peer_urls(told->membership, options.peer_urls) != nullptr;
     if (!best || knows || (told && best->membership.empty())) best = std::move(told);
     return knows;
   };
+  const auto keeps_waiting = [&] { return !options.keeps_waiting || options.keeps_waiting(""); };
   const Result<void> asked =
-      transport::fetch_description(urls, options.peer_tls, kJoinTimeout, is_enough);
+      transport::fetch_description(urls, options.peer_tls, kJoinTimeout, is_enough, keeps_waiting);
   if (!asked) {
     return Error{asked.error().code, "none of the other members answers: " + asked.error().message};
   }
@@ -194,11 +184,25 @@ Result<Identity> new_identity(const NodeOptions& options) {
   return identity;
 }
 
+Identity recovered_identity(const replica::EmptyStart& start) {
+  const std::uint64_t recorded = start.self.data_incarnation;
+  return {.cluster_id = start.cluster.cluster_id,
+          .member_id = start.self.id,
+          .data_incarnation = recorded != 0 ? recorded : random_seed(),
+          .joined = true,
+          .made_at = kOwnLevel};
+}
+
 void warn_if_alone(const NodeOptions& options, const Identity& identity,
                    const replica::Membership& members) {
   const bool is_alone = members.all().size() == 1 && members.find(identity.member_id) != nullptr;
   const bool was_forced = identity.given_up != 0;
   if (!is_alone || was_forced || options.initial_cluster.size() < 2 || !options.notice) return;
+  if (options.is_state_auto) {
+    return options.notice(
+        "this member is a cluster of one; the others of --initial-cluster wait until you add "
+        "them with conclave member add");
+  }
   options.notice("--initial-cluster names " + std::to_string(options.initial_cluster.size()) +
                  " members, but the data in " + options.data_dir +
                  " are of a cluster of one, which shares no key or lock with the others. To found "

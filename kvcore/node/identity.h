@@ -52,13 +52,17 @@ std::uint64_t founded_cluster_id(const NodeOptions& options);
 std::vector<std::string> urls_of_others(const NodeOptions& options);
 
 // Asks the members at these URLs for a description of the cluster, for 30 s at most. Errors:
-// Errc::unavailable (none of them answers); Errc::invalid_argument (there is no URL).
+// Errc::unavailable (none of them answers); Errc::invalid_argument (there is no URL);
+// Errc::cancelled (see NodeOptions::keeps_waiting).
 Result<ClusterDescription> ask_others(const NodeOptions& options,
                                       const std::vector<std::string>& urls);
 
 // Makes the identity for a new directory from the options; a member that joins a cluster asks the
 // others for it. Errors: those of ask_others(); Errc::refused (they do not know this member).
 Result<Identity> new_identity(const NodeOptions& options);
+
+// The identity for the empty directory of a member that recovers from a running cluster.
+Identity recovered_identity(const replica::EmptyStart& start);
 
 // Errc::refused if NodeOptions::wal_dir holds a log of the founder that is about to begin in the
 // empty `directory`: then that is not new, but lost or not mounted.

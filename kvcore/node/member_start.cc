@@ -70,8 +70,8 @@ Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& di
 class Start {
  public:
   Start(const NodeOptions& options, const DataDirectory& directory, const QueryPeers& ask,
-        Random& random)
-      : options_(options), directory_(directory), ask_(ask), random_(random) {}
+        Random& random, const SurveyPeers& survey)
+      : options_(options), directory_(directory), ask_(ask), random_(random), survey_(survey) {}
 
   Result<OpenedMember> run();
 
@@ -84,6 +84,8 @@ class Start {
   Result<void> open_log(std::optional<raft::Index> applied_index);
   Result<void> begin_without_log(const replica::FoundParts& parts);
   Result<void> begin_first();
+  Result<void> check_still_empty() const;
+  Result<void> begin_recovery(const replica::EmptyStart& start);
   void infer_founders();
   Result<void> build_store();
   Result<void> force();
@@ -100,6 +102,7 @@ class Start {
   const DataDirectory& directory_;
   const QueryPeers& ask_;
   Random& random_;
+  const SurveyPeers& survey_;
   OpenedMember member_;
   std::optional<Identity> written_;      // what the file `member` says
   std::optional<LogMetadata> metadata_;  // empty: there is no log
@@ -296,8 +299,43 @@ Result<void> Start::begin_first() {
   if (Result<void> checked = check_no_former_log(options_, directory_, *identity); !checked) {
     return checked;
   }
+  if (survey_) {
+    const Result<replica::EmptyStart> start = survey_();
+    if (!start) return start.error();
+    if (Result<void> checked = check_still_empty(); !checked) return checked;
+    if (start->kind == replica::EmptyStart::Kind::recover) return begin_recovery(*start);
+  }
   const auto founders = replica_options(options_, *identity).initial_members;
   metadata_ = {.identity = *identity, .founders = replica::Membership(founders)};
+  return {};
+}
+
+// A member may have waited for long. Meanwhile the operator may have mounted its disk, or restored
+// a snapshot into its directory.
+Result<void> Start::check_still_empty() const {
+  const Result<std::optional<std::string>> log = directory_.read_log_metadata();
+  if (!log) return log.error();
+  const Result<bool> has_later_files = directory_.has_later_files();
+  if (!has_later_files) return has_later_files.error();
+  const Result<bool> is_restoring = directory_.has(Mark::restoring);
+  if (!is_restoring) return is_restoring.error();
+  if (!log->has_value() && !*has_later_files && !*is_restoring) return {};
+  return Error{Errc::refused, "the data directory " + directory_.path() +
+                                  " was filled while this member waited: start it again"};
+}
+
+// The log is the first file to be written. Its metadata say that the member has no vote, so no
+// crash can leave the identity without that fact; open_parts() sets the mark from them.
+Result<void> Start::begin_recovery(const replica::EmptyStart& start) {
+  member_.identity = recovered_identity(start);
+  if (auto checked = check_no_former_log(options_, directory_, member_.identity); !checked) {
+    return checked;
+  }
+  member_.others = start.cluster.membership;
+  metadata_ = {.identity = member_.identity, .replaces_lost_log = true};
+  notify(options_, "the data directory " + directory_.path() +
+                       " is empty, and a running cluster lists this member: it gets everything "
+                       "from the others, and does not vote until it has caught up");
   return {};
 }
 
@@ -353,7 +391,8 @@ Result<void> Start::force() {
   if (!before) return before.error();
   const Result<raft::Index> stored = StateMachine::stored_index(*member_.store);
   if (!stored) return stored.error();
-  if (member_.repairs) {
+  // Under an orchestrator, the members without data get the flag along with the one that has them.
+  if (member_.repairs && !(options_.is_state_auto && before->empty())) {
     return Error{Errc::refused,
                  "--force-new-cluster: this member was damaged and does not have all data again; "
                  "use it for another member, or restore a snapshot"};
@@ -454,6 +493,7 @@ Result<void> Start::repair(const Error& damage) {
         "on with the store");
   }
   Result<ClusterDescription> cluster = ask_(urls);
+  if (!cluster && cluster.error().code == Errc::cancelled) return cluster.error();
   if (!cluster) return refuse("It cannot be repaired now: " + cluster.error().message);
   const Identity& self = member_.identity;
   if (cluster->cluster_id != self.cluster_id ||
@@ -490,8 +530,8 @@ Result<void> Start::find_others() {
 }  // namespace
 
 Result<OpenedMember> open_member(const NodeOptions& options, const DataDirectory& directory,
-                                 const QueryPeers& ask, Random& random) {
-  return Start(options, directory, ask, random).run();
+                                 const QueryPeers& ask, Random& random, const SurveyPeers& survey) {
+  return Start(options, directory, ask, random, survey).run();
 }
 
 }  // namespace conclave::server

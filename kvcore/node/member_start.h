@@ -34,11 +34,16 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
 // Asks the members at these peer URLs to describe their cluster.
 using QueryPeers = std::function<Result<ClusterDescription>(const std::vector<std::string>& urls)>;
 
+// Says whether a member with an empty data directory founds its cluster or recovers; see
+// peer_survey.h. If the function is empty, the member founds.
+using SurveyPeers = std::function<Result<replica::EmptyStart>()>;
+
 // Opens the data directory, or fills a new one; replica/membership/start_kind.h tells the two
 // apart. A lost store is made anew from the log, if that holds everything. Any other damaged member
 // puts its data aside and gets everything from the others, but only after one of them has answered;
 // otherwise it reports the damage and keeps its data. Blocks. Errors: those of Node::start().
 Result<OpenedMember> open_member(const NodeOptions& options, const DataDirectory& directory,
-                                 const QueryPeers& ask, Random& random);
+                                 const QueryPeers& ask, Random& random,
+                                 const SurveyPeers& survey = {});
 
 }  // namespace conclave::server

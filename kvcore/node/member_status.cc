@@ -6,6 +6,11 @@
 namespace conclave::server {
 
 void MemberStatus::update(const replica::Replica& replica, bool has_failed, Instant now) {
+  if (!has_joined_) {
+    has_joined_ = replica.readiness().is_reached();
+    const std::lock_guard lock(mutex_);
+    why_not_joined_ = replica.readiness().obstacle();
+  }
   needs_credentials.store(replica.needs_credentials(), std::memory_order_release);
   is_ready.store(!has_failed && replica.may_serve(), std::memory_order_release);
   has_leader.store(replica.accepts_leader_calls(now), std::memory_order_release);
@@ -15,6 +20,11 @@ void MemberStatus::update(const replica::Replica& replica, bool has_failed, Inst
   if (leader == 0 && updated_at_ != Instant()) without_leader_ += now - updated_at_;
   updated_at_ = now;
   if (std::exchange(last_leader_, leader) != leader && leader != 0) ++leader_changes_;
+}
+
+std::string MemberStatus::why_not_joined() const {
+  const std::lock_guard lock(mutex_);
+  return why_not_joined_;
 }
 
 void MemberStatus::report_changes(const replica::Replica& replica,

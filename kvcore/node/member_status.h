@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <mutex>
 #include <string>
 
 #include "conclave/base/metrics.h"
@@ -12,7 +13,8 @@ namespace conclave::server {
 
 // Shows the replica's state to other threads, to the metrics and to the operator.
 //
-// Threads: any thread may read the flags. The methods are for the one that drives the replica.
+// Threads: any thread may read the flags and call why_not_joined(). The other methods are for the
+// one that drives the replica.
 class MemberStatus {
  public:
   // Call it after each step.
@@ -28,8 +30,12 @@ class MemberStatus {
   std::atomic<bool> has_leader{true};
   std::atomic<bool> is_cut_off{false};
   std::atomic<bool> is_learner{false};
+  std::string why_not_joined() const;
 
  private:
+  mutable std::mutex mutex_;  // guards why_not_joined_
+  std::string why_not_joined_ = "this member is starting";
+  bool has_joined_ = false;
   bool is_short_of_space_ = false;
   replica::Stall stall_;
   raft::NodeId last_leader_ = 0;

@@ -8,6 +8,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/node/core_thread.h"
 #include "conclave/node/member_start.h"
+#include "conclave/node/peer_survey.h"
 
 namespace conclave::server {
 
@@ -18,6 +19,7 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
   result.self.name = options.name;
   result.self.peer_urls = options.peer_urls;
   result.self.client_urls = options.client_urls;
+  result.wildcard_client_urls = options.wildcard_client_urls;
   result.self.data_incarnation = identity.data_incarnation;
   result.initial_members = initial_members(options);
   if (result.initial_members.size() == 1) result.initial_members = {result.self};
@@ -48,15 +50,22 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
 
 namespace {
 
-// The others may be starting at the same time as this member.
+// The others may be starting at the same time as this member. Under `auto` it waits for them
+// without a limit, as an empty member does.
 Result<ClusterDescription> ask_with_retries(const NodeOptions& options,
                                             const std::vector<std::string>& urls) {
   constexpr int kElectionTimeouts = 10;
   const Instant end = BootClock::now() + kElectionTimeouts * options.election_timeout;
   for (;;) {
     Result<ClusterDescription> cluster = ask_others(options, urls);
-    if (cluster || cluster.error().code != Errc::unavailable || BootClock::now() >= end) {
-      return cluster;
+    if (cluster || cluster.error().code != Errc::unavailable) return cluster;
+    if (!options.is_state_auto && BootClock::now() >= end) return cluster;
+    const char* reason = options.is_state_auto
+                             ? "this member has to get its data from the others, and no member "
+                               "that has data answers"
+                             : "";
+    if (options.keeps_waiting && !options.keeps_waiting(reason)) {
+      return Error{Errc::cancelled, "the start was given up"};
     }
     std::this_thread::sleep_for(options.heartbeat_interval);
   }
@@ -101,7 +110,11 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   if (Result<void> unused = check_not_in_use(directory); !unused) return unused.error();
   Random random(options.seed != 0 ? options.seed : random_seed());
   const auto ask = [&](const auto& urls) { return ask_with_retries(options, urls); };
-  Result<OpenedMember> found = open_member(options, directory, ask, random);
+  SurveyPeers survey;
+  if (!options.listen_peer_urls.empty()) {
+    survey = [&options] { return survey_peers(options, link_options(options, {})); };
+  }
+  Result<OpenedMember> found = open_member(options, directory, ask, random, survey);
   if (!found) return found.error();
   note_unused_wal_dir(options, directory);
   const Identity identity = found->identity;

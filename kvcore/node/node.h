@@ -79,8 +79,9 @@ struct NodeOptions {
   // The same for routine events, which need no action. If it is empty, `notice` gets them.
   std::function<void(const std::string&)> news;
   // Node::start() calls this many times a second, on its own thread, while it waits for other
-  // members. `reason` is for the operator; it is empty while an answer is merely under way. If the
-  // function returns false, the start ends with Errc::cancelled. Must not block. May be empty.
+  // members. `reason` is for the operator; an empty one means that there is nothing new to say.
+  // If the function returns false, the start ends with Errc::cancelled. Must not block. May be
+  // empty.
   std::function<bool(const std::string& reason)> keeps_waiting;
   std::uint64_t seed =
       0;  // of the random numbers for elections and lease ids; 0: drawn from the system

@@ -127,6 +127,11 @@ void PeerLinks::follow(const replica::Replica& replica) {
   set_peers(membership);
 }
 
+void PeerLinks::note_standing(const replica::Replica& replica) {
+  phase_.store(replica.phase(), std::memory_order_release);
+  applied_.store(replica.state().applied_index(), std::memory_order_release);
+}
+
 void PeerLinks::set_peers(const replica::Membership& membership) {
   std::vector<transport::Peer> peers;
   for (const replica::Member& member : membership.all()) {
@@ -203,10 +208,14 @@ void PeerLinks::reached(transport::MemberId peer) {
 
 void PeerLinks::greeted(transport::MemberId peer, Level level) {
   core_.post([peer, level](replica::Replica& replica) { replica.peer_greeted(peer, level); });
+  const std::lock_guard guard(mutex_);
+  linked_.insert(peer);
 }
 
 void PeerLinks::parted(transport::MemberId peer) {
   core_.post([peer](replica::Replica& replica) { replica.peer_parted(peer); });
+  const std::lock_guard guard(mutex_);
+  linked_.erase(peer);
 }
 
 void PeerLinks::unreachable(transport::MemberId peer) {
@@ -245,20 +254,9 @@ void PeerLinks::accepted(transport::MemberId peer) {
 std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identity& from,
                                                         transport::MemberId) {
   const std::lock_guard guard(mutex_);
-  const std::string name = "member " + hex(from.member);
-  if (membership_.removed(from.member)) {
-    return transport::LinkRefusal{name +
-                                      " was removed from the cluster; one that is added anew "
-                                      "begins with an empty data directory",
-                                  /*is_final=*/true};
-  }
-  if (!membership_.accepts(from.member, from.incarnation)) {
-    return transport::LinkRefusal{name + " has come back without its data: remove it (conclave " +
-                                      "member remove " + hex(from.member) +
-                                      "), and add it again with an empty data directory",
-                                  /*is_final=*/true};
-  }
-  return std::nullopt;
+  auto reason = replica::reason_to_refuse(membership_, from.member, from.incarnation);
+  if (!reason) return std::nullopt;
+  return transport::LinkRefusal{*std::move(reason), /*is_final=*/true};
 }
 
 // Final, since the cluster's level never falls: the older program ends with this reason.
@@ -280,13 +278,22 @@ std::unique_ptr<transport::SnapshotSink> PeerLinks::snapshot_begins(
 
 std::string PeerLinks::description() {
   const std::lock_guard guard(mutex_);
-  return encode(ClusterDescription{self_.cluster_id, membership_});
+  return encode(ClusterDescription{self_.cluster_id, membership_,
+                                   replica::Standing{self_.member, phase_, applied_, linked_}});
 }
 
 std::string encode(const ClusterDescription& description) {
   std::string bytes;
   append_le(bytes, description.cluster_id);
-  return bytes + description.membership.encode();
+  replica::StandingRecord record;
+  if (const std::optional<replica::Standing>& standing = description.standing) {
+    replica::StandingRecord::Fields& fields = *record.mutable_standing();
+    fields.set_member(standing->member);
+    fields.set_phase(static_cast<std::uint32_t>(standing->phase));
+    fields.set_applied(standing->applied);
+    fields.mutable_linked()->Add(standing->linked.begin(), standing->linked.end());
+  }
+  return bytes + description.membership.encode() + record.SerializeAsString();
 }
 
 Result<ClusterDescription> decode_description(std::string_view bytes) {
@@ -295,7 +302,17 @@ Result<ClusterDescription> decode_description(std::string_view bytes) {
   const auto cluster_id = reader.le<std::uint64_t>();
   if (!cluster_id) return Error{Errc::corrupt, "a description of a cluster is cut short"};
   description.cluster_id = *cluster_id;
-  if (Result<void> read = description.membership.restore(reader.rest()); !read) return read.error();
+  const std::string records(reader.rest());
+  if (Result<void> read = description.membership.restore(records); !read) return read.error();
+  replica::StandingRecord record;
+  if (!record.ParseFromString(records) || !record.has_standing()) return description;
+  const replica::StandingRecord::Fields& fields = record.standing();
+  const bool is_known = fields.phase() <= static_cast<std::uint32_t>(replica::Phase::empty);
+  description.standing = replica::Standing{
+      fields.member(),
+      is_known ? static_cast<replica::Phase>(fields.phase()) : replica::Phase::without_leader,
+      fields.applied(),
+      {fields.linked().begin(), fields.linked().end()}};
   return description;
 }
 

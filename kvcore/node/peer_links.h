@@ -55,6 +55,9 @@ class PeerLinks final : private transport::Events {
   // Connects to the members that the replica knows, disconnects from others, and reports a change
   // of the leader. Does nothing if neither changed.
   void follow(const replica::Replica& replica);
+  // Updates what description() says about this member. Call it before the replica's messages are
+  // sent: a member that has asked for votes must not be described as one that is still founding.
+  void note_standing(const replica::Replica& replica);
   void send(std::vector<replica::Output::PeerMessage> messages);
   void send_snapshot(replica::Output::Snapshot snapshot,
                      std::shared_ptr<const mvcc::Storage> storage);
@@ -96,16 +99,16 @@ class PeerLinks final : private transport::Events {
   raft::NodeId leader_ = 0;
   Level level_ = kFirstLevel;  // of the cluster, as last reported
 
+  std::atomic<replica::Phase> phase_{replica::Phase::without_leader};
+  std::atomic<raft::Index> applied_{0};
+
   // Protected by mutex_.
   std::mutex mutex_;
   replica::Membership membership_;
+  std::set<raft::NodeId> linked_;
 };
 
-// The description of a cluster, which members send to one that wants to join.
-struct ClusterDescription {
-  std::uint64_t cluster_id = 0;
-  replica::Membership membership;
-};
+using replica::ClusterDescription;
 std::string encode(const ClusterDescription& description);
 Result<ClusterDescription> decode_description(std::string_view bytes);
 

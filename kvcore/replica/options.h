@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "conclave/auth/signed_tokens.h"
@@ -20,6 +21,8 @@ namespace conclave::replica {
 struct Options {
   std::uint64_t cluster_id = 0;
   Member self;
+  // Those of self.client_urls in which "localhost" stands for a wildcard address.
+  std::vector<std::string> wildcard_client_urls;
   // The members of a new cluster, this one among them; empty: this member alone. Ignored once the
   // store knows a membership.
   std::vector<Member> initial_members;

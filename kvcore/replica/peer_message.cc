@@ -124,6 +124,10 @@ std::string encode(const PeerContent& content) {
     packet.mutable_hash_answer()->set_hash(answer->hash);
   } else if (const auto* notice = std::get_if<RemovalNotice>(&content)) {
     packet.mutable_removal_notice()->set_is_answer(notice->is_answer);
+  } else if (const auto* report = std::get_if<LinkReport>(&content)) {
+    packet.mutable_link_report()->set_is_answer(report->is_answer);
+    packet.mutable_link_report()->mutable_linked()->Add(report->linked.begin(),
+                                                        report->linked.end());
   } else {
     packet.mutable_log_lost();
   }
@@ -161,6 +165,10 @@ std::optional<PeerContent> decode_peer_content(std::string_view bytes) {
                         packet.hash_answer().hash()};
     case PeerPacket::kRemovalNotice:
       return RemovalNotice{packet.removal_notice().is_answer()};
+    case PeerPacket::kLinkReport: {
+      const LinkReportPacket& report = packet.link_report();
+      return LinkReport{report.is_answer(), {report.linked().begin(), report.linked().end()}};
+    }
     case PeerPacket::CONTENT_NOT_SET:
       return std::nullopt;
   }

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -50,8 +51,16 @@ struct RemovalNotice {
   friend bool operator==(const RemovalNotice&, const RemovalNotice&) = default;
 };
 
+// Asks with which members the receiver has a link, or answers that; see membership/readiness.h.
+struct LinkReport {
+  bool is_answer = false;
+  std::set<raft::NodeId> linked{};
+
+  friend bool operator==(const LinkReport&, const LinkReport&) = default;
+};
+
 using PeerContent = std::variant<raft::Message, Forward, ForwardRefused, LogLost, HashQuestion,
-                                 HashAnswer, RemovalNotice>;
+                                 HashAnswer, RemovalNotice, LinkReport>;
 
 // Whether the message may be large or one of many, so that it must not delay votes and heartbeats.
 bool is_bulk(const PeerContent& content);

@@ -7,6 +7,7 @@
 
 #include "conclave/api/limits.h"
 #include "conclave/base/planted_bugs.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
 namespace {
@@ -137,6 +138,14 @@ std::optional<Refusal> Replica::refuse_watches() const {
                                                   : Refusal::no_leader;
 }
 
+Phase Replica::phase() const {
+  if (core_.is_ready()) return Phase::with_leader;
+  const bool is_untouched = core_.raft.term() == kFounding.term &&
+                            core_.raft.log().last_index() == kFounding.index &&
+                            !core_.raft.voteless() && !core_.options.joins;
+  return is_untouched ? Phase::founding : Phase::without_leader;
+}
+
 void Replica::submit(RequestId id, const api::AnyCall& call, Instant now) {
   notice_leader(now);
   submissions_.submit(id, call, callers(), now);
@@ -158,6 +167,7 @@ void Replica::tick(Instant now) {
   detect_stall();
   corruption_.tick(now);
   compactions_.tick(now);
+  readiness_.tick();
 }
 
 void Replica::detect_stall() {
@@ -219,6 +229,7 @@ Result<void> Replica::process(Instant now) {
       reads_.begin_round(now);
     }
   }
+  readiness_.proceed();
   members_.answer_moves();
   turns_.answer_removal_notice();
   snapshots_.discard_unwanted();
@@ -406,6 +417,8 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
     corruption_.receive(from, *answer);
   } else if (const auto* notice = std::get_if<RemovalNotice>(&content)) {
     notice->is_answer ? members_.may_remove(from) : turns_.prepare_for_removal(from, now);
+  } else if (const auto* report = std::get_if<LinkReport>(&content)) {
+    readiness_.receive(from, *report);
   } else {
     core_.raft.reset_progress(from);
   }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,8 +25,10 @@
 #include "conclave/replica/membership/cluster_level.h"
 #include "conclave/replica/membership/departure.h"
 #include "conclave/replica/membership/elections.h"
+#include "conclave/replica/membership/empty_start.h"
 #include "conclave/replica/membership/member_changes.h"
 #include "conclave/replica/membership/publication.h"
+#include "conclave/replica/membership/readiness.h"
 #include "conclave/replica/membership/recovery.h"
 #include "conclave/replica/outbox.h"
 #include "conclave/replica/reads/reads.h"
@@ -174,6 +177,11 @@ class Replica {
   bool is_ready() const { return core_.is_ready(); }
   // Whether clients can be served.
   bool may_serve() const { return is_ready() && !corruption_.holds_back(); }
+  // Whether this member, since its start, has become able to take the place of another one.
+  const Readiness& readiness() const { return readiness_; }
+  // What this member tells one that has no data; see membership/empty_start.h.
+  Phase phase() const;
+  std::set<raft::NodeId> linked_members() const { return core_.peer_levels.linked(); }
   // Whether authentication is on: then clients have to show who they are.
   bool needs_credentials() const { return core_.state.accounts().enabled(); }
   bool has_leader() const { return core_.has_leader(); }
@@ -254,6 +262,7 @@ class Replica {
   Turns turns_{core_, callers_, proposals_, own_calls_};
   CorruptionChecks corruption_{core_, proposals_, reads_};
   Recovery recovery_{core_, proposals_};
+  Readiness readiness_{core_};
   Departure departure_{core_};
   LevelUpgrade level_upgrade_{core_, proposals_, checkpoints_};
   WatchAccess watch_access_{core_, callers_, watches_};

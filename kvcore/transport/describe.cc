@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -23,6 +24,11 @@ struct Question {
     reader->Finish(&description, &status, this);
   }
 
+  Result<std::string> result() const {
+    if (!status.ok()) return Error{Errc::unavailable, status.error_message()};
+    return description.text();
+  }
+
   std::unique_ptr<PeerService::Stub> stub;
   grpc::ClientContext context;
   Description description;
@@ -32,9 +38,10 @@ struct Question {
 
 }  // namespace
 
-Result<void> fetch_description(const std::vector<std::string>& urls, const tls::Files& tls,
-                               std::chrono::milliseconds timeout,
-                               const std::function<bool(std::string answer)>& is_enough) {
+Result<void> ask_for_descriptions(
+    const std::vector<std::string>& urls, const tls::Files& tls, std::chrono::milliseconds timeout,
+    const std::function<bool(std::size_t url, Result<std::string> answer)>& is_enough,
+    const std::function<bool()>& keeps_waiting) {
   listener::keep_grpc_initialised();
   Options options;
   options.tls = tls;
@@ -53,27 +60,49 @@ Result<void> fetch_description(const std::vector<std::string>& urls, const tls::
   for (const Url& url : parsed) {
     questions.push_back(std::make_unique<Question>(channels->connect(url), queue, deadline));
   }
-  std::string failure = "no member's URL is known";
-  bool answered = false;
-  bool enough = false;
+  constexpr std::chrono::milliseconds kPollPause{20};
+  bool is_given_up = false;
+  bool is_over = false;
   void* tag = nullptr;
   bool ok = false;
-  for (std::size_t open = questions.size(); open > 0 && queue.Next(&tag, &ok); --open) {
-    if (enough) continue;  // the others were cancelled
-    auto& question = *static_cast<Question*>(tag);
-    if (!question.status.ok()) {
-      failure = "no member answers; the last said: " + question.status.error_message();
-      continue;
+  for (std::size_t open = questions.size(); open > 0;) {
+    const auto event = queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + kPollPause);
+    const bool has_ended = event == grpc::CompletionQueue::GOT_EVENT;
+    if (has_ended) --open;
+    if (is_over) continue;  // the others were cancelled
+    if (has_ended) {
+      const auto found = std::ranges::find_if(
+          questions, [tag](const auto& question) { return question.get() == tag; });
+      is_over = is_enough(static_cast<std::size_t>(found - questions.begin()), (*found)->result());
+    } else {
+      is_over = is_given_up = keeps_waiting && !keeps_waiting();
     }
-    answered = true;
-    enough = is_enough(std::move(*question.description.mutable_text()));
-    if (!enough) continue;
+    if (!is_over) continue;
     for (const auto& other : questions) other->context.TryCancel();
   }
   queue.Shutdown();
   while (queue.Next(&tag, &ok)) continue;
-  if (!answered) return Error{Errc::unavailable, std::move(failure)};
+  if (is_given_up) return Error{Errc::cancelled, "the questions to other members were given up"};
   return {};
+}
+
+Result<void> fetch_description(const std::vector<std::string>& urls, const tls::Files& tls,
+                               std::chrono::milliseconds timeout,
+                               const std::function<bool(std::string answer)>& is_enough,
+                               const std::function<bool()>& keeps_waiting) {
+  std::string failure = "no member's URL is known";
+  bool answered = false;
+  const auto take = [&](std::size_t, Result<std::string> answer) {
+    if (!answer) {
+      failure = "no member answers; the last said: " + answer.error().message;
+      return false;
+    }
+    answered = true;
+    return is_enough(*std::move(answer));
+  };
+  const Result<void> asked = ask_for_descriptions(urls, tls, timeout, take, keeps_waiting);
+  if (!asked || answered) return asked;
+  return Error{Errc::unavailable, std::move(failure)};
 }
 
 }  // namespace conclave::transport

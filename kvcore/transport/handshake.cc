@@ -88,6 +88,7 @@ Greeting read_greeting(const Metadata& server_metadata) {
 }
 
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) {
+  if (self.member == 0) return LinkRefusal{"this member has no data yet, and waits to start"};
   if (hello.from.cluster_id != self.cluster_id) {
     return LinkRefusal{"this member is of the cluster " + hex(self.cluster_id) + ", not of " +
                        hex(hello.from.cluster_id)};

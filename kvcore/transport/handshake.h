@@ -40,7 +40,8 @@ void write_greeting(const Greeting& greeting, grpc::ServerContext& context);
 // it greets at all, and otherwise the first.
 Greeting read_greeting(const std::multimap<grpc::string_ref, grpc::string_ref>& server_metadata);
 
-// Returns a refusal if the hello comes from another cluster or is addressed to another member.
+// Returns a refusal if the hello comes from another cluster or is addressed to another member, or
+// if this member has no id yet.
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self);
 
 // Convert a refusal to a gRPC status and back. Any other status converts to nullopt.

@@ -128,14 +128,23 @@ class Links {
   const std::unique_ptr<Parts> parts_;
 };
 
-// Asks all of these URLs for Events::description(), and passes each answer to `is_enough`, on this
-// thread, until it returns true. Blocks until then, until all have answered or failed, or until the
-// timeout. Succeeds if there was any answer.
+// Asks all of these URLs for Events::description(). Passes each answer or failure to `is_enough`,
+// with the index of its URL and on this thread, until that returns true. Blocks until then, or
+// until all have answered, failed or timed out. Meanwhile calls `keeps_waiting`, if there is one,
+// many times a second.
 //
-// Errors: unavailable, with the last member's error; invalid_argument for a malformed URL; io for
+// Errors: cancelled, if `keeps_waiting` returns false; invalid_argument for a malformed URL; io for
 // TLS files.
+Result<void> ask_for_descriptions(
+    const std::vector<std::string>& urls, const tls::Files& tls, std::chrono::milliseconds timeout,
+    const std::function<bool(std::size_t url, Result<std::string> answer)>& is_enough,
+    const std::function<bool()>& keeps_waiting);
+
+// The same for a caller that wants only the answers. Errors: also unavailable, with the last
+// member's error, if there was no answer.
 Result<void> fetch_description(const std::vector<std::string>& urls, const tls::Files& tls,
                                std::chrono::milliseconds timeout,
-                               const std::function<bool(std::string answer)>& is_enough);
+                               const std::function<bool(std::string answer)>& is_enough,
+                               const std::function<bool()>& keeps_waiting = {});
 
 }  // namespace conclave::transport

@@ -23,7 +23,8 @@ const std::array<Probe, 2>& probes() {
   static const std::array<Probe, 2> kProbes{{
       {"/livez", {Check::serializable_read}},
       {"/readyz",
-       {Check::non_learner, Check::corruption, Check::serializable_read, Check::linearizable_read}},
+       {Check::non_learner, Check::corruption, Check::serializable_read, Check::linearizable_read,
+        Check::cluster_joined}},
   }};
   return kProbes;
 }
@@ -42,6 +43,8 @@ std::string_view name_of(Check check) {
       return "serializable_read";
     case Check::linearizable_read:
       return "linearizable_read";
+    case Check::cluster_joined:
+      return "cluster_joined";
   }
   return "";
 }
@@ -112,6 +115,11 @@ void HealthPage::read(bool is_serializable) {
       calls_, std::move(request),
       [self = shared_from_this()](std::optional<api::Refusal> refusal,
                                   const etcdserverpb::RangeResponse&) {
+        // A restart would not help a member that is still waiting for the others or their data.
+        if (refusal == api::Refusal::no_leader && self->path_.starts_with("/livez") &&
+            !self->calls_->handler.why_not_joined().empty()) {
+          refusal.reset();
+        }
         self->failures_.push_back(
             refusal ? "RANGE ERROR:" + std::string(api::text_of(*refusal).text) : "");
         self->check_next();
@@ -135,6 +143,8 @@ std::string HealthPage::failure_of(Check check) const {
       return status_.islearner() ? "not supported for learner" : "";
     case Check::linearizable_read:
       return std::string(api::stall_in(status_));
+    case Check::cluster_joined:
+      return calls_->handler.why_not_joined();
     default:
       return "";
   }
@@ -179,6 +189,8 @@ void HealthPage::answer_probe() {
     const std::string name(name_of(checks_[i]));
     const std::string& failure = failures_[i];
     is_fine = is_fine && failure.empty();
+    // etcd does not have this check, so a member that passes it gives exactly etcd's text.
+    if (checks_[i] == Check::cluster_joined && failure.empty()) continue;
     lines += failure.empty() ? "[+]" + name + " ok\n" : "[-]" + name + " failed: " + failure + "\n";
   }
   if (is_fine && !is_verbose(query_)) lines.clear();

@@ -18,7 +18,8 @@ enum class Check {
   corruption,
   non_learner,
   serializable_read,
-  linearizable_read
+  linearizable_read,
+  cluster_joined
 };
 
 // The pages /health, /livez and /readyz, with etcd's parameters and texts. A page runs its checks

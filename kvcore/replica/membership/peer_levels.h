@@ -24,6 +24,13 @@ class PeerLevels {
     const auto found = peers_.find(peer);
     return found != peers_.end() && found->second.linked ? found->second.level : kUnknownLevel;
   }
+  std::set<raft::NodeId> linked() const {
+    std::set<raft::NodeId> members;
+    for (const auto& [id, peer] : peers_) {
+      if (peer.linked) members.insert(id);
+    }
+    return members;
+  }
   // kUnknownLevel if the member has not been linked since this process began.
   Level last(raft::NodeId peer) const {
     const auto found = peers_.find(peer);

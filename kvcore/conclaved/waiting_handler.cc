@@ -1,0 +1,98 @@
+#include "conclave/conclaved/waiting_handler.h"
+
+#include <utility>
+#include <variant>
+
+#include "conclave/base/metrics.h"
+
+namespace conclave::server {
+namespace {
+
+// The requests of a stream that was closed when it opened.
+class RefusedWatch final : public front::WatchStream {
+ public:
+  void create(etcdserverpb::WatchCreateRequest) override {}
+  void cancel(std::int64_t) override {}
+  void request_progress() override {}
+  void acknowledge() override {}
+};
+
+}  // namespace
+
+void WaitingHandler::set_reason(const std::string& reason) {
+  const std::lock_guard lock(mutex_);
+  reason_ = reason;
+}
+
+std::string WaitingHandler::why_not_joined() const {
+  if (const front::RequestHandler* node = node_) return node->why_not_joined();
+  const std::lock_guard lock(mutex_);
+  return reason_;
+}
+
+// Clients recognize `no_leader` by its text. Only Status, which operators ask, gives the reason.
+api::Outcome WaitingHandler::refusal_of(const api::AnyCall& call) const {
+  if (!std::holds_alternative<api::StatusCall>(call)) return api::Refusal::no_leader;
+  const std::lock_guard lock(mutex_);
+  return api::Outcome::said(api::StatusCode::unavailable, "waiting to start: " + reason_);
+}
+
+void WaitingHandler::submit(const api::AnyCall& call, Done done) {
+  if (front::RequestHandler* node = node_) return node->submit(call, std::move(done));
+  done(refusal_of(call));
+}
+
+void WaitingHandler::submit_in(api::ResponseRoom& room, const api::AnyCall& call, Done done) {
+  if (front::RequestHandler* node = node_) return node->submit_in(room, call, std::move(done));
+  done(refusal_of(call));
+}
+
+void WaitingHandler::snapshot(const api::Credentials* credentials,
+                              std::function<void(std::shared_ptr<front::SnapshotPieces>)> opened) {
+  if (front::RequestHandler* node = node_) return node->snapshot(credentials, std::move(opened));
+  opened(nullptr);
+}
+
+void WaitingHandler::abandon(const google::protobuf::Message* response,
+                             std::function<void()> forgotten) {
+  if (front::RequestHandler* node = node_) return node->abandon(response, std::move(forgotten));
+  forgotten();
+}
+
+void WaitingHandler::collect_metrics(std::function<void(std::string)> done) {
+  if (front::RequestHandler* node = node_) return node->collect_metrics(std::move(done));
+  MetricsText text;
+  text.gauge("etcd_server_has_leader", "Whether this member knows a leader.", 0);
+  done(text.take());
+}
+
+std::unique_ptr<front::WatchStream> WaitingHandler::open_watch(
+    std::shared_ptr<front::WatchSink> sink) {
+  if (front::RequestHandler* node = node_) return node->open_watch(std::move(sink));
+  sink->close(api::Refusal::no_leader);
+  return std::make_unique<RefusedWatch>();
+}
+
+// A call that begins before hand_over() may reach the node, so the front has to keep its
+// credentials, and has to ask for the right to a snapshot.
+bool WaitingHandler::needs_credentials() const {
+  const front::RequestHandler* node = node_;
+  return node == nullptr || node->needs_credentials();
+}
+
+bool WaitingHandler::has_leader() const {
+  const front::RequestHandler* node = node_;
+  return node != nullptr && node->has_leader();
+}
+
+bool WaitingHandler::is_cut_off() const {
+  const front::RequestHandler* node = node_;
+  return node == nullptr || node->is_cut_off();
+}
+
+bool WaitingHandler::is_learner() const {
+  const front::RequestHandler* node = node_;
+  return node != nullptr && node->is_learner();
+}
+
+}  // namespace conclave::server

@@ -1,0 +1,153 @@
+#include "conclave/node/peer_survey.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <set>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "conclave/node/identity.h"
+
+namespace conclave::server {
+namespace {
+
+// Under `new`, a silent peer only delays the founding, so its answer is not awaited for long.
+constexpr std::chrono::seconds kSurveyTimeoutForNew{1};
+constexpr std::chrono::seconds kSurveyTimeoutForAuto{3};
+// The pause between two rounds of questions grows by one step with each round.
+constexpr std::chrono::milliseconds kSurveyPauseStep{20};
+constexpr int kSurveyPauseStepsMax = 50;
+// At most this many different failures of questions are logged.
+constexpr std::size_t kSurveyFailuresMax = 32;
+
+// Gives the description of an empty member. The transport refuses all links, since the member has
+// no identity yet, so no other event comes.
+class EmptyMemberEvents final : public transport::Events {
+ public:
+  explicit EmptyMemberEvents(const replica::EmptyMember& member)
+      : description_(encode(ClusterDescription{
+            .cluster_id = member.cluster_id,
+            .membership = {},
+            .standing = replica::Standing{member.founder.id, replica::Phase::empty}})) {}
+
+  std::string description() override { return description_; }
+
+  void received(const transport::Identity&, std::string) override {}
+  void reached(transport::MemberId) override {}
+  void unreachable(transport::MemberId) override {}
+  void gone(transport::MemberId) override {}
+  void not_reached(transport::MemberId, std::string) override {}
+  void refused(transport::MemberId, transport::LinkRefusal) override {}
+  void accepted(transport::MemberId) override {}
+  std::optional<transport::LinkRefusal> refuse(const transport::Identity&,
+                                               transport::MemberId) override {
+    return transport::LinkRefusal{"this member has no data yet"};
+  }
+  std::unique_ptr<transport::SnapshotSink> snapshot_begins(const transport::Identity&) override {
+    return nullptr;
+  }
+
+ private:
+  const std::string description_;
+};
+
+class PeerSurvey {
+ public:
+  explicit PeerSurvey(const NodeOptions& options);
+
+  Result<replica::EmptyStart> run(const transport::Options& links);
+
+ private:
+  Result<void> ask();
+  void report_failures();
+  bool keeps_waiting() const { return !options_.keeps_waiting || options_.keeps_waiting(reason_); }
+
+  const NodeOptions& options_;
+  replica::EmptyMember member_;
+  std::vector<replica::ListedPeer> peers_;
+  std::vector<std::string> urls_;
+  std::vector<std::size_t> peer_of_url_;
+  std::string reason_;
+  std::vector<std::string> failures_;  // of the last round
+  std::set<std::string> reported_;
+};
+
+PeerSurvey::PeerSurvey(const NodeOptions& options) : options_(options) {
+  member_.is_state_auto = options.is_state_auto;
+  member_.cluster_id = founded_cluster_id(options);
+  for (const replica::Member& founder : initial_members(options)) {
+    if (founder.name == options.name) {
+      member_.founder = founder;
+      continue;
+    }
+    urls_.insert(urls_.end(), founder.peer_urls.begin(), founder.peer_urls.end());
+    peer_of_url_.resize(urls_.size(), peers_.size());
+    peers_.push_back({founder});
+  }
+}
+
+Result<replica::EmptyStart> PeerSurvey::run(const transport::Options& links) {
+  using Kind = replica::EmptyStart::Kind;
+  EmptyMemberEvents events(member_);
+  std::unique_ptr<transport::Links> listening;
+  for (int steps = 1;; steps = std::min(steps + 1, kSurveyPauseStepsMax)) {
+    if (Result<void> asked = ask(); !asked) return asked.error();
+    replica::EmptyStart start = replica::decide_empty_start(member_, peers_);
+    if (start.kind == Kind::refuse) return Error{Errc::refused, start.reason};
+    if (start.kind != Kind::wait) return start;
+    if (listening == nullptr) {
+      auto started = transport::Links::start(links, events);
+      if (!started) return started.error();
+      listening = *std::move(started);
+    }
+    reason_ = std::move(start.reason);
+    // Members that start at the same time miss each other in the first rounds.
+    if (steps > kSurveyPauseStepsMax / 4) report_failures();
+    for (int step = 0; step < steps; ++step) {
+      if (!keeps_waiting()) return Error{Errc::cancelled, "the start was given up"};
+      std::this_thread::sleep_for(kSurveyPauseStep);
+    }
+  }
+}
+
+Result<void> PeerSurvey::ask() {
+  for (replica::ListedPeer& peer : peers_) peer.answer.reset();
+  failures_.clear();
+  if (peers_.empty()) return {};
+  const auto take = [this](std::size_t url, const Result<std::string>& bytes) {
+    replica::ListedPeer& peer = peers_[peer_of_url_[url]];
+    Result<ClusterDescription> answer =
+        bytes ? decode_description(*bytes) : Result<ClusterDescription>(bytes.error());
+    if (answer) {
+      peer.answer = *std::move(answer);
+    } else {
+      failures_.push_back(peer.founder.name + " gives no answer at " + urls_[url] + ": " +
+                          answer.error().message);
+    }
+    return std::ranges::all_of(peers_, [](const auto& each) { return each.answer.has_value(); });
+  };
+  return transport::ask_for_descriptions(
+      urls_, options_.peer_tls,
+      options_.is_state_auto ? kSurveyTimeoutForAuto : kSurveyTimeoutForNew, take,
+      [this] { return keeps_waiting(); });
+}
+
+// Only these texts tell a refused certificate from a name that does not resolve.
+void PeerSurvey::report_failures() {
+  for (const std::string& failure : failures_) {
+    if (reported_.size() >= kSurveyFailuresMax || !options_.notice) return;
+    if (reported_.insert(failure).second) options_.notice(failure);
+  }
+}
+
+}  // namespace
+
+Result<replica::EmptyStart> survey_peers(const NodeOptions& options,
+                                         const transport::Options& links) {
+  return PeerSurvey(options).run(links);
+}
+
+}  // namespace conclave::server

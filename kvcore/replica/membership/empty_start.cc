@@ -1,0 +1,188 @@
+#include "conclave/replica/membership/empty_start.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/planted_bugs.h"
+#include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/display.h"
+
+namespace conclave::replica {
+namespace {
+
+using ListedPeers = std::vector<ListedPeer>;
+
+EmptyStart wait_because(std::string reason) {
+  return {.kind = EmptyStart::Kind::wait, .reason = std::move(reason)};
+}
+
+template <class Fits>
+std::string names_of_peers(const ListedPeers& peers, const Fits& fits) {
+  std::vector<std::string> names;
+  for (const ListedPeer& peer : peers) {
+    if (fits(peer)) names.push_back(peer.founder.name);
+  }
+  return joined(names, ", ");
+}
+
+// A member that does not say how far it has come may have a history.
+bool has_no_history(const ClusterDescription& answer) {
+  if (!answer.standing) return false;
+  const Phase phase = answer.standing->phase;
+  return phase == Phase::empty || phase == Phase::founding ||
+         CONCLAVE_PLANTED(founds_despite_history);
+}
+
+bool holds_data(const ListedPeer& peer) {
+  return peer.answer && !has_no_history(*peer.answer) && !peer.answer->membership.empty();
+}
+
+// The member's id is compared because an old answer of DNS may lead to another member.
+bool founds_same_cluster(const EmptyMember& member, const ListedPeer& peer) {
+  if (!peer.answer) return CONCLAVE_PLANTED(founds_despite_silence);
+  const ClusterDescription& answer = *peer.answer;
+  return has_no_history(answer) && answer.cluster_id == member.cluster_id && answer.standing &&
+         answer.standing->member == peer.founder.id;
+}
+
+// A leader stays in office for a moment after it has lost its majority, so the links count too. For
+// a release that tells neither, the members that answer with data stand in for both.
+bool has_running_majority(const ClusterDescription& answer, const ListedPeers& peers) {
+  const std::set<raft::NodeId>& voters = answer.membership.config().voters;
+  std::ptrdiff_t running = 0;
+  if (!answer.standing) {
+    running = std::ranges::count_if(peers, [&](const ListedPeer& peer) {
+      return holds_data(peer) && peer.answer->cluster_id == answer.cluster_id;
+    });
+  } else if (answer.standing->phase == Phase::with_leader) {
+    running = std::ranges::count_if(voters, [&standing = *answer.standing](raft::NodeId voter) {
+      return voter == standing.member || standing.linked.contains(voter);
+    });
+  }
+  return 2 * running > std::ssize(voters);
+}
+
+// Two voters have no majority without the empty one, as when a single member gets its second. The
+// other voter then has every committed entry; see raft::Node::counts_voteless().
+bool is_other_of_pair(const EmptyMember& member, const ClusterDescription& answer) {
+  const raft::ConfigState& config = answer.membership.config();
+  const Member* self = find_by_peer_urls(answer.membership, member.founder.peer_urls);
+  return config.voters.size() == 2 && self != nullptr && config.is_voter(self->id) &&
+         (!answer.standing || config.is_voter(answer.standing->member));
+}
+
+raft::Index applied_in(const ClusterDescription& answer) {
+  return answer.standing ? answer.standing->applied : 0;
+}
+
+EmptyStart decide_for_new(const EmptyMember& member, const ListedPeers& peers) {
+  for (const ListedPeer& peer : peers) {
+    if (!peer.answer || has_no_history(*peer.answer)) continue;
+    if (peer.answer->cluster_id != member.cluster_id) {
+      return wait_because(
+          peer.founder.name + " has the data of another cluster, " + hex(peer.answer->cluster_id) +
+          ", so this member founds none. To join that cluster, run conclave member add, and start "
+          "this member with --initial-cluster-state existing or auto. To replace that cluster, "
+          "stop its members and move their data away");
+    }
+    if (auto reason = reason_to_refuse(peer.answer->membership, member.founder.id, 0)) {
+      return {.kind = EmptyStart::Kind::refuse, .reason = *std::move(reason)};
+    }
+  }
+  return {};
+}
+
+EmptyStart enter_cluster(const EmptyMember& member, const ClusterDescription& cluster,
+                         const ListedPeers& peers) {
+  const Member* self = find_by_peer_urls(cluster.membership, member.founder.peer_urls);
+  if (self == nullptr) {
+    return wait_because(
+        "a cluster is running, but does not list this member; add it with: conclave member add " +
+        member.founder.name + " --peer-urls " + joined(member.founder.peer_urls, ","));
+  }
+  const std::string linked = names_of_peers(peers, [self](const ListedPeer& peer) {
+    return peer.answer && peer.answer->standing && peer.answer->standing->linked.contains(self->id);
+  });
+  if (!linked.empty()) {
+    return wait_because("another process is still connected to " + linked +
+                        " as this member; stop that process");
+  }
+  return {.kind = EmptyStart::Kind::recover, .cluster = cluster, .self = *self};
+}
+
+// Says why there is neither a cluster to found nor one to enter.
+std::string describe_obstacle(const EmptyMember& member, const ListedPeers& peers) {
+  const std::string silent = names_of_peers(peers, [](const ListedPeer& peer) {
+    return !peer.answer || (!has_no_history(*peer.answer) && !holds_data(peer));
+  });
+  if (const std::string holders = names_of_peers(peers, holds_data); !holders.empty()) {
+    return "the cluster of " + holders + " has data, but no majority" +
+           (silent.empty() ? "" : ", and there is no answer from " + silent) +
+           ". Start the other members that have data. If their data are lost for good, restart "
+           "one member that has data with --force-new-cluster, or use conclave snapshot restore";
+  }
+  if (!silent.empty()) {
+    return "no answer from " + silent +
+           "; a cluster is founded only when every member of --initial-cluster has answered";
+  }
+  const auto differs = [&](const ListedPeer& peer) { return !founds_same_cluster(member, peer); };
+  return "the answers from " + names_of_peers(peers, differs) +
+         " do not fit: give all members the same --initial-cluster and --initial-cluster-token, "
+         "and check that each peer URL leads to its member";
+}
+
+// Whoever has had a vote or an entry of this member is past the phase `founding`. So if all peers
+// answer and none is, the member has no promise to keep.
+EmptyStart decide_for_auto(const EmptyMember& member, const ListedPeers& peers) {
+  const auto agrees = [&](const ListedPeer& peer) { return founds_same_cluster(member, peer); };
+  if (std::ranges::all_of(peers, agrees)) return {};
+  const ClusterDescription* newest = nullptr;
+  for (const ListedPeer& peer : peers) {
+    if (!peer.answer || !holds_data(peer)) continue;
+    const ClusterDescription& answer = *peer.answer;
+    if (!has_running_majority(answer, peers) && !is_other_of_pair(member, answer)) continue;
+    if (newest != nullptr && newest->cluster_id != answer.cluster_id) {
+      return wait_because(names_of_peers(peers, holds_data) +
+                          " belong to different clusters; stop the members of the wrong one");
+    }
+    if (newest == nullptr || applied_in(answer) > applied_in(*newest)) newest = &answer;
+  }
+  if (newest == nullptr) return wait_because(describe_obstacle(member, peers));
+  return enter_cluster(member, *newest, peers);
+}
+
+}  // namespace
+
+EmptyStart decide_empty_start(const EmptyMember& member, const std::vector<ListedPeer>& peers) {
+  return member.is_state_auto ? decide_for_auto(member, peers) : decide_for_new(member, peers);
+}
+
+const Member* find_by_peer_urls(const Membership& membership,
+                                const std::vector<std::string>& urls) {
+  const std::vector<Member> members = membership.all();
+  for (const Member& member : members) {
+    if (std::ranges::is_permutation(member.peer_urls, urls)) return membership.find(member.id);
+  }
+  // This comes second, because earlier releases let two members have one address in two spellings.
+  for (const Member& member : members) {
+    if (are_same_addresses(member.peer_urls, urls)) return membership.find(member.id);
+  }
+  return nullptr;
+}
+
+std::optional<std::string> reason_to_refuse(const Membership& membership, raft::NodeId member,
+                                            std::uint64_t data_incarnation) {
+  if (membership.accepts(member, data_incarnation)) return std::nullopt;
+  if (membership.removed(member)) {
+    return "member " + hex(member) +
+           " was removed from the cluster; one that is added anew begins with an empty data "
+           "directory";
+  }
+  return "member " + hex(member) + " has come back without its data: remove it (conclave " +
+         "member remove " + hex(member) + "), and add it again with an empty data directory. " +
+         "Or start it with an empty one and --initial-cluster-state auto";
+}
+
+}  // namespace conclave::replica
