@@ -216,7 +216,7 @@ TEST(ClusterMembers, OneOfAnotherClusterIsRefused) {
   cluster.kill(stranger);
   cluster.wipe(stranger);
   cluster.start(stranger, "another-cluster");
-  EXPECT_TRUE(wait_until([&] { return cluster.says(stranger, "this member is of the cluster"); }))
+  EXPECT_TRUE(wait_until([&] { return cluster.says(stranger, "the data of another cluster"); }))
       << cluster.log(stranger);
   // Do not use the stranger, which would hold the call until there is a leader.
   auto client = Client::connect({.endpoints = {cluster.endpoint((stranger + 1) % 3)}});

@@ -39,6 +39,8 @@ TEST(PeerMessage, EveryFieldOfAForwardArrives) {
   EXPECT_EQ(there_and_back(refused), PeerContent(refused));
   EXPECT_FALSE(is_bulk(refused));
   EXPECT_EQ(there_and_back(LogLost{}), PeerContent(LogLost{}));
+  const LinkReport report{true, {1, UINT64_MAX}};
+  EXPECT_EQ(there_and_back(report), PeerContent(report));
   const HashQuestion question{UINT64_MAX, 7};
   EXPECT_EQ(there_and_back(question), PeerContent(question));
   const HashAnswer answer{3, HashAnswer::kNoHash, UINT32_MAX};
