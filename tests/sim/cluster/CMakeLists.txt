@@ -5,7 +5,7 @@ conclave_batch(sources conclave_sim
   clients/lease_clients.cc lease_deadlines.cc ledger.cc clients/lock_clients.cc network.cc member/node.cc member/node_disks.cc
   member/node_drain.cc member/node_snapshots.cc member/node_start.cc operator.cc plan.cc clients/registry_clients.cc run.cc
   clients/semaphore_clients.cc clients/shard_clients.cc space_keeper.cc clients/turn_call_client.cc turn_checker.cc
-  clients/user_process.cc clients/watch_clients.cc member/node_slices.cc
+  clients/user_process.cc clients/watch_clients.cc member/node_slices.cc member/node_empty.cc
   ../../support/registry_lines.cc ../../support/semaphore_checker.cc ../../support/simulated/sim_world.cc)
 add_library(conclave_sim STATIC ${sources})
 target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})
@@ -19,7 +19,7 @@ if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(sim PRIVATE PkgConfig::JEMALLOC)
 endif()
 
-conclave_test(known_bugs_test SOURCES known_bugs_test.cc stall_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
+conclave_test(known_bugs_test SOURCES known_bugs_test.cc lost_volume_test.cc stall_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
 add_test(NAME sim_cluster_quick COMMAND sim --seeds 12)
 add_test(NAME sim_cluster COMMAND sim --first 13 --seeds 28)

@@ -58,8 +58,10 @@ std::vector<replica::Member> Cluster::first_members(int count) {
 
 void Cluster::start() {
   network_.set_weather(plan_.weather);
+  // Founders that ask their peers come far apart, so that faults meet the founding.
+  const Duration spread = plan_.has(Fault::lost_volume) ? 2s : 50ms;
   for (auto& [id, node] : nodes_) {
-    world_.after(world_.between(0ms, 50ms), [&node] { node->start(); });
+    world_.after(world_.between(0ms, spread), [&node] { node->start(); });
   }
 }
 

@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/faults.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace conclave::sim {
 
@@ -50,6 +51,13 @@ void Faults::crash_amid_entry(SimNode& node) {
 void Faults::start() {
   if (at_moments_.empty()) return;
   const Plan& plan = cluster_.plan();
+  if (!std::exchange(has_started_, true) && plan.has(Fault::lost_volume)) {
+    for (int count = 0; count < 3; ++count) {  // around the founding
+      cluster_.world().after(cluster_.world().between(1s, 5s), [this] {
+        if (!cluster_.healthy()) strike(Fault::lost_volume);
+      });
+    }
+  }
   cluster_.world().after(cluster_.world().between(plan.pause_min, plan.pause_max), [this] {
     if (cluster_.healthy()) return;
     strike();
@@ -100,6 +108,8 @@ void Faults::strike(Fault fault) {
     case Fault::wiped_member:
     case Fault::lost_parts:
       return damage(node, fault);
+    case Fault::lost_volume:
+      return world.chance(1, 4) ? unmount_majority() : lose_volume(node);
     case Fault::compaction:
       return compact();
     case Fault::leadership_transfer:
@@ -111,7 +121,10 @@ void Faults::strike(Fault fault) {
     case Fault::defragmentation:
       return defragment(node);
     case Fault::forgotten_vote:
-      return forgotten_vote_.strike([this](SimNode& voter) { damage(voter, Fault::damaged_log); });
+      return forgotten_vote_.strike([this](SimNode& voter) {
+        cluster_.plan().has(Fault::lost_volume) ? lose_volume(voter)
+                                                : damage(voter, Fault::damaged_log);
+      });
     default:
       return;
   }
@@ -192,6 +205,60 @@ void Faults::damage(SimNode& node, Fault fault) {
     node.damage_log();
   }
   stop_for_a_while(node);
+}
+
+// Otherwise the cluster would rightly wait for an operator. Unlike other losses, this one may also
+// strike during the founding, and while the members change.
+bool Faults::may_lose_volume(const SimNode& node) const {
+  if (node.is_damaged() || node.removed()) return false;
+  const raft::ConfigState& config = cluster_.ledger().witness().membership().config();
+  std::size_t lost = 1;
+  bool has_history = false;
+  for (SimNode* each : cluster_.nodes()) {
+    const auto told = each->describe();
+    if (each->is_damaged()) {
+      ++lost;
+    } else if (!told || told->membership.config() != config) {
+      return false;
+    }
+    const replica::Phase phase = told && told->standing ? told->standing->phase : replica::Phase{};
+    has_history |= phase != replica::Phase::empty && phase != replica::Phase::founding;
+  }
+  if (!has_history) return true;
+  return lost * 2 < config.voters.size() && (lost == 1 || keeper_.is_quiet());
+}
+
+void Faults::lose_volume(SimNode& node) {
+  if (!may_lose_volume(node)) return;
+  node.kill();
+  node.lose_volume();
+  stop_for_a_while(node);
+}
+
+// A majority starts without its volumes, and has to wait until these are back. Sometimes the other
+// members are down meanwhile.
+void Faults::unmount_majority() {
+  World& world = cluster_.world();
+  std::vector<SimNode*> nodes = cluster_.nodes();
+  if (!keeper_.is_quiet() || nodes.size() != static_cast<std::size_t>(cluster_.plan().nodes) ||
+      nodes.size() < 3 || !std::ranges::all_of(nodes, &SimNode::is_well)) {
+    return;
+  }
+  std::swap(nodes.back(), nodes[world.random().below(nodes.size())]);
+  const Duration length = world.between(1s, 6s);
+  const bool are_others_down = world.chance(1, 2);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    SimNode& node = *nodes[i];
+    if (i <= nodes.size() / 2) {
+      node.kill();
+      node.lose_volume();
+      world.after(world.between(10ms, 500ms), [&node] { node.start(); });
+      world.after(length, [&node] { node.bring_volume_back(); });
+    } else if (are_others_down) {
+      node.kill();
+      world.after(length, [&node] { node.start(); });
+    }
+  }
 }
 
 void Faults::compact() {

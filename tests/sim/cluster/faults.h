@@ -12,7 +12,7 @@
 namespace conclave::sim {
 
 // Strikes the cluster with the faults of the plan until it is to heal; several may last at the same
-// time. All members may be down together, but only a minority may lose its data.
+// time. All members may be down together, but only a minority may lose its data for good.
 class Faults {
  public:
   Faults(Cluster& cluster, ClientNetwork& network, Leases& leases, LeaseClient& lease_client,
@@ -29,6 +29,9 @@ class Faults {
   void stop_for_a_while(SimNode& node);
   void damage(SimNode& node, Fault fault);
   bool may_lose_data(const SimNode& node) const;
+  void lose_volume(SimNode& node);
+  bool may_lose_volume(const SimNode& node) const;
+  void unmount_majority();
   void compact();
   void transfer();
   void defragment(SimNode& node);
@@ -41,6 +44,7 @@ class Faults {
   Drains& drains_;
   ForgottenVote forgotten_vote_;
   std::vector<Fault> at_moments_;
+  bool has_started_ = false;
 };
 
 }  // namespace conclave::sim

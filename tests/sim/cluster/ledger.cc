@@ -118,6 +118,17 @@ void Ledger::check_quorum(raft::NodeId id, const replica::Replica& replica,
                    " for committed, which is not on the disks of a quorum");
 }
 
+void Ledger::note_vote(raft::NodeId voter, raft::Term term, raft::NodeId candidate) {
+  const raft::NodeId before = std::exchange(votes_[{term, voter}], candidate);
+  if (before == 0 || before == candidate) return;
+  trace_.note("node ", voter, " votes for ", candidate, " after ", before, " in term ", term);
+  abandoned_.emplace(term, before);
+  if (const auto leader = leaders_.find(term);
+      leader != leaders_.end() && leader->second == before) {
+    trace_.violation("node ", voter, " has elected ", before, ", and votes again in term ", term);
+  }
+}
+
 void Ledger::check_leader(raft::NodeId id, const replica::Replica& replica) {
   if (replica.raft().role() != raft::Role::leader) return;
   const auto [known, is_new] = leaders_.emplace(replica.raft().term(), id);
@@ -127,6 +138,10 @@ void Ledger::check_leader(raft::NodeId id, const replica::Replica& replica) {
   }
   if (!is_new) return;
   trace_.note("node ", id, " leads in term ", replica.raft().term());
+  note_vote(id, replica.raft().term(), id);
+  if (abandoned_.contains({replica.raft().term(), id})) {
+    trace_.violation("node ", id, " leads with the vote of a member that has voted again");
+  }
   const raft::Log& log = replica.raft().log();
   const raft::Index last = last_index();
   // A member that was paused may count its votes late. It need not have what was committed in later

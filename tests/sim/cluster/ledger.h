@@ -5,8 +5,10 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "conclave/replica/replica.h"
@@ -36,6 +38,8 @@ bool is_quorum(const raft::ConfigState& config, const std::function<bool(raft::N
 // - Each index has one committed entry, on every member and at every time.
 // - An entry was on the disks of a quorum when it first counted as committed.
 // - Each term has at most one leader, and that has everything that was committed before.
+// - A member's vote counts for one candidate in a term. It may give a second one only after it has
+//   lost the first with its disk, and only if the first candidate never leads in that term.
 // - Members that have applied the same entries are equal, and equal to the witness.
 // - A value that begins with "u" is written once.
 // - While a NOSPACE alarm is raised, nothing is added.
@@ -58,6 +62,8 @@ class Ledger {
 
   // `seen`: the index up to which the member's log was examined since its process started.
   void observe(raft::NodeId id, const replica::Replica& replica, raft::Index& seen);
+
+  void note_vote(raft::NodeId voter, raft::Term term, raft::NodeId candidate);
 
   raft::Index last_index() const { return entries_.size() + kFirst; }
   // 0 if the entry is not committed.
@@ -100,6 +106,8 @@ class Ledger {
   test::MemoryStorage storage_;
   replica::StateMachine witness_;
   std::map<raft::Term, raft::NodeId> leaders_;
+  std::map<std::pair<raft::Term, raft::NodeId>, raft::NodeId> votes_;  // the last of each voter
+  std::set<std::pair<raft::Term, raft::NodeId>> abandoned_;  // candidates whose voter voted again
   std::map<raft::NodeId, raft::ConfigState> configs_;  // of each member, after its last step
   std::map<raft::NodeId, raft::Index> compared_;       // the applied index at the last comparison
   std::map<raft::Index, std::uint64_t> digests_;

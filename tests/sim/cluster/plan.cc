@@ -62,6 +62,8 @@ std::string_view name_of(Fault fault) {
       return "lost_parts";
     case Fault::hung_disk:
       return "hung_disk";
+    case Fault::lost_volume:
+      return "lost_volume";
   }
   CONCLAVE_CHECK(false, "a fault without a name");
 }
@@ -93,8 +95,10 @@ Plan draw_plan(World& world, int nodes) {
   }
   plan.has_users = world.chance(1, 4);
   if (world.chance(1, 3)) plan.slice_work = 1 + world.random().below(20);
-  // This draws from a copy of the generator, so that the seeds without a balancer keep their runs.
-  plan.has_balancer = Random(world.random()).chance(1, 3);
+  // These draw from a copy of the generator, so that the seeds without them keep their runs.
+  Random copy(world.random());
+  plan.has_balancer = copy.chance(1, 3);
+  if (copy.chance(1, 3)) plan.faults.insert(Fault::lost_volume);
   return plan;
 }
 

@@ -39,8 +39,9 @@ enum class Fault : std::uint8_t {
   forgotten_vote,  // see forgotten_vote.h
   lost_parts,      // the log or the store of a member is gone, or both
   hung_disk,       // the store's commits, the log's writes or both do not end
+  lost_volume,     // all members run under --initial-cluster-state auto, and some come back empty
 };
-constexpr int kFaultKinds = 27;
+constexpr int kFaultKinds = 27;  // those before lost_volume, which is drawn apart
 std::string_view name_of(Fault fault);
 
 // The plan of a seed. Each seed has its own selection of faults, few or many, since faults that are

@@ -28,7 +28,6 @@ target_link_libraries(hung_disk PRIVATE conclave_warnings)
 target_compile_definitions(cluster_faults_test PRIVATE HUNG_DISK_LIBRARY="$<TARGET_FILE:hung_disk>")
 add_dependencies(cluster_faults_test conclave hung_disk)
 conclave_faults(cut cluster_cut_test.cc)
-conclave_faults(empty cluster_empty_test.cc)
 conclave_faults(reach cluster_reach_test.cc)
 conclave_faults(damage cluster_damage_test.cc)
 conclave_faults(restore cluster_restore_test.cc)
@@ -46,3 +45,9 @@ add_dependencies(cluster_damage_test conclave)
 add_dependencies(cluster_restore_test conclave)
 target_link_libraries(cluster_cut_test PRIVATE conclave_api_grpc)
 target_link_libraries(cluster_locks_test PRIVATE conclave_api_grpc)
+
+# Its cases have no rounds, so a long run would add nothing.
+conclave_test(cluster_empty_test
+  SOURCES cluster_empty_test.cc LINKS conclave_faults_support LABELS processes TIMEOUT 300)
+target_compile_definitions(cluster_empty_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_dependencies(cluster_empty_test conclaved)

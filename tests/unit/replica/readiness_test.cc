@@ -23,7 +23,7 @@ class ReadinessTest : public FollowerOfThreeTest {
              .term = 3,
              .log_index = 1,
              .log_term = 1,
-             .entries = {{.term = 3, .index = 2}},
+             .entries = {{.term = 3, .index = 2, .payload = ""}},
              .commit = 2},
             now_);
     ASSERT_TRUE(replica_->process(now_));

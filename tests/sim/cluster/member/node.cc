@@ -90,6 +90,11 @@ void SimNode::carry_out(replica::Output output) {
   defragmentation_ = defragmentation_ || output.defragment;
   if (output.release_log) release_ = output.release_log;
   for (replica::Output::PeerMessage& message : output.to_peers) {
+    const auto* vote = std::get_if<raft::Message>(&message.content);
+    if (vote != nullptr && vote->kind == raft::MessageKind::vote_response && !vote->rejected &&
+        !vote->voteless && !wiped_) {
+      site_.ledger.note_vote(id(), vote->term, message.to);
+    }
     const auto lane =
         replica::is_bulk(message.content) ? SimNetwork::Lane::bulk : SimNetwork::Lane::control;
     site_.network.send(id(), message.to, data_incarnation_, lane, encode(message.content));
@@ -154,6 +159,7 @@ void SimNode::power_cut() {
 
 void SimNode::decommission() {
   kill();
+  asks_peers_ = false;
   removed_ = true;
 }
 

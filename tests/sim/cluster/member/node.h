@@ -76,6 +76,7 @@ class SimNode {
   };
   static constexpr Duration kTick = std::chrono::milliseconds(100);
   static constexpr int kElectionTicks = 10;
+  static constexpr std::uint64_t kClusterId = 11;
 
   SimNode(Site& site, Identity identity);
 
@@ -114,6 +115,12 @@ class SimNode {
   // Flips one bit anywhere in the log of a stopped node.
   void damage_log();
   void wipe();
+  // The stopped node finds its data directory empty. Until it has decided to found or to recover,
+  // the volume can come back, as a disk does that was only not mounted.
+  void lose_volume();
+  void bring_volume_back();
+  // The node's answer to a peer that has no data; nothing if no process answers.
+  std::optional<replica::ClusterDescription> describe() const;
   // Removes parts of a stopped node's data. It keeps its identity.
   struct Parts {
     bool log = false;
@@ -125,7 +132,9 @@ class SimNode {
   Level level() const { return level_; }
   // The member was removed from the cluster, and its machine is switched off.
   void decommission();
-  bool is_damaged() const { return damaged_ || lacks_parts_ || repairing_ || wiped_; }
+  bool is_damaged() const {
+    return damaged_ || lacks_parts_ || repairing_ || wiped_ || lacks_volume_;
+  }
   // Nothing is wrong with the member.
   bool is_well() const {
     return is_running() && !drain_ && !is_damaged() && !disk_trouble_ && !store_hangs_ &&
@@ -249,6 +258,11 @@ class SimNode {
   void set_aside();
   void retry_start(const Error& error);
 
+  // node_empty.cc
+  replica::EmptyMember as_empty_member() const;
+  void ask_peers();
+  void begin_on_new_volume(const replica::EmptyStart& decision);
+
   // node_disks.cc: the log and store threads
   void begin_log_job();
   void finish_log_job();
@@ -296,6 +310,8 @@ class SimNode {
   bool has_founding_log_ = !identity_.joins;
   Level level_ = site_.plan.first_level;
   bool wiped_ = false;
+  bool lacks_volume_ = site_.plan.has(Fault::lost_volume);  // so does a member that is new
+  bool asks_peers_ = false;    // a process waits without a replica; the state is `stopped`
   bool disk_trouble_ = false;  // the run has broken the disk on purpose
   Duration slow_job_max_{};
   bool store_hangs_ = false;

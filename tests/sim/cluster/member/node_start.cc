@@ -14,7 +14,6 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr char kLogDirectory[] = "log";
-constexpr std::uint64_t kClusterId = 11;
 
 }  // namespace
 
@@ -63,7 +62,8 @@ wal::Options SimNode::log_options() const {
 }
 
 void SimNode::start() {
-  if (state_ != State::stopped || removed_) return;
+  if (state_ != State::stopped || removed_ || asks_peers_) return;
+  if (lacks_volume_) return ask_peers();
   const Result<raft::Index> applied = replica::StateMachine::stored_index(*storage_);
   CONCLAVE_CHECK(applied, "the simulated store can be read");
   const auto label = wal::read_metadata(*disk_, kLogDirectory);
