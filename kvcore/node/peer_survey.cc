@@ -114,20 +114,26 @@ Result<replica::EmptyStart> PeerSurvey::run(const transport::Options& links) {
 }
 
 Result<void> PeerSurvey::ask() {
-  for (replica::ListedPeer& peer : peers_) peer.answer.reset();
+  // Under `new`, silence lets a member found. So a peer's last answer stands until its next one, or
+  // a restart of the peer that has the data would be enough for a second cluster.
+  if (options_.is_state_auto) {
+    for (replica::ListedPeer& peer : peers_) peer.answer.reset();
+  }
   failures_.clear();
   if (peers_.empty()) return {};
-  const auto take = [this](std::size_t url, const Result<std::string>& bytes) {
+  std::set<std::size_t> answered;
+  const auto take = [this, &answered](std::size_t url, const Result<std::string>& bytes) {
     replica::ListedPeer& peer = peers_[peer_of_url_[url]];
     Result<ClusterDescription> answer =
         bytes ? decode_description(*bytes) : Result<ClusterDescription>(bytes.error());
     if (answer) {
       peer.answer = *std::move(answer);
+      answered.insert(peer_of_url_[url]);
     } else {
       failures_.push_back(peer.founder.name + " gives no answer at " + urls_[url] + ": " +
                           answer.error().message);
     }
-    return std::ranges::all_of(peers_, [](const auto& each) { return each.answer.has_value(); });
+    return answered.size() == peers_.size();
   };
   return transport::ask_for_descriptions(
       urls_, options_.peer_tls,

@@ -85,7 +85,7 @@ EmptyStart decide_for_new(const EmptyMember& member, const ListedPeers& peers) {
           peer.founder.name + " has the data of another cluster, " + hex(peer.answer->cluster_id) +
           ", so this member founds none. To join that cluster, run conclave member add, and start "
           "this member with --initial-cluster-state existing or auto. To replace that cluster, "
-          "stop its members and move their data away");
+          "stop its members, move their data away, and restart this member");
     }
     if (auto reason = reason_to_refuse(peer.answer->membership, member.founder.id, 0)) {
       return {.kind = EmptyStart::Kind::refuse, .reason = *std::move(reason)};

@@ -185,6 +185,11 @@ TEST_F(EmptyMembers, UnderNewTheyFoundNoSecondClusterBesideOneWithData) {
   ASSERT_TRUE(turns_ready(0));
   for (const std::size_t i : {1U, 2U}) start(i, 3, "new");
   for (const std::size_t i : {1U, 2U}) EXPECT_TRUE(waits(i, "m0 has the data of another cluster"));
+  cluster_.kill(0);
+  for (const std::size_t i : {1U, 2U}) {
+    EXPECT_TRUE(holds(wait_until([&] { return cluster_.says(i, "m0 gives no answer at"); })));
+    EXPECT_TRUE(waits(i, "m0 has the data of another cluster"));
+  }
 }
 
 // An operator who is told to restore a snapshot may well do so under the waiting process.
