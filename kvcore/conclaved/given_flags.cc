@@ -184,7 +184,7 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
   return {};
 }
 
-// The images of releases up to 0.6 kept the data in their own directory, whatever ETCD_DATA_DIR
+// The images of releases up to 0.5 kept the data in their own directory, whatever ETCD_DATA_DIR
 // said. To follow that variable would replace such a store by another one, which would hand out
 // locks and fences again.
 Result<void> keep_default_data(const Environment& environment, Gatherer& gatherer) {

@@ -157,6 +157,27 @@ class SecondCluster(Members):
         self.assertIn("keep its data directory", self.problems(self.address(2))["m1 unreachable"])
         self.assertIn("delete no data directory", self.problems(self.address(1, 2))[" split"])
 
+    def test_a_restored_member_that_cannot_reach_the_others_has_no_other_data(self) -> None:
+        members = self.cluster()
+        self.do("put", "k", "v")
+        self.do("snapshot", "save", str(self.folder / "backup.db"))
+        founders = ",".join(f"m{each}=http://127.0.0.{each}:{self.peer_port}" for each in (1, 2, 3))
+        for number, member in enumerate(members, 1):
+            member.terminate()
+            member.wait()
+            shutil.rmtree(self.folder / f"m{number}")
+            self.do("snapshot", "restore", str(self.folder / "backup.db"), "--name", f"m{number}",
+                    "--data-dir", str(self.folder / f"m{number}"), "--initial-cluster", founders,
+                    "--initial-advertise-peer-urls", f"http://127.0.0.{number}:{self.peer_port}")
+        # m1 listens on the wrong port, and sends its own connections to a proxy that is not there.
+        self.start("env", f"grpc_proxy=http://127.0.0.1:{self.port()}", self.program, "--name", "m1", "--data-dir", "m1",
+                   "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--listen-client-urls", f"http://{self.address(1)}")
+        for number in (2, 3):
+            self.member(number)
+        self.until("a majority", lambda: self.ask("endpoint", "health", at=self.address(2, 3)).returncode == 0)
+        self.until("m1", lambda: self.ask("endpoint", "status").returncode == 0)
+        self.assertEqual([name for name in self.problems(self.address(2, 1)) if name.startswith("m1")], ["m1 cut_off"])
+
     def test_with_the_same_cluster_id(self) -> None:
         self.split(self.cluster(), range(1, 4))
         for at in (self.address(1, 2, 3), self.address(2, 1)):

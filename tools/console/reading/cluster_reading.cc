@@ -11,6 +11,7 @@
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/console/reading/member_link.h"
 #include "conclave/console/reading/store_reading.h"
+#include "conclave/replica/membership/cluster_start.h"
 #include "conclave/session/key_roots.h"
 
 namespace conclave::console {
@@ -201,6 +202,8 @@ bool has_other_history(Client& client, const EndpointAnswer& answer, const Endpo
   const auto status = link.call<api::StatusCall>();
   if (!status || status->leader() != leader->second.member_id) return false;
   if (revision > status->header().revision()) return true;
+  // After a restore, every member has data before it has joined. Empty members never get this far.
+  if (status->header().revision() >= replica::kRevisionBump) return false;
   const auto list = link.call<api::MemberListCall>();
   return list && std::ranges::any_of(list->members(), [&answer](const etcdserverpb::Member& one) {
            return one.id() == answer.member_id && is_absent_founder(one);
