@@ -11,6 +11,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/pem.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/url.h"
 #include "conclave/tls/chain.h"
 #include "conclave/tls/common_name.h"
@@ -72,6 +73,15 @@ Result<std::string> sign(X509* certificate, X509* issuer, EVP_PKEY* key) {
   return text_of(certificate);
 }
 
+std::string alternative_names(const std::string& hosts) {
+  std::string names;
+  for (const std::string_view host : split_at(hosts, ',')) {
+    const bool is_address = is_bindable_host(std::string(host)) && host != "localhost";
+    names.append(names.empty() ? "" : ",").append(is_address ? "IP:" : "DNS:").append(host);
+  }
+  return names;
+}
+
 Error unreadable_key() {
   return {Errc::invalid_argument, "its key is damaged, or has a password"};
 }
@@ -97,7 +107,7 @@ Result<std::string> self_signed_authority(const std::string& key) {
   return sign(made.get(), made.get(), own.get());
 }
 
-Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const std::string& host,
+Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const std::string& hosts,
                       std::int64_t days) {
   const auto signing_key = first_private_key(authority.key);
   if (!signing_key) return unreadable_key();
@@ -122,11 +132,8 @@ Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const s
   extend(made.get(), issuer, NID_key_usage, "critical,digitalSignature");
   extend(made.get(), issuer, NID_authority_key_identifier, "keyid,issuer");
   extend(made.get(), issuer, NID_ext_key_usage,
-         host.empty() ? "clientAuth" : "serverAuth,clientAuth");
-  if (!host.empty()) {
-    const bool is_address = is_bindable_host(host) && host != "localhost";
-    extend(made.get(), issuer, NID_subject_alt_name, (is_address ? "IP:" : "DNS:") + host);
-  }
+         hosts.empty() ? "clientAuth" : "serverAuth,clientAuth");
+  if (!hosts.empty()) extend(made.get(), issuer, NID_subject_alt_name, alternative_names(hosts));
   const Result<std::string> text = sign(made.get(), issuer, signing_key.get());
   if (!text) return text.error();
   return KeyPair{*text, key};

@@ -20,9 +20,9 @@ struct KeyPair {
 std::string new_key();
 // The certificate of a new CA. Errors: invalid_argument: the key cannot be read.
 Result<std::string> self_signed_authority(const std::string& key);
-// A new key with a certificate, which ends with the CA's at the latest. With a `host`, it is for a
-// server too. Errors: invalid_argument: why the CA cannot sign.
-Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const std::string& host,
+// A new key with a certificate, which ends with the CA's at the latest. With `hosts`, which are
+// separated by commas, it is for a server too. Errors: invalid_argument: why the CA cannot sign.
+Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const std::string& hosts,
                       std::int64_t days);
 // Whether the pair belongs together, is from this CA, and is for this name and host. The time does
 // not count.

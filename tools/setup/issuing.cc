@@ -53,13 +53,29 @@ struct Issuer {
     return issuer;
   }
 
-  Result<KeyPair> certify(const std::string& name, const std::string& host = "") const {
+  // Makes a CA if the directory has none, and adds its files to `changes`.
+  Result<void> ensure_authority(std::vector<Change>& changes) {
+    if (!authority.certificate.empty()) return {};
+    // An interrupted run may have left the key.
+    if (authority.key.empty()) {
+      authority.key = new_key();
+      changes.emplace_back(WriteFile{directory / "ca.key", authority.key, kPrivate});
+    }
+    const Result<std::string> certificate = self_signed_authority(authority.key);
+    if (!certificate) return refusal(directory.string() + ": " + certificate.error().message);
+    authority.certificate = *certificate;
+    site.has_own_authority = true;
+    changes.emplace_back(WriteFile{directory / "ca.pem", *certificate});
+    return {};
+  }
+
+  Result<KeyPair> certify(const std::string& name, const std::string& hosts = "") const {
     if (authority.key.empty() || authority.certificate.empty()) {
       return refusal(directory.string() +
                      " lacks ca.pem or ca.key; --dir names the directory that conclave setup "
                      "cluster has made");
     }
-    Result<KeyPair> pair = issue(authority, name, host, days);
+    Result<KeyPair> pair = issue(authority, name, hosts, days);
     return pair ? pair
                 : refusal("the CA in " + directory.string() +
                           " cannot be used: " + pair.error().message);
@@ -220,24 +236,53 @@ Result<void> set_up_cluster(const IssuingOptions& options,
     site.members = named->members;
   }
   std::vector<Change> changes;
-  if (KeyPair& authority = issuer->authority; is_new && authority.certificate.empty()) {
-    // An interrupted run may have left the key.
-    if (authority.key.empty()) {
-      authority.key = new_key();
-      changes.emplace_back(WriteFile{issuer->directory / "ca.key", authority.key, kPrivate});
-    }
-    const Result<std::string> certificate = self_signed_authority(authority.key);
-    if (!certificate)
-      return refusal(issuer->directory.string() + ": " + certificate.error().message);
-    authority.certificate = *certificate;
-    site.has_own_authority = true;
-    changes.emplace_back(WriteFile{issuer->directory / "ca.pem", *certificate});
+  if (is_new) {
+    if (Result<void> made = issuer->ensure_authority(changes); !made) return made;
   }
   Result<void> done = issuer->write_site(std::move(changes));
   for (const Member& member : site.members) {
     if (done) done = issuer->write_bundle(Bundle::Kind::member, member.name);
   }
   return with_next_step(*issuer, done);
+}
+
+Result<void> set_up_certificate(const IssuingOptions& options,
+                                const std::vector<std::string>& hosts) {
+  // The administrator reaches such members through a forwarded port.
+  const Member forwarded{"forwarded", "127.0.0.1"};
+  std::vector<std::string> names;
+  for (const std::string& host : hosts) {
+    const std::string wildcard = host.starts_with("*.") ? "*." : "";
+    const std::string rest = host.substr(wildcard.size());
+    const Result<Member> parsed = Member::parse("member=" + rest);
+    // Clients do not match a wildcard that only one label follows.
+    const bool is_domain = rest.find('.') != std::string::npos && !is_bindable_host(rest);
+    if (!parsed || parsed->host != lower_cased(rest) || (!wildcard.empty() && !is_domain)) {
+      return invalid("\"" + printable(host) +
+                     "\" is no host: write an address or a name without a port, such as "
+                     "10.0.0.1, a.example.com or *.example.com");
+    }
+    names.push_back(wildcard + parsed->host);
+  }
+  names.push_back(forwarded.host);
+  Result<Issuer> issuer = Issuer::open(options);
+  if (!issuer) return issuer.error();
+  const std::filesystem::path& directory = issuer->directory;
+  if (!issuer->site.members.empty()) {
+    return refusal(directory.string() +
+                   " belongs to a cluster that conclave setup cluster has made; name another "
+                   "--dir");
+  }
+  std::vector<Change> changes;
+  if (Result<void> made = issuer->ensure_authority(changes); !made) return made;
+  const Result<KeyPair> shared = issuer->certify(kMemberName, joined(names, ","));
+  if (!shared) return shared.error();
+  const Result<KeyPair> administrator = issuer->certify(kAdministratorName);
+  if (!administrator) return administrator.error();
+  changes.emplace_back(WriteFile{directory / "member.key", shared->key, kPrivate});
+  changes.emplace_back(WriteFile{directory / "member.pem", shared->certificate});
+  add_administrator(changes, Site{.members = {forwarded}}, *administrator, directory);
+  return carry_out(changes, issuer->is_dry_run);
 }
 
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,

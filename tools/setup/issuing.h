@@ -22,6 +22,10 @@ struct IssuingOptions {
 
 // `members` are NAME=ADDRESS. Without any, this renews the certificates.
 Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std::string>& members);
+// For members that share their files: one certificate for all `hosts` and 127.0.0.1. A host may
+// begin with "*.". The directory records no members, so the other steps need endpoints.
+Result<void> set_up_certificate(const IssuingOptions& options,
+                                const std::vector<std::string>& hosts);
 // Without `wanted`, this renews the certificate of a client that exists.
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
                            const std::optional<std::vector<Right>>& wanted);

@@ -22,6 +22,10 @@ Result<void> issue_cluster(const setup::IssuingOptions& options, const Arguments
   return setup::set_up_cluster(options, arguments.operands);
 }
 
+Result<void> issue_certificate(const setup::IssuingOptions& options, const Arguments& arguments) {
+  return setup::set_up_certificate(options, arguments.operands);
+}
+
 Result<void> issue_client(setup::IssuingOptions options, const Arguments& arguments) {
   const auto rights = rights_for(arguments.get(kForFlag));
   if (!rights) return rights.error();
@@ -125,6 +129,18 @@ constexpr Verb kSetupVerbs[] = {
      .example = "  conclave setup admin",
      .flags = kIssuerFlags,
      .run = run_setup<issue_administrator>},
+    {.name = "setup certificate",
+     .operands = "HOST…",
+     .operand_kinds = {ValueKind::word},
+     .summary = "make a CA, and one certificate for all members in containers",
+     .details = "Use this instead of setup cluster if all members get the same files, as the pods "
+                "of a StatefulSet do. It writes ca.pem, member.pem and member.key for the members, "
+                "and admin.env for you. The certificate is valid for each HOST, which may begin "
+                "with *., and for 127.0.0.1. admin.env expects the cluster at 127.0.0.1:2379, so "
+                "forward that port to a member. Repeat the command to renew the certificates.",
+     .example = "  conclave setup certificate conclave.prod.svc '*.conclave-members.prod.svc'",
+     .flags = kIssuerFlags,
+     .run = run_setup<issue_certificate>},
 };
 
 }  // namespace
