@@ -17,8 +17,8 @@
 #   scripts/setup.sh arm64    packages for a cross build, after `dpkg --add-architecture arm64`
 #   scripts/setup.sh platforms   packages for making the systems of `make check-platforms`
 #   scripts/setup.sh peers    every etcd: the system's and, if there is a Go that can build it, 3.7
-#   scripts/setup.sh long     also, for the long tests, Envoy, clients of xDS and Consul and, with micromamba, more gateways
-#                             and more versions of PostgreSQL and Redis
+#   scripts/setup.sh long     also, for the long tests, Envoy, clients of xDS and Consul and, with micromamba, more gateways,
+#                             more versions of PostgreSQL and Redis, Kubernetes' control plane and Compose
 set -euo pipefail
 cd "$(dirname "$0")/.."
 current_etcd=3.7.4
@@ -94,7 +94,7 @@ case "$what" in
     ;;
   peers | long)
     packages=()
-    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip python3-venv gunicorn); fi
+    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip python3-venv gunicorn buildah runc); fi
     wants_current_etcd=true
     ;;
   *)
@@ -178,6 +178,22 @@ get_redis_versions() {
       echo "setup: micromamba did not get ${pair#*:}: its tests will fail"
     fi
   done
+}
+
+# Debian has no kube-apiserver. These programs need no library of their folder, so only they are kept.
+get_container_tools() {
+  local bin=$peers_dir/containers new=$peers_dir/containers-new
+  if [ -d "$bin" ]; then return; fi
+  rm -rf "$new"
+  if command -v micromamba >/dev/null &&
+    micromamba create -y -q -p "$new" -c conda-forge kubernetes-server kubernetes-client docker-compose; then
+    mkdir "$new/kept"
+    cp -L "$new"/bin/{kube-apiserver,kube-controller-manager,kubectl,docker-compose} "$new/kept"
+    mv "$new/kept" "$bin"
+  else
+    echo "setup: micromamba did not get Kubernetes and Compose: their tests will fail"
+  fi
+  rm -rf "$new"
 }
 
 # Debian's second arping cannot be installed beside that of iputils.
@@ -314,7 +330,7 @@ if [ "$what" = lint ] && [ ! -x build/ruff/bin/ruff ]; then
   /usr/bin/python3 -m venv --clear build/ruff
   build/ruff/bin/pip install -q ruff==0.17.8
 fi
-if [ "$what" = long ]; then get_python_clients; fi
+if [ "$what" = long ]; then get_python_clients; get_container_tools; fi
 if [ "$what" = long ]; then get_gateways; get_postgresql; get_redis_versions; get_other_arping; get_envoy; fi
 if [ "$what" = chaos ]; then get_envoy; fi
 if $wants_current_etcd; then build_current_etcd; fi
