@@ -1,5 +1,8 @@
-# For a tag such as v0.2.0: runs the long tests and the platforms, builds the packages for each release of Debian and the
-# tarball, and attaches them, with their checksums, to a draft of the release.
+# For a tag such as v0.2.0: runs the long tests and the platforms, builds the packages for each release of Debian, the
+# tarball, the wheel and the image, and attaches them, with their checksums, to a draft of the release.
+#
+# To also push the image, set the repository's variables IMAGE_NAME (HOST/OWNER/conclave) and IMAGE_USER, and its secret
+# IMAGE_PASSWORD.
 name: release
 on:
   push:
@@ -22,22 +25,55 @@ jobs:
       - name: The tag is the version
         run: grep -qF "project(conclave VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: REVISION=1+deb${{ matrix.debian }} make package
-      # The tarball is built on the older glibc.
+      # The tarball and the wheel are built on the older glibc.
       - if: matrix.debian == 12
-        run: make dist && cp build-dist/conclave-*.tar.gz build/packages
+        run: make wheel && cp build-dist/conclave-*.tar.gz build-dist/conclave-*.whl build/packages
       - uses: actions/upload-artifact@v7
         with:
           name: debian-${{ matrix.debian }}
           path: build/packages
-  draft:
+  image:
     needs: [checks, packages]
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v8
+        with:
+          name: debian-12
+          path: release
+      - name: Build the image from the tarball's programs, and try it
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          mkdir programs && tar -C programs --strip-components=1 -xzf release/conclave-*.tar.gz
+          docker build -t "conclave:$version" -f Containerfile --build-arg PROGRAMS=prebuilt --build-arg "VERSION=$version" \
+            --build-arg "REVISION=$GITHUB_SHA" --build-arg "SOURCE=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" programs
+          docker run --rm "conclave:$version" --version | grep -F "$version"
+          docker save -o "conclave-image-$version.tar" "conclave:$version" && gzip "conclave-image-$version.tar"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: image
+          path: conclave-image-*.tar.gz
+      - name: Push the image
+        if: vars.IMAGE_NAME != ''
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker login --username "$IMAGE_USER" --password-stdin "${IMAGE_NAME%%/*}" <<< "$IMAGE_PASSWORD"
+          docker tag "conclave:$version" "$IMAGE_NAME:$version"
+          docker push "$IMAGE_NAME:$version"
+        env:
+          IMAGE_NAME: ${{ vars.IMAGE_NAME }}
+          IMAGE_USER: ${{ vars.IMAGE_USER }}
+          IMAGE_PASSWORD: ${{ secrets.IMAGE_PASSWORD }}
+  draft:
+    needs: [checks, packages, image]
     runs-on: ubuntu-latest
     steps:
       - uses: actions/download-artifact@v8
         with:
           path: release
           merge-multiple: true
-      - run: cd release && sha256sum -- *.deb *.tar.gz > SHA256SUMS
+      - run: cd release && sha256sum -- *.deb *.tar.gz *.whl > SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes 'See CHANGELOG.md.' release/*
         env:
           GH_TOKEN: ${{ github.token }}

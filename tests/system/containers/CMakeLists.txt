@@ -2,7 +2,6 @@
 add_executable(check_history check_history.cc)
 target_link_libraries(check_history PRIVATE conclave_warnings conclave_test_linearizability)
 set_target_properties(check_history PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-conclave_optimize_not(check_history)
 
 conclave_python_test(containers_certificate processes certificate_test)
 if(NOT CONCLAVE_SANITIZE)

@@ -130,8 +130,8 @@ constexpr Verb kSetupVerbs[] = {
      .flags = kIssuerFlags,
      .run = run_setup<issue_administrator>},
     {.name = "setup certificate",
-     .operands = "HOST…",
-     .operand_kinds = {ValueKind::word},
+     .operands = "HOST [HOST…]",
+     .operand_kinds = {ValueKind::word, ValueKind::word},
      .summary = "make a CA, and one certificate for all members in containers",
      .details = "Use this instead of setup cluster if all members get the same files, as the pods "
                 "of a StatefulSet do. It writes ca.pem, member.pem and member.key for the members, "
