@@ -26,8 +26,13 @@ jobs:
         run: grep -qF "project(conclave VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: REVISION=1+deb${{ matrix.debian }} make package
       # The tarball and the wheel are built on the older glibc.
+      # GitHub would replace the "!" in the wheel's name, and pip needs that name. So the wheel travels in an archive.
       - if: matrix.debian == 12
-        run: make wheel && cp build-dist/conclave-*.tar.gz build-dist/conclave-*.whl build/packages
+        run: |
+          make wheel
+          cd build-dist
+          cp conclave-*.tar.gz ../build/packages
+          tar -czf "../build/packages/conclave-wheel-${GITHUB_REF_NAME#v}.tar.gz" conclave-*.whl
       - uses: actions/upload-artifact@v7
         with:
           name: debian-${{ matrix.debian }}
@@ -45,7 +50,7 @@ jobs:
       - name: Build the image from the tarball's programs, and try it
         run: |
           version=${GITHUB_REF_NAME#v}
-          mkdir programs && tar -C programs --strip-components=1 -xzf release/conclave-*.tar.gz
+          mkdir programs && tar -C programs --strip-components=1 -xzf release/conclave-*-linux-*.tar.gz
           docker build -t "conclave:$version" -f Containerfile --build-arg PROGRAMS=prebuilt --build-arg "VERSION=$version" \
             --build-arg "REVISION=$GITHUB_SHA" --build-arg "SOURCE=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" programs
           docker run --rm "conclave:$version" --version | grep -F "$version"
@@ -73,7 +78,7 @@ jobs:
         with:
           path: release
           merge-multiple: true
-      - run: cd release && sha256sum -- *.deb *.tar.gz *.whl > SHA256SUMS
+      - run: cd release && sha256sum -- *.deb *.tar.gz > SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes 'See CHANGELOG.md.' release/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -13,10 +13,15 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable
+from typing import Any
 
 from .support import BUILD, LOGS, expect, in_background, say
 
 KEYS = 5
+# A request in JSON needs a login, also if its connection has a certificate.
+LOGIN = {"name": "history", "password": "of-the-test"}
+CREATE_USER = f"""conclave user add history:{LOGIN['password']}; conclave role add history; conclave user grant-role history history
+conclave role grant-permission history readwrite history/ --prefix"""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,6 +52,7 @@ class Clients:
         self.tls = ssl.create_default_context(cafile=authority / "ca.pem")
         self.tls.load_cert_chain(authority / "root.pem", authority / "root.key")
         self.history: list[Operation] = []
+        self.tokens: dict[int, str] = {}
         self.values = itertools.count()
         self.stopping = threading.Event()
         self.threads = [in_background(self.work, member) for member in range(members)]
@@ -61,18 +67,25 @@ class Clients:
                 while not self.stopping.wait(0.1):
                     self.call(connection, member)
 
+    def post(self, connection: http.client.HTTPConnection, member: int, path: str, request: dict[str, str]) -> Any:
+        connection.request("POST", f"/v3/{path}", json.dumps(request), {"Authorization": self.tokens[member]} if member in self.tokens else {})
+        response = connection.getresponse()
+        if response.status == 401:
+            self.tokens.pop(member, "")
+        if response.status != 200:
+            raise http.client.HTTPException(response.status)
+        return json.load(response)
+
     def call(self, connection: http.client.HTTPConnection, member: int) -> None:
-        operation = Operation(random.choice(["put", "get"]), member, f"{self.name}/{random.randrange(KEYS)}", time.monotonic_ns())
+        if member not in self.tokens:
+            self.tokens[member] = self.post(connection, member, "auth/authenticate", LOGIN)["token"]
+        operation = Operation(random.choice(["put", "get"]), member, f"history/{self.name}/{random.randrange(KEYS)}", time.monotonic_ns())
         request = {"key": encoded(operation.key)}
         if operation.kind == "put":
             operation = dataclasses.replace(operation, value=str(next(self.values)))
             request["value"] = encoded(operation.value)
         try:
-            connection.request("POST", "/v3/kv/put" if operation.kind == "put" else "/v3/kv/range", json.dumps(request))
-            response = connection.getresponse()
-            if response.status != 200:
-                raise http.client.HTTPException(response.status)
-            answer = json.load(response)
+            answer = self.post(connection, member, "kv/put" if operation.kind == "put" else "kv/range", request)
             operation = dataclasses.replace(operation, return_ns=time.monotonic_ns(), revision=int(answer["header"]["revision"]))
             for found in answer.get("kvs", []):
                 operation = dataclasses.replace(operation, value=base64.b64decode(found["value"]).decode(), mod_revision=int(found["mod_revision"]))

@@ -17,7 +17,7 @@ from ...chaos import network
 from ...chaos.__main__ import TREE
 from ...chaos.manual import Manual
 from . import name_server
-from .clients import Clients
+from .clients import CREATE_USER, Clients
 from .control_plane import ControlPlane, Object
 from .forwarder import Forwarder
 from .image import build_image
@@ -222,6 +222,7 @@ class Story:
         self.start()
         self.check_policy()
         self.drain_example()
+        self.do(CREATE_USER)
         self.start_clients("before-restore")
         self.upgrade()
         self.lose_one_volume()

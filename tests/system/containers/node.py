@@ -25,7 +25,8 @@ class Node:
             known = {pod.metadata["uid"]: pod for pod in self.pods.values()}
             pods = {}
             for one in self.api.get(f"{CORE}/pods")["items"]:
-                pod = pods[one["metadata"]["name"]] = known.pop(one["metadata"]["uid"], None) or Pod(self.api, self.image, one)
+                uid = one["metadata"]["uid"]
+                pod = pods[one["metadata"]["name"]] = known.pop(uid) if uid in known else Pod(self.api, self.image, one)
                 if "deletionTimestamp" in one["metadata"]:
                     pod.deleted.set()
             for pod in known.values():
