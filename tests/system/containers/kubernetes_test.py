@@ -68,6 +68,13 @@ class Story:
         expect("Warning:" not in said, f"kubectl has warned:\n{said}")
         return said
 
+    def evict(self, member: int) -> bool:
+        """Whether the disruption budget has allowed it."""
+        name = f"conclave-{member}"
+        status, said = self.api.request("POST", f"{CORE}/pods/{name}/eviction", {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
+        expect(status in (201, 429), f"the eviction of {name} gets {status}: {said}")
+        return status == 201
+
     # What is observed
 
     def address_of(self, member: int) -> str:
@@ -159,6 +166,14 @@ class Story:
             expect(not before & {self.address_of(member) for member in range(3)}, "a member has kept its address")
             expect(self.node.names.stale_answers > stale_answers, "the name server has given no old answer")
 
+    def evict_all(self) -> None:
+        """An eviction ignores minReadySeconds, so here the readiness probe alone keeps the majority."""
+        with self.harmless("Each member is evicted as soon as the disruption budget allows"):
+            for member in range(3):
+                before = self.address_of(member)
+                until("an eviction is allowed", lambda: self.evict(member))
+                until("the member has a new address", lambda: self.address_of(member) not in ("", before))
+
     def lose_one_volume(self) -> None:
         with self.harmless("One volume is lost"):
             before = self.node.pods["conclave-1"].volumes["data"]
@@ -176,9 +191,7 @@ class Story:
                 until("only the majority is ready", lambda: self.ready_members() == others, 30)
                 throughout(20, "the member that is cut off answers nobody", lambda: victim not in self.clients.served_by(since_ns))
                 expect(self.clients.served_by(since_ns, ("put",)) == others, "the majority accepts no writes")
-                name = f"conclave-{min(others)}"
-                status, said = self.api.request("POST", f"{CORE}/pods/{name}/eviction", {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
-                expect(status == 429, f"the eviction of a second member gets {status}: {said}")
+                expect(not self.evict(min(others)), "the disruption budget lets a second member go")
 
     def scale_up_by_mistake(self) -> None:
         with self.harmless("kubectl scale adds two pods, and removes them"):
@@ -225,6 +238,7 @@ class Story:
         self.do(CREATE_USER)
         self.start_clients("before-restore")
         self.upgrade()
+        self.evict_all()
         self.lose_one_volume()
         self.cut_off_member()
         self.scale_up_by_mistake()
