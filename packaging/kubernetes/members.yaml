@@ -47,8 +47,8 @@ spec:
   serviceName: conclave-members
   # No member is ready without a majority, so the pods have to start together.
   podManagementPolicy: Parallel
-  # The cluster's DNS may give out a pod's former address for 30 s. Some releases of Kubernetes ignore this pause for
-  # pods that start in parallel, so the readiness probe also waits until the other members reach the new pod.
+  # The cluster's DNS may give out a pod's former address for 30 s. Evictions and some releases of Kubernetes ignore
+  # this pause, so a new pod also fails its readiness probe until it is connected to the other members.
   minReadySeconds: 35
   selector:
     matchLabels:

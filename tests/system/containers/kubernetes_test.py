@@ -231,6 +231,13 @@ class Story:
             if sorted(one["name"] for one in members if not one.get("isLearner")) != [f"conclave-{member}" for member in range(5)]:
                 fail(f"the members are {members}")
 
+    def scale_down_by_mistake(self) -> None:
+        say("kubectl scale leaves one pod, and then brings the others back")
+        self.do("kubectl -n conclave scale statefulset conclave --replicas=1")
+        until("the cluster has stopped", lambda: not any(self.address_of(member) for member in range(1, 5)) and not self.ready_members())
+        self.do("kubectl -n conclave scale statefulset conclave --replicas=5")
+        self.await_service(5)
+
     def tell(self) -> None:
         self.start()
         self.check_policy()
@@ -245,6 +252,7 @@ class Story:
         self.lose_two_volumes()
         self.start_clients("after-restore")
         self.grow()
+        self.scale_down_by_mistake()
         self.clients.stop_and_check()
 
 
