@@ -30,9 +30,9 @@ FROM packages AS compiled
 COPY . .
 RUN make dist && mkdir programs && tar -C programs --strip-components=1 -xzf build-dist/conclave-*.tar.gz
 
+# Docker without BuildKit builds every stage, so this one must also work in a checkout, which has no programs.
 FROM scratch AS prebuilt
-COPY conclaved conclave LICENSE /conclave/programs/
-COPY licenses /conclave/programs/licenses
+COPY . /conclave/programs/
 
 # The default is repeated here, because buildah 1.28 overlooks that of ARG when it decides which stages to build.
 FROM ${PROGRAMS:-compiled} AS programs

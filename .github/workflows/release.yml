@@ -54,7 +54,8 @@ jobs:
           docker build -t "conclave:$version" -f Containerfile --build-arg PROGRAMS=prebuilt --build-arg "VERSION=$version" \
             --build-arg "REVISION=$GITHUB_SHA" --build-arg "SOURCE=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" programs
           docker run --rm "conclave:$version" --version | grep -F "$version"
-          docker save -o "conclave-image-$version.tar" "conclave:$version" && gzip "conclave-image-$version.tar"
+          docker tag "conclave:$version" conclave:latest
+          docker save -o "conclave-image-$version.tar" "conclave:$version" conclave:latest && gzip "conclave-image-$version.tar"
       - uses: actions/upload-artifact@v7
         with:
           name: image

@@ -19,8 +19,16 @@ x-member: &member
     CONCLAVE_DATA_DIR: /var/lib/conclave/data
     CONCLAVE_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
     CONCLAVE_LISTEN_PEER_URLS: http://0.0.0.0:2380
+  # /readyz passes when the member has its vote, so that the next member may stop. The image has no curl.
   healthcheck:
-    test: [CMD, conclave, endpoint, health]
+    test:
+      - CMD
+      - bash
+      - -ec
+      - |
+        exec 3<> /dev/tcp/127.0.0.1/2379
+        printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+        head -n 1 <&3 | grep ' 200 '
     interval: 2s
     timeout: 10s
     start_period: 1m

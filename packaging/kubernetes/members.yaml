@@ -80,6 +80,7 @@ spec:
                     app.kubernetes.io/name: conclave
       initContainers:
         # If restore.sh has prepared a data directory, this container puts it in place, and keeps the former one.
+        # A directory older than 15 minutes is from a restore that was given up, and is ignored.
         - name: finish-restore
           image: conclave
           workingDir: /var/lib/conclave
@@ -87,7 +88,7 @@ spec:
             - sh
             - -ec
             - |
-              [ -d restored ] || exit 0
+              [ -n "$(find . -maxdepth 1 -name restored -mmin -15)" ] || exit 0
               [ ! -e data ] || mv -T data "before-restore-$(date +%s)"
               mv -T restored data
           securityContext:

@@ -29,6 +29,8 @@ for pod in "${pods[@]}"; do
     conclave snapshot restore snapshot.db --data-dir restoring --name "$CONCLAVE_NAME" --initial-cluster "$members" \
       --initial-advertise-peer-urls "$CONCLAVE_INITIAL_ADVERTISE_PEER_URLS"' < "$snapshot"
 done
+trap 'echo "restore.sh: the restore is unfinished. Run it again: for 15 minutes, a pod that restarts may take the snapshot." >&2' EXIT
 # The init container of members.yaml looks for a directory of this name.
-for pod in "${pods[@]}"; do in_pod "$pod" 'mv -T restoring restored; sync -f restored' < /dev/null; done
+for pod in "${pods[@]}"; do in_pod "$pod" 'touch restoring; mv -T restoring restored; sync -f restored' < /dev/null; done
 "${kubectl[@]}" delete pod "${pods[@]}"
+trap - EXIT

@@ -62,9 +62,9 @@ class Story:
         expect(has_succeeded, f"this has failed:\n{lines}\n{said}")
         return said
 
-    def follow(self, words: str) -> str:
+    def follow(self, words: str, replacement: tuple[str, str] = ("", "")) -> str:
         """Runs the manual's example that has these words."""
-        said = self.do(self.manual.block("containers.md", words))
+        said = self.do(self.manual.block("containers.md", words).replace(*replacement))
         expect("Warning:" not in said, f"kubectl has warned:\n{said}")
         return said
 
@@ -119,8 +119,12 @@ class Story:
     # The chapters
 
     def start(self) -> None:
-        say("The cluster starts")
-        self.follow("setup certificate")
+        say("The cluster starts, after a mistake in the image's name")
+        self.do("sed -i 's/newName: conclave/newName: mistyped/' packaging/kubernetes/kustomization.yaml")
+        self.follow("setup certificate", ("rollout status", "get"))
+        until("the pods exist", lambda: len(self.node.pods) == 3)
+        self.do("sed -i 's/newName: mistyped/newName: conclave/' packaging/kubernetes/kustomization.yaml")
+        self.follow("delete pod -l")
         self.follow("port-forward service/")
         expect(self.follow("conclave member list").count("started") == 3, "there are not three members")
         expect(not self.attempt("unset CONCLAVE_CERT CONCLAVE_KEY; conclave get x")[0], "a client without a certificate is served")
@@ -162,7 +166,12 @@ class Story:
     def upgrade(self) -> None:
         with self.harmless("An upgrade restarts each member at a new address"):
             before, stale_answers = {self.address_of(member) for member in range(3)}, self.node.names.stale_answers
+            self.follow("snapshot save backup-")
+            self.do("conclave snapshot status backup-*.db")
+            # This is what a restore leaves behind if it is given up.
+            self.do("kubectl -n conclave exec -i conclave-0 -c conclaved -- sh -ec 'cd /var/lib/conclave; mkdir restored; touch -d -1hour restored'")
             self.follow("newTag")
+            expect((self.node.pods["conclave-0"].volumes["data"] / "restored").exists(), "an old restore has taken effect")
             expect(not before & {self.address_of(member) for member in range(3)}, "a member has kept its address")
             expect(self.node.names.stale_answers > stale_answers, "the name server has given no old answer")
 
@@ -215,9 +224,9 @@ class Story:
         self.clients.stop_and_check()
 
         say("The operator continues with the remaining member's data")
-        self.follow("snapshot save")
-        expect(not self.attempt("head -c -1 backup.db > cut.db; packaging/kubernetes/restore.sh cut.db")[0], "a damaged snapshot is restored")
-        self.follow("restore.sh")
+        self.follow("snapshot save survivor")
+        expect(not self.attempt("head -c -1 survivor.db > cut.db; packaging/kubernetes/restore.sh cut.db")[0], "a damaged snapshot is restored")
+        self.follow("restore.sh", ("SNAPSHOT", "survivor.db"))
         self.follow("port-forward service/")
         until("all members are ready", lambda: self.ready_members() == {0, 1, 2})
         expect("hello" in self.do("conclave get greeting"), "the data has not come back")
@@ -226,7 +235,8 @@ class Story:
 
     def grow(self) -> None:
         with self.harmless("The cluster grows to five members", members=5):
-            self.follow("five-members.yaml")
+            for _ in range(2):
+                self.follow("five-members.yaml")
             members = json.loads(self.do("conclave member list -w json"))["members"]
             if sorted(one["name"] for one in members if not one.get("isLearner")) != [f"conclave-{member}" for member in range(5)]:
                 fail(f"the members are {members}")

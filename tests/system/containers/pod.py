@@ -53,6 +53,8 @@ class Pod:
         in_background(self.live)
 
     def live(self) -> None:
+        if any(one["image"].partition(":")[0] != "conclave" for one in self.spec.get("initContainers", []) + self.spec["containers"]):
+            return  # There is no such image, so the pod stays pending.
         while (volumes := self.find_volumes()) is None:
             if self.deleted.wait(0.5):
                 return
@@ -96,7 +98,6 @@ class Pod:
 
     def start(self, spec: Object) -> Container:
         expect(set(spec) <= KNOWN_FIELDS, f"this test does not know {set(spec) - KNOWN_FIELDS}")
-        expect(spec["image"].partition(":")[0] == "conclave", f"there is no image {spec['image']}")
         fields = {"metadata.name": self.name, "metadata.namespace": self.metadata["namespace"], "status.podIP": self.address}
         variables: dict[str, str] = {}
         for one in spec.get("env", []):
