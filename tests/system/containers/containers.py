@@ -5,6 +5,7 @@ import pathlib
 import shlex
 import signal
 import subprocess
+import time
 
 from ...chaos import network
 from ...chaos.host import send
@@ -73,6 +74,7 @@ class Container:
                         "--clear-groups" if settings.further_group is None else f"--groups={settings.further_group}",
                         "--no-new-privs", "--bounding-set=-all", "env", "-i", *(f"{name}={value}" for name, value in variables.items())]
         words = [*(settings.entry_point or image.entry_point), *(settings.arguments or ([] if settings.entry_point else image.arguments))]
+        self.started = time.monotonic()
         with open(log, "ab") as output:
             self.process = subprocess.Popen(
                 ["nsenter", f"--target={sandbox.holder.pid}", "--net", "--uts", "unshare", "--mount", "--pid", "--kill-child",
@@ -93,6 +95,9 @@ class Container:
 
     def stop(self, grace_s: float) -> bool:
         """Whether SIGTERM was enough."""
+        # Process 1 is at first the shell that mounts the volumes, which would never see the signal.
+        if self.process.poll() is None:
+            time.sleep(max(0, self.started + 5 - time.monotonic()))
         send(self.first_process(), signal.SIGTERM)
         try:
             self.process.wait(grace_s)
