@@ -49,6 +49,9 @@ struct Order {
     // Prepare for a hand-over to the candidate named in `value`. The service keeps leading, and
     // answers with Report::prepared or `preparation_failed`, unless its term ends first.
     prepare,
+    // From now on, acknowledge a write once `copies` servers have it. The service keeps leading,
+    // and answers with Report::copies_set or `setting_copies_failed`, unless its term ends first.
+    set_copies,
   };
   Kind kind = Kind::wait;
   StopReason reason = StopReason::quit;
@@ -66,6 +69,7 @@ struct Order {
   // service that has begun to demote itself ignores the order. One demotion ends the old and the
   // new term.
   bool continues = false;
+  std::int64_t copies = 0;  // for `set_copies`: the number of servers, including the leader's
 };
 
 enum class Report : std::uint8_t {
@@ -89,6 +93,8 @@ enum class Report : std::uint8_t {
   detach_failed,  // the service tries again to detach
   prepared,
   preparation_failed,  // the service refuses the hand-over
+  copies_set,
+  setting_copies_failed,  // the service does not try again without a new order
 };
 
 // What a service reports in addition to its health and its position. Each text is one short line.
@@ -104,6 +110,10 @@ struct ServiceNotes {
   bool is_last_resort = false;
   // The number of replicas that can acknowledge this leader's writes, or 0 if not reported.
   std::int64_t acknowledgers = 0;
+  // The number of servers, including this leader's, that have each write before it is acknowledged.
+  // It is 0 if the service does not report it.
+  std::int64_t copies = 0;
+  bool can_set_copies = false;  // the service understands Order::Kind::set_copies
 
   friend bool operator==(const ServiceNotes&, const ServiceNotes&) = default;
 };
@@ -116,6 +126,11 @@ struct Provenance {
   // True if the service's data was written on it as a primary, not copied from another server, and
   // survives a restart. A drop in its position then suggests a restored backup.
   bool is_own = false;
+  // Earlier ids of the same history, which the service has renamed without changing its data.
+  std::vector<std::string> former_histories{};
+  // How much of the data up to the position the service must still apply before it can lead. It has
+  // the unit of the position.
+  std::int64_t replay_lag = 0;
 };
 
 }  // namespace conclave::election
