@@ -48,6 +48,7 @@ class Release:
     programs: pathlib.Path
     source: pathlib.Path
     is_earlier: bool = False
+    hooks: pathlib.Path | None = None  # if they are not those of `source`
 
     @functools.cached_property
     def manual(self) -> Manual:
