@@ -1,6 +1,7 @@
 """The chaos test: real databases, gateways and rollouts under random faults. README.md describes it."""
 import argparse
 import concurrent.futures
+import dataclasses
 import datetime
 import os
 import pathlib
@@ -20,6 +21,7 @@ from .site import Programs, Site
 TREE = pathlib.Path(__file__).resolve().parents[2]
 # A run is the first process of its own namespaces. When it ends for any reason, the kernel removes all that it has made.
 ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
+EARLIER_COMMIT, EARLIER_VERSION = "af5918ea", "0.5"
 FAILED, BROKEN, SKIPPED = 1, 2, 77
 
 
@@ -62,6 +64,15 @@ def find_programs(flags: argparse.Namespace) -> Programs:
     return Programs(release, ours if flags.upgrade else release, peers, etcd if flags.store == "etcd" else None)
 
 
+def with_earlier_release(programs: Programs, settings: dict[str, str], build: pathlib.Path) -> Programs:
+    if settings["earlier-release"] == "none":
+        return programs
+    earlier = other_release(EARLIER_COMMIT, build, EARLIER_VERSION)
+    if settings["earlier-release"] == "hooks":
+        earlier = dataclasses.replace(earlier, programs=programs.release.programs)
+    return dataclasses.replace(programs, earlier=earlier)
+
+
 def make_plan(flags: argparse.Namespace, release: Release) -> tuple[dict[str, str], list[plan.Step]]:
     given = {name: value for name, _, value in (item.partition("=") for item in flags.set.split(",") if item)}
     if flags.week:
@@ -87,6 +98,7 @@ def words_for(flags: argparse.Namespace, seed: int | None) -> list[str]:
 
 def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     settings, steps = make_plan(flags, programs.release)
+    programs = with_earlier_release(programs, settings, flags.build.resolve())
     name = "-".join(filter(None, [flags.week, f"seed-{flags.seed}" * (flags.seed is not None), flags.event and steps[0].name,
                                   flags.release, "etcd" * (flags.store == "etcd"), flags.only and "part", flags.without,
                                   flags.set and settings["database"]]))
@@ -136,7 +148,8 @@ def list_choices(flags: argparse.Namespace, release: Release) -> None:
         print("\n".join(f"{step.number:3}  at {step.start_s:5.1f} s  {step}, lasting {step.duration_s:.1f} s" for step in steps))
         return
     for name, event in EVENTS.items():
-        print(f"{event.kind.value:8} {name}: {', '.join(event.targets)}" + "".join(f" (only with {key}={value})" for key, value in event.needs.items()))
+        print(f"{event.kind.value:8} {name}{' (a drill)' * event.is_drill}: {', '.join(event.targets)}"
+              + "".join(f" (only with {key}={value})" for key, value in event.needs.items()))
     for database, settings in plan.SETTINGS.items():
         for name, values in settings.items():
             print(f"setting  {name}: {', '.join(dict.fromkeys(values))}" + f" (only {database})" * bool(database))
@@ -160,7 +173,9 @@ def main() -> int:
             list_choices(flags, programs.release)
             return 0
         for seed in seeds:
-            make_plan(argparse.Namespace(**{**vars(flags), "seed": seed}), programs.release)
+            settings, _ = make_plan(argparse.Namespace(**{**vars(flags), "seed": seed}), programs.release)
+            # Runs that start together must not each build the release.
+            with_earlier_release(programs, settings, flags.build.resolve())
     except (ValueError, NotInManual) as error:
         parser().error(str(error))
     if os.geteuid() != 0 or subprocess.run([*ISOLATED, "nft", "add table bridge probe"]).returncode != 0:

@@ -6,10 +6,11 @@ import dataclasses
 
 from .checks import CHECKS, CLOSED, is_hindered, may_force_hand_over
 from .checks_test import ASYNCHRONOUS, COPIES, SERVERS, SYNCHRONOUS, MadeUpHistory
-from .history import Effect, Health, Kind, Request, Status
+from .history import Effect, Health, Kind, Promise, Request, Status
 
 MEMBERS = "member-a member-b member-c"
 FAILSAFE = dataclasses.replace(COPIES, has_failsafe=True)
+TWO_SERVERS = dataclasses.replace(COPIES, servers=SERVERS[:2])
 FOUR_BACKENDS = dataclasses.replace(ASYNCHRONOUS, backends=("web-1", "web-2", "web-3", "web-4"))
 NGINX = dataclasses.replace(ASYNCHRONOUS, closes_connections=True)
 TWO_BRIDGES = dataclasses.replace(ASYNCHRONOUS, bridges=("gateway-1", "gateway-2"))
@@ -611,6 +612,53 @@ class Progress(MadeUpHistory):
         self.strike("db-1")
         self.strike("db-2", began=began)
         self.stop_writes(10, 45)
+
+    @bound(63.9, 64.1, TWO_SERVERS)
+    def test_on_two_machines_writes_go_on_four_ttls_after_a_fault_of_either(self, until):
+        self.strike("db-2")
+        self.stop_writes(10, until)
+
+    @bound("db-2", "member-a", TWO_SERVERS)
+    def test_a_fault_of_a_member_is_no_excuse_there(self, host):
+        self.strike(host)
+        self.stop_writes(10, 20)
+
+    @bound(14.4, 14.6, TWO_SERVERS)
+    def test_nor_is_a_reboot_by_the_routine(self, until):
+        self.event(Kind.ROUTINE, "db-2", 10, 30, Effect.MEDDLES)
+        self.stop_writes(10, until)
+
+
+class Demands(MadeUpHistory):
+    """db-2 takes over at 50 s."""
+    check = 7
+
+    @bound(49.9, 50.1)
+    def test_the_primary_stays_until_the_step_ends(self, ended):
+        self.demand(Promise.PRIMARY_STAYS, 40, ended)
+
+    @bound(50.05, 49.95)
+    def test_it_is_the_server_of_the_last_write_before_the_step(self, began):
+        self.demand(Promise.PRIMARY_STAYS, began, 60)
+
+    @bound(24.4, 24.6)
+    def test_writes_stop_for_three_quarters_of_a_ttl(self, until):
+        self.demand(Promise.WRITES_GO_ON, 10, 40)
+        self.stop_writes(20, until)
+
+    @bound(14.4, 14.6)
+    def test_a_step_without_any_write_is_one_long_stop(self, ended):
+        self.demand(Promise.WRITES_GO_ON, 10, ended)
+        self.stop_writes(5, 40)
+
+    @bound(49.8, 50)
+    def test_the_writes_of_the_step_are_kept(self, ended):
+        self.demand(Promise.WRITES_ARE_KEPT, 40, ended)
+        self.lose_a_write()
+
+    @bound(39.9, 40.1)
+    def test_going_on_alone_ends_within_five_ttls(self, ended):
+        self.demand(Promise.ENDS_BY_ITSELF, 10, ended)
 
 
 class OperatorsWork(MadeUpHistory):

@@ -1,4 +1,4 @@
-"""The six checks. They are pure, know only what the manual promises, and exempt only what the manual exempts.
+"""The seven checks. They are pure, know only what the manual promises, and exempt only what the manual exempts.
 
 Each exemption has a cause and a bound. bounds_test.py has a history on each side of that bound.
 """
@@ -9,7 +9,7 @@ import itertools
 import math
 from collections.abc import Iterator
 
-from .history import Effect, Event, History, Kind, Request, Status, Write
+from .history import Demand, Effect, Event, History, Kind, Promise, Request, Status, Write
 
 STEP_S = 0.5
 # From the manual: the three checks that fail at once, and the longest patience with a server or a disk that hangs.
@@ -453,7 +453,8 @@ def longest_outage_s(history: History, rules: Rules, event: Event, since: float)
         return rules.switch_s + rules.ttl_s * bool(event.effects & {Effect.PAUSES, Effect.DRAINS})
     if cuts_off_all(rules, event):
         return rules.switch_s if rules.has_failsafe else None
-    if len(servers) > 1:
+    if len(servers) > 1 or servers and len(rules.servers) == 2:
+        # Each write needs two servers, and at most one is left.
         return None
     if slows_member(rules, event):
         # At worst, that costs the leader its lease, and the cluster its Raft leader.
@@ -575,6 +576,31 @@ def check_progress(history: History, rules: Rules) -> Iterator[Finding]:
             yield Finding(f"after {names}, writes stop for {until - since:.0f} s instead of {deadline - since:.0f} s", since, until)
 
 
+# Check 7: the promises of single steps
+
+def broken_promise(history: History, rules: Rules, demand: Demand) -> str:
+    """What has happened instead. The result is empty if the promise was kept."""
+    writes = between(history.writes, demand.began, demand.ended)
+    if demand.promise is Promise.PRIMARY_STAYS:
+        others = {write.server for write in writes} - {write.server for write in between(history.writes, 0, demand.began)[-1:]}
+        return f"the primary moves to {min(others)}" if others else ""
+    if demand.promise is Promise.WRITES_GO_ON:
+        times = [demand.began, *(write.ended for write in writes), demand.ended]
+        stop_s = max(until - since for since, until in itertools.pairwise(times))
+        return f"writes stop for {stop_s:.0f} s" if stop_s > rules.switch_s else ""
+    if demand.promise is Promise.WRITES_ARE_KEPT:
+        lost = set(writes) & {write for write, _ in lost_writes(history)}
+        return f"{len(lost)} writes are lost" if lost else ""
+    # The machines have four TTLs to come back, as after any fault, and the election has one more to notice that.
+    return "it does not end by itself within five TTLs" if demand.ended - demand.began > 5 * rules.ttl_s else ""
+
+
+def check_demands(history: History, rules: Rules) -> Iterator[Finding]:
+    for demand in history.demands:
+        if text := broken_promise(history, rules, demand):
+            yield Finding(f"in {demand.step}, {text}", demand.began, demand.ended)
+
+
 CHECKS = {
     "no write is lost beyond the promise, and never two primaries": check_writes,
     "routine work loses no write and fails no request": check_routine,
@@ -582,6 +608,7 @@ CHECKS = {
     "the site becomes whole again": check_recovery,
     "status tells the truth": check_status,
     "writes go on within the promised time": check_progress,
+    "each step of a drill or an adoption has its promised effect": check_demands,
 }
 
 

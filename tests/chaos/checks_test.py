@@ -3,7 +3,7 @@ import dataclasses
 import unittest
 
 from .checks import Rules, judge
-from .history import Effect, Event, Health, History, Kind, Read, Remark, Request, Status, Write
+from .history import Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
 from .timeline import page
 
 SERVERS, BACKENDS = ("db-1", "db-2", "db-3"), ("web-1", "web-2")
@@ -43,6 +43,9 @@ class MadeUpHistory(unittest.TestCase):
     def starve(self, host, since, until):
         self.history.requests = [dataclasses.replace(each, host="web-2") if each.host == host and since < each.ended < until else each
                                  for each in self.history.requests]
+
+    def demand(self, promise, began, ended):
+        self.history.demands.append(Demand(promise, "a step", began, ended))
 
     def cluster_is_down(self, since, until):
         self.history.healths = [Health(frozenset(ASYNCHRONOUS.members if since <= time < until else ()), time) for time in range(100)]
@@ -179,6 +182,40 @@ class Checks(MadeUpHistory):
         self.event(Kind.ROUTINE, "db-1", 49, 51)
         self.lose_a_write()
         self.assertEqual(self.failed(), [1])
+
+    def test_a_replica_without_the_writes_of_a_primary_that_was_alone_is_promoted(self):
+        self.event(Kind.SILENT, " ".join(SERVERS), 40, 60, Effect.RESTARTS)
+        self.demand(Promise.PRIMARY_STAYS, 40, 60)
+        self.lose_a_write()
+        self.assertEqual(self.failed(COPIES), [1, 7])
+
+    def test_no_fault_excuses_a_broken_promise(self):
+        self.event(Kind.SILENT, " ".join(SERVERS), 10, 60, Effect.RESTARTS)
+        self.stop_writes(20, 30)
+        self.lose_a_write()
+        self.assertEqual(self.failed(), [])
+        for promise in Promise:
+            with self.subTest(promise):
+                self.history.demands.clear()
+                self.demand(promise, 10, 60)
+                self.assertEqual(self.failed(), [7])
+
+    def test_an_adoption_is_judged_although_it_precedes_the_events(self):
+        self.history.began = 70
+        self.demand(Promise.PRIMARY_STAYS, 10, 60)
+        self.assertEqual(self.failed(), [7])
+
+    def test_a_slow_replay_does_not_excuse_a_slow_hand_over(self):
+        self.event(Kind.ROUTINE, "db-1", 30, 60, Effect.MEDDLES)
+        self.event(Kind.ROUTINE, "db-2", 30, 60)
+        self.stop_writes(44, 50)
+        self.assertEqual(self.failed(COPIES), [6])
+
+    def test_nor_a_slow_failover(self):
+        self.event(Kind.LOUD, "db-1", 25, 60, Effect.RESTARTS)
+        self.event(Kind.ROUTINE, "db-2", 25, 60)
+        self.stop_writes(36, 50)
+        self.assertIn(6, self.failed(COPIES))
 
     def test_the_last_read_fails(self):
         self.history.stored = None

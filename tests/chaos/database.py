@@ -1,4 +1,4 @@
-"""What PostgreSQL and Redis have in common: three servers under `conclave elect`, with the manual's command."""
+"""What PostgreSQL and Redis have in common: two or three servers under `conclave elect`, with the manual's command."""
 import abc
 import pathlib
 import random
@@ -30,10 +30,13 @@ class Database(abc.ABC):
     unit: str
     program: str
     directory: str
+    page: str  # of the manual
     errors: tuple[type[Exception], ...]
     # Whether a server that restarts still has its writes, and whether a write waits for a replica.
     is_durable = True
     is_synchronous = False
+    # Whether the operator has let the primary go on without replicas, and has told the application so.
+    is_alone = False
     disabled: str | None = None  # see --without
 
     def __init__(self, manual: Manual, hosts: list[Host], settings: dict[str, str], ttl_s: int, peers: pathlib.Path) -> None:
@@ -54,8 +57,8 @@ class Database(abc.ABC):
     def value(self, host: Host) -> str:
         return f"{host.address}:{self.port}"
 
-    def campaign(self, host: Host, page: str) -> None:
-        line = self.manual.command(page, f"conclave elect {self.name} 10.0.0.7:{self.port}")
+    def campaign(self, host: Host) -> None:
+        line = self.manual.command(self.page, f"conclave elect {self.name} 10.0.0.7:{self.port}")
         line = re.sub(r" --(ttl|copies|failsafe) \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
         if self.settings["failsafe"] == "on" and self.disabled != "failsafe":
             line += f" --failsafe {host.address}:2391"
@@ -81,7 +84,18 @@ class Database(abc.ABC):
 
     @abc.abstractmethod
     def set_up(self, host: Host) -> None:
-        """The first host gets the data."""
+        """Prepares the server for its candidate. The first host gets the data."""
+
+    @abc.abstractmethod
+    def replicate_by_hand(self) -> None:
+        """Makes the first server the primary of the others, as in a site that has no Conclave yet."""
+
+    def finish_adoption(self) -> None:
+        """The manual's steps after all candidates have started."""
+
+    @abc.abstractmethod
+    def needs_replica(self, primary: Host) -> bool:
+        """Whether the server itself says that it accepts no write without a replica."""
 
     @abc.abstractmethod
     def connect_to(self, address: str) -> Connection: ...

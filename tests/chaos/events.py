@@ -65,14 +65,19 @@ class EventType:
     lane: str  # events of one lane wait for each other, as one operator's tasks do
     weight: int  # how often a seed picks it, compared with the others of its kind; 0: only by its name, and once a week
     needs: dict[str, str]  # settings
+    is_drill: bool  # see drills.py
+
+    def fits(self, settings: dict[str, str]) -> bool:
+        """A setting of the other database is no obstacle."""
+        return all(settings.get(name, value) == value for name, value in self.needs.items())
 
 
 EVENTS: dict[str, EventType] = {}
 
 
-def event(kind: Kind, targets: str, *effects: Effect, lane: str = "", weight: int = 1, **needs: str) -> Callable:
+def event(kind: Kind, targets: str, *effects: Effect, lane: str = "", weight: int = 1, is_drill: bool = False, **needs: str) -> Callable:
     def add(play: Callable) -> Callable:
-        EVENTS[play.__name__] = EventType(play, kind, tuple(targets.split()), frozenset(effects), lane, weight, needs)
+        EVENTS[play.__name__] = EventType(play, kind, tuple(targets.split()), frozenset(effects), lane, weight, needs, is_drill)
         return play
     return add
 
@@ -125,7 +130,7 @@ def bulk_load(site, act):
         time.sleep(act.duration_s / 3)
 
 
-@event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database")
+@event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database", servers="three")
 def restart_replicas_in_pause(site, act):
     with site.paused() as is_paused:
         act.expect(is_paused, "--pause")
@@ -150,7 +155,7 @@ def forget_setting(site, act):
 
 @event(Kind.ROUTINE, "all", Effect.DRAINS, lane="database")
 def upgrade_conclave(site, act):
-    for host in site.hosts:
+    for host in set(site.hosts) - {site.earlier_host}:
         host.install(site.programs.upgrade)
     with site.paused() as is_paused:
         act.expect(is_paused, "--pause")
@@ -334,7 +339,7 @@ def replace_machine(site, act):
     site.await_database()
 
 
-@event(Kind.SILENT, "primary-and-replica", Effect.RESTARTS, replication="synchronous")
+@event(Kind.SILENT, "primary-and-replica", Effect.RESTARTS, replication="synchronous", servers="three")
 def lose_both_copies(site, act):
     """The third server lacks the last writes."""
     cut = [host.address for host in site.database.hosts if host not in act.hosts]
@@ -441,19 +446,24 @@ def is_traced(pid: int) -> bool:
     return False
 
 
-@event(Kind.SILENT, "primary replica member", Effect.BLOCKS, Effect.UNSEEN, lane="disk")
-def slow_disk(site, act):
-    calls = "fsync,fdatasync,pwrite64,pwritev"
-    delay = f"--trace={calls} --inject={calls}:delay_enter={act.chance.choice((50, 500))}ms"
-    pids = site.service_of(act.host)
+@contextlib.contextmanager
+def delayed(site, pids: list[int], calls: str, delay_ms: int) -> Iterator[None]:
+    """Each of these system calls waits that long."""
+    delay = f"--trace={calls} --inject={calls}:delay_enter={delay_ms}ms"
     attach = [f"--attach={pid}" for pid in pids]
     with subprocess.Popen(["strace", "-f", "-o/dev/null", *delay.split(), *attach], stderr=subprocess.DEVNULL) as tracer:
         try:
             if not site.wait_until(lambda: any(map(is_traced, pids)), ttls=1):
                 raise Missed("strace has not attached")
-            act.hold()
+            yield
         finally:
             tracer.terminate()
+
+
+@event(Kind.SILENT, "primary replica member", Effect.BLOCKS, Effect.UNSEEN, lane="disk")
+def slow_disk(site, act):
+    with delayed(site, site.service_of(act.host), "fsync,fdatasync,pwrite64,pwritev", act.chance.choice((50, 500))):
+        act.hold()
 
 
 @event(Kind.SILENT, "primary replica databases", Effect.BLOCKS, database="postgresql")

@@ -29,6 +29,22 @@ class Effect(enum.Enum):
     MEDDLES = "the operator changes the servers' roles or settings, so for a while no replica may be able to take over"
 
 
+class Promise(enum.Enum):
+    """What the manual says will happen during one step of an operator or a drill."""
+    PRIMARY_STAYS = "only the server that was the primary before accepts writes"
+    WRITES_GO_ON = "the writes stop for no longer than in a hand-over"
+    WRITES_ARE_KEPT = "the writes of this time survive, even asynchronous ones"
+    ENDS_BY_ITSELF = "the step is over within five TTLs"
+
+
+@dataclasses.dataclass(frozen=True)
+class Demand:
+    promise: Promise
+    step: str
+    began: float
+    ended: float
+
+
 @dataclasses.dataclass
 class Event:
     name: str
@@ -116,6 +132,7 @@ class History:
     requests: list[Request] = dataclasses.field(default_factory=list)
     statuses: list[Status] = dataclasses.field(default_factory=list)
     healths: list[Health] = dataclasses.field(default_factory=list)
+    demands: list[Demand] = dataclasses.field(default_factory=list)
     # What the operator did and was told.
     steps: list[Remark] = dataclasses.field(default_factory=list)
     # What was still wrong when its time was up.

@@ -147,13 +147,18 @@ class Host:
             self.holder.wait()
             self.log("is off")
 
-    def reboot(self) -> None:
+    def shut_down(self) -> bool:
+        """False means that the host was off, or has lost power meanwhile."""
         boot, self.is_shutting_down = self.pid, True
         for name in reversed(list(self.units)):
             if self.pid == boot:
                 self.stop(name)
-        if self.pid == boot and boot:
+        if is_ours := self.pid == boot and boot is not None:
             self.power_off()
+        return is_ours
+
+    def reboot(self) -> None:
+        if self.shut_down():
             time.sleep(1)
             self.boot()
 

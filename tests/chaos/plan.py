@@ -2,6 +2,7 @@
 import dataclasses
 import random
 
+from . import drills
 from .events import EVENTS
 from .history import Kind
 from .manual import Manual
@@ -10,6 +11,9 @@ from .manual import Manual
 SETTINGS = {
     "": {
         "database": ("postgresql", "redis"),
+        "servers": ("three", "three", "three", "three", "two"),
+        "start": ("new", "new", "new", "adopted", "adopted-with-stricter-replicas"),
+        "earlier-release": ("none", "programs-and-hooks", "hooks"),
         "gateway": ("nginx", "haproxy", "envoy"),
         "keep-alive": ("long", "short", "off"),
         "registration": ("wrapper", "agent"),
@@ -43,12 +47,14 @@ SETTINGS = {
     },
 }
 # An earlier release gets a value only if its manual has these words. This checkout's manual must have them.
-OFFERED_BY = {("address", "virtual"): "--hooks $hooks/virtual-ip",
+OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks $hooks/virtual-ip",
               ("registration", "agent"): "catalog --agent",
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
-# No seed picks these, because their speed is that of the machine.
-ON_REQUEST = {("disk", "real")}
+# No seed picks these, because their speed is that of the machine, or because they have to build a release.
+ON_REQUEST = {("disk", "real"), ("earlier-release", "programs-and-hooks"), ("earlier-release", "hooks")}
+# These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
+IMPLIES = {("servers", "two"): {**drills.COPIES, "members": "apart", "earlier-release": "none"}}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 GAPS_TTLS = (0.3, 1, 2, 3)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.
@@ -74,13 +80,21 @@ class Step:
 def pick_settings(seed: int | None, given: dict[str, str], manual: Manual) -> dict[str, str]:
     """Each setting has its own random numbers, so a given or a new one changes no other."""
     settings: dict[str, str] = {}
+    implied: dict[str, str] = {}
+
+    def is_possible(name: str, value: str) -> bool:
+        return all(given.get(other, needed) == needed for other, needed in IMPLIES.get((name, value), {}).items())
 
     def pick(choices: dict[str, tuple[str, ...]]) -> None:
         for name, values in choices.items():
             if name in given and given[name] not in values:
                 raise ValueError(f"{name} must be one of {', '.join(dict.fromkeys(values))}")
-            offered = [value for value in values if manual.offers(OFFERED_BY.get((name, value), "")) and (name, value) not in ON_REQUEST]
-            settings[name] = given.get(name, offered[0] if seed is None else random.Random(f"{seed} {name}").choice(offered))
+            offered = [value for value in values if manual.offers(OFFERED_BY.get((name, value), "")) and (name, value) not in ON_REQUEST
+                       and is_possible(name, value)]
+            value = settings[name] = (implied | given).get(name, offered[0] if seed is None else random.Random(f"{seed} {name}").choice(offered))
+            if not is_possible(name, value):
+                raise ValueError(f"{name}={value} needs " + ",".join(map("=".join, IMPLIES[name, value].items())))
+            implied.update(IMPLIES.get((name, value), {}))
 
     pick(SETTINGS[""])
     pick(SETTINGS[settings["database"]])
@@ -100,7 +114,7 @@ def pick_steps(seed: int, settings: dict[str, str], ttl_s: int, length_s: float)
         lots = []
         for name, each in EVENTS.items():
             own, targets = random.Random(f"{seed} {number} {name}"), [target for target in each.targets if target not in spared]
-            if each.weight and each.kind is kind and targets and each.needs.items() <= settings.items():
+            if each.weight and each.kind is kind and targets and each.fits(settings):
                 lots.append((own.random() ** (1 / each.weight), name, own.choice(targets)))
         steps.append(Step(number, start_s, *max(lots)[1:], chance.choice(DURATIONS_TTLS) * ttl_s, chance.getrandbits(32)))
         start_s += chance.choice(GAPS_TTLS) * ttl_s
@@ -112,7 +126,7 @@ def named_steps(text: str, settings: dict[str, str], ttl_s: int) -> list[Step]:
     steps: list[Step] = []
     for number, item in enumerate(text.split(","), 1):
         name, target, duration_s, start_s = [*item.split(":"), "", "", ""][:4]
-        if name not in EVENTS or not EVENTS[name].needs.items() <= settings.items():
+        if name not in EVENTS or not EVENTS[name].fits(settings):
             raise ValueError(f"there is no event {name} for these settings; --list shows the events")
         if target and target not in EVENTS[name].targets:
             raise ValueError(f"the target of {name} must be one of {', '.join(EVENTS[name].targets)}")

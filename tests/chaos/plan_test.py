@@ -49,7 +49,7 @@ class Weeks(unittest.TestCase):
             for settings, steps in (run_of(week, seed) for seed in seeds):
                 self.assertLessEqual(len(steps), 12, week)
                 for step in steps:
-                    self.assertLessEqual(EVENTS[step.name].needs.items(), settings.items(), week)
+                    self.assertTrue(EVENTS[step.name].fits(settings), week)
                     self.assertEqual(step.awaits_primary, step.target == "primary")
                     self.assertGreater(step.duration_s, 8)
                     if step.target != "member" or settings["members"] == "apart":
@@ -69,6 +69,14 @@ class Weeks(unittest.TestCase):
                 history = History([Event(step.name, kind.kind, ["db-1"], set(kind.effects), step.start_s, ended)],
                                   [Write(1, "db-1", True, 0, step.start_s + 8)], began=step.start_s + 8, ended=ended)
                 self.assertTrue(list(checks.check_progress(history, rules)), step)
+
+    def test_each_week_brings_each_kind_of_site_for_both_databases(self):
+        for week in WEEKS[:10]:
+            sites = [run_of(week, seed)[0] for seed in [*seeds_on_conclaved(), *weekly.MIXED_SEEDS]]
+            for database in "postgresql", "redis":
+                values = {item for settings in sites if settings["database"] == database for item in settings.items()}
+                self.assertLessEqual({("servers", "two"), ("start", "adopted")}, values)
+            self.assertEqual({settings["earlier-release"] for settings in sites}, set(plan.SETTINGS[""]["earlier-release"]))
 
     def test_some_seeds_have_only_routine_work(self):
         for seed in weekly.ROUTINE_SEEDS:
@@ -95,6 +103,13 @@ class Settings(unittest.TestCase):
         sources = "".join(path.read_text() for path in (TREE / "tests/chaos").glob("*.py"))
         for words in *plan.OFFERED_BY.values(), *re.findall(r'manual\.offers\("(.*?)"\)', sources):
             self.assertTrue(manual.offers(words))
+
+    def test_a_site_of_two_machines_can_always_go_on_alone(self):
+        sites = [plan.pick_settings(seed, {}, WholeManual()) for seed in range(100)]
+        self.assertEqual({(each["replication"], each["members"]) for each in sites if each["servers"] == "two"}, {("synchronous", "apart")})
+        given = {"replication": "asynchronous"}
+        self.assertEqual({plan.pick_settings(seed, given, WholeManual())["servers"] for seed in range(100)}, {"three"})
+        self.assertRaisesRegex(ValueError, "needs replication=synchronous", plan.pick_settings, 1, given | {"servers": "two"}, WholeManual())
 
     def test_only_an_earlier_release_may_lack_them(self):
         ours, earlier = Manual(TREE / "docs"), Manual(TREE / "docs", is_earlier=True)

@@ -63,6 +63,7 @@ class Connection:
 
 class PostgreSQL(Database):
     name, port, unit, program, directory = "db", 5432, "postgresql", "postgres", "var/lib/postgresql"
+    page = PAGE
     errors = (psycopg2.Error,)
     max_connections = 100
 
@@ -73,6 +74,7 @@ class PostgreSQL(Database):
             self.flags = "--copies 2"
         elif "--max-lag" not in self.manual.command(PAGE, "conclave elect db 10.0.0.7:5432"):
             self.flags = "--max-lag 1048576"
+        self.standby_names = re.findall(r"^synchronous_standby_names = (.*)", self.manual.block(PAGE, "wal_log_hints = on"), re.M)[0]
         (ROOT / "archive").mkdir()
         (ROOT / "archive").chmod(0o777)
         for host in self.hosts:
@@ -92,13 +94,36 @@ class PostgreSQL(Database):
         if host is self.hosts[0]:
             host.do(self.manual.block(PAGE, "CREATE DATABASE app") + "sudo -u postgres psql -d app -c \"CREATE USER app PASSWORD 'app';"
                     "CREATE TABLE writes (id int PRIMARY KEY); GRANT ALL ON writes TO app; CREATE TABLE reports (id int)\"")
-        self.set_synchronous(host, self.is_synchronous)
+        self.set_synchronous(host, self.is_synchronous and self.settings["start"] == "new")
         if self.settings["odd-host"] == "yes" and host is self.hosts[-1]:
             # Patroni leaves its configuration like this.
             host.do(f"cd {CONFIGURATION}; cp -p postgresql.conf postgresql.base.conf; "
                     "echo \"include 'postgresql.base.conf'\" > postgresql.conf")
         host.do(self.manual.block(PAGE, "wal_log_hints = on"))
-        self.campaign(host, PAGE)
+
+    def replicate_by_hand(self) -> None:
+        """Each replica connects under a name of its own. The primary commits without waiting for them."""
+        primary, *replicas = self.hosts
+        for host in replicas:
+            slot = f"-C -S {host.name.replace('-', '_')}" * (self.settings["slots"] == "physical")
+            host.stop(self.unit)
+            self.erase(host)
+            host.do(f"sudo -u postgres env HOME=/{self.directory} pg_basebackup -c fast -N -R {slot} -D /{self.directory}/{VERSION}/main "
+                    f"-d 'host={primary.address} application_name={host.name}'")
+            self.set_synchronous(host, self.is_synchronous and self.settings["start"] == "adopted-with-stricter-replicas")
+            host.start(self.unit)
+
+    def finish_adoption(self) -> None:
+        """The list gets the names that the replicas use, beside the name under which the primary will connect one day."""
+        names = self.sql(self.hosts[0], "SELECT application_name FROM pg_stat_replication")[1].split()
+        self.standby_names = self.standby_names.replace("(", "(" + "".join(f'"{name}", ' for name in names))
+        for host in self.hosts:
+            self.set_synchronous(host, self.is_synchronous)
+            host.reload(self.unit)
+
+    def needs_replica(self, primary: Host) -> bool:
+        has_answered, names = self.sql(primary, "SHOW synchronous_standby_names")
+        return has_answered and bool(names)
 
     def connect_to(self, address: str) -> Connection:
         return Connection(address)
@@ -112,8 +137,7 @@ class PostgreSQL(Database):
         (host.folder / f"postgresql/{VERSION}/main/conf.d/{name}.conf").write_text(f"{name} = {value}\n")
 
     def set_synchronous(self, host: Host, is_on: bool) -> None:
-        names = re.findall(r"^synchronous_standby_names = (.*)", self.manual.block(PAGE, "synchronous_standby_names ="), re.M)
-        self.configure(host, "synchronous_standby_names", names[0] if is_on else "''")
+        self.configure(host, "synchronous_standby_names", self.standby_names if is_on else "''")
 
     def load(self, host: Host) -> None:
         self.sql(host, "SET statement_timeout = 0; BEGIN; CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 6000); ROLLBACK")

@@ -30,9 +30,6 @@ class Procedures:
     def elect(self, words: str) -> None:
         until(words, lambda: self.site.operator.do(f"elect {self.database.name} {words}"))
 
-    def replicas(self) -> list[Host]:
-        return [host for host in self.database.hosts if host is not self.site.primary()]
-
     def confirmed(self) -> set[int]:
         return {write.number for write in self.site.history.writes}
 
@@ -86,7 +83,7 @@ class Procedures:
             self.settle()
 
     def retire_and_replace(self) -> None:
-        host = self.replicas()[0]
+        host = self.site.replicas()[0]
         host.power_off()
         self.elect(f"--forget {self.database.value(host)}")
         self.await_content_status()
@@ -119,7 +116,7 @@ class Procedures:
             assert list((other.folder / self.database.directory).rglob("*.saved-*"))
 
     def restore(self) -> None:
-        host, others = self.site.primary(), self.replicas()
+        host, others = self.site.primary(), self.site.replicas()
         mistake = self.make_mistake(host)
         for each in *others, host:
             each.stop("elect")
@@ -152,7 +149,7 @@ class PostgreSQLProcedures(Procedures):
                 f">> {DATA}/postgresql.auto.conf")
 
     def read_saved(self) -> None:
-        host = self.replicas()[0]
+        host = self.site.replicas()[0]
         lines = self.site.manual.block("README.md", "-p 5499").replace("sudo rm", "rm").replace("/15/", f"/{VERSION}/")
         host.spawn(re.sub(r"^saved=.*", f"saved=$(ls -d {DATA}.saved-* | tail -n 1)", lines), host.output)
         query = f"sudo -u postgres psql -XAt -p 5499 -d app -c 'SELECT count(*) FROM writes WHERE id IN {tuple(self.given_up)}'"
@@ -160,7 +157,7 @@ class PostgreSQLProcedures(Procedures):
         host.do(f"kill -INT $(cat {DATA}.saved-*.pid)")
 
     def restore_in_pause(self) -> None:
-        host, others = self.site.primary(), self.replicas()
+        host, others = self.site.primary(), self.site.replicas()
         mistake = self.make_mistake(host)
         self.elect("--pause")
         for each in *others, host:
@@ -178,7 +175,7 @@ class PostgreSQLProcedures(Procedures):
         self.elect("--step-down")
 
     def minor_upgrade(self) -> None:
-        for host in *self.replicas(), self.site.primary():
+        for host in *self.site.replicas(), self.site.primary():
             if host is self.site.primary():
                 self.elect("--step-down")
             events.upgrade_package(self.site, events.Act([host], 8, self.chance))
@@ -186,7 +183,7 @@ class PostgreSQLProcedures(Procedures):
             self.settle()
 
     def forget_running(self) -> None:
-        host = self.replicas()[0]
+        host = self.site.replicas()[0]
         host.stop("elect")
         self.elect(f"--forget {self.database.value(host)}")
         until("a warning", lambda: "a replica without a candidate" in str(self.site.operator.status().problems))

@@ -4,6 +4,9 @@ import random
 import shlex
 import shutil
 import subprocess
+import time
+from collections.abc import Callable
+from typing import Any
 
 import redis
 
@@ -25,7 +28,7 @@ LINES = {
 
 
 class Connection:
-    def __init__(self, address: str, waits: bool, **login: object) -> None:
+    def __init__(self, address: str, waits: Callable[[], bool], **login: object) -> None:
         self.waits = waits
         self.client = redis.Redis(address, socket_connect_timeout=2, socket_timeout=4, single_connection_client=True, **login)
 
@@ -34,7 +37,7 @@ class Connection:
             self.client.zadd("writes", {number: number})
         except redis.ReadOnlyError:
             return False
-        if self.waits and not self.client.wait(1, 1000):
+        if self.waits() and not self.client.wait(1, 1000):
             raise redis.TimeoutError("no replica has confirmed the write")
         return True
 
@@ -94,19 +97,32 @@ class Redis(Database):
             # Release 0.3 describes these lines, but shows no file.
             host.do(f"printf '%s\\n' 'replicaof 127.0.0.1 0' {{requirepass,masterauth}}' {PASSWORD}' >> /etc/redis/redis.conf")
             host.start(self.unit)
-        self.campaign(host, self.page)
+
+    def replicate_by_hand(self) -> None:
+        master, *replicas = self.hosts
+        for host, words in (master, ("NO", "ONE")), *((host, (master.address, self.port)) for host in replicas):
+            deadline = time.monotonic() + 30
+            while not self.command(host, "REPLICAOF", *words) and time.monotonic() < deadline:
+                time.sleep(0.2)
+
+    def needs_replica(self, primary: Host) -> bool:
+        """Redis turns the rule off if either setting is 0."""
+        values = [self.command(primary, "CONFIG", "GET", name)[1:] for name in ("min-replicas-to-write", "min-replicas-max-lag")]
+        return all(value and int(value[0]) > 0 for value in values)
 
     def connect_to(self, address: str) -> Connection:
-        return Connection(address, self.is_synchronous, **self.login)
+        return Connection(address, lambda: self.is_synchronous and not self.is_alone, **self.login)
 
     def connect_to_primary(self, discover) -> tuple[Connection, str]:
         if not (address := discover().partition(":")[0]):
             raise redis.ConnectionError("the registry lists no master")
-        return Connection(address, self.is_synchronous, **self.login), address
+        return self.connect_to(address), address
 
-    def command(self, host: Host, *words: object) -> None:
+    def command(self, host: Host, *words: object) -> Any:
+        """Redis's answer, or an empty list if the command has failed."""
         with contextlib.suppress(redis.RedisError), contextlib.closing(self.connect(host)) as connection:
-            connection.client.execute_command(*words)
+            return connection.client.execute_command(*words)
+        return []
 
     def load(self, host: Host) -> None:
         self.command(host, "EVAL", f"for i = 1, {BULK_KEYS} do redis.call('set', 'bulk' .. i, string.rep('x', 1000)) end", 0)

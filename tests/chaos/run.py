@@ -1,6 +1,7 @@
 """One run: the site is set up, the events are played, and the site gets its time to recover."""
 import collections
 import contextlib
+import dataclasses
 import functools
 import os
 import random
@@ -11,6 +12,7 @@ from collections.abc import Callable
 from .checks import between, faults, is_hindered, may_force_hand_over
 from .events import EVENTS, Act, Missed
 from .history import Effect, Event, Kind, Remark
+from .host import Host
 from .plan import Step
 from .site import Site
 
@@ -28,9 +30,17 @@ class Run:
         self.say("the site is whole")
         threads, are_over = [], threading.Event()
         on_call = site.start_thread(functools.partial(self.attend, are_over))
+        origin = history.began + site.rules.window_s
         for step in sorted(steps, key=lambda step: step.start_s):
-            time.sleep(max(0, history.began + site.rules.window_s + step.start_s - history.now()))
-            threads.append(site.start_thread(functools.partial(self.play, step)))
+            time.sleep(max(0, origin + step.start_s - history.now()))
+            if not EVENTS[step.name].is_drill:
+                threads.append(site.start_thread(functools.partial(self.play, step)))
+                continue
+            for thread in threads:
+                thread.join()
+            site.start_thread(functools.partial(self.play_drill, step)).join()
+            # The later events keep their distances.
+            origin = history.now() - step.start_s
         for thread in threads:
             thread.join()
         for step in self.missed:
@@ -44,6 +54,18 @@ class Run:
         history.ended = history.now()
         site.clients.stop()
         history.stored = site.clients.read_everything()
+
+    def play_drill(self, step: Step) -> None:
+        """It begins and ends with a whole site, so that no other event can excuse what goes wrong in it."""
+        site = self.site
+        if self.history.events:
+            self.recover()
+        if site.primary() is site.earlier_host:
+            # The drills are about a primary of this release.
+            self.play(dataclasses.replace(step, name="step_down", target="primary"), is_alone=True)
+            self.recover()
+        self.play(step, is_alone=True)
+        site.wait_until(lambda: self.has_working_primary() and not site.impairments(), ttls=6)
 
     def attend(self, events_are_over: threading.Event) -> None:
         """After a wipe or a restore, the election may ask for a person. Writes must not have to wait for the last event."""
@@ -63,8 +85,16 @@ class Run:
         self.history.events.append(event)
         self.tell(f"{event.name} ({host.name})")
         host.power_off()
+        if len(site.database.hosts) == 2:
+            self.go_on_alone(next(each for each in site.database.hosts if each is not host))
         site.wait_until(lambda: site.primary() is not host, ttls=5)
         event.ended = self.history.now()
+
+    def go_on_alone(self, survivor: Host) -> None:
+        """The last of two machines is promoted by itself, but its writes wait for a replica until the operator steps in."""
+        site, database = self.site, self.site.database
+        site.wait_until(lambda: site.listed(database.name) == {database.value(survivor)}, ttls=4)
+        database.is_alone = site.operator.do(f"elect {database.name} --go-alone")
 
     def play(self, step: Step, is_alone: bool = False) -> None:
         site, kind, chance = self.site, EVENTS[step.name], random.Random(step.seed)
@@ -116,7 +146,7 @@ class Run:
             return found
         primary = site.primary()
         for service, hosts in (database.name, [primary]), (f"{database.name}-replica", set(database.hosts) - {primary}):
-            if set(site.operator.ask(f"discover {service} -w addr")[1].split()) != set(map(database.value, hosts)):
+            if site.listed(service) != set(map(database.value, hosts)):
                 found.add(f"the registry has the wrong servers as {service}")
         for host in database.hosts:
             with contextlib.suppress(OSError):

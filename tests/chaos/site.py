@@ -14,7 +14,7 @@ from .checks import Rules, impairments
 from .clients import Clients
 from .cluster import Cluster, on_all
 from .hand_made_cluster import HandMadeCluster
-from .history import History, Remark
+from .history import Demand, History, Promise, Remark
 from .host import ROOT, Host, SetUpError, mount
 from .manual import Release
 from .operator import Operator
@@ -32,6 +32,7 @@ class Programs:
     upgrade: Release  # what the event upgrade_conclave installs
     peers: pathlib.Path
     etcd: pathlib.Path | None
+    earlier: Release | None = None  # what one database machine runs; see the setting `earlier-release`
 
 
 def prepare_machine(on_disk: pathlib.Path | None = None) -> None:
@@ -60,7 +61,11 @@ class Site:
         self.hosts: list[Host] = []
         shares = settings["members"] == "with-databases"
         members = [self.add_host(f"{'db' if shares else 'member'}-{name}", 1 + index) for index, name in enumerate("abc")]
-        servers = members if shares else [self.add_host(f"db-{number}", 6 + number) for number in (1, 2, 3)]
+        numbers = (1, 2) if settings["servers"] == "two" else (1, 2, 3)
+        servers = members if shares else [self.add_host(f"db-{number}", 6 + number) for number in numbers]
+        self.earlier_host = servers[1] if programs.earlier else None
+        if programs.earlier:
+            servers[1].install(programs.earlier)
         backends = [self.add_host(f"web-{number}", 10 + number) for number in (1, 2, 3, 4)]
         gateway, spare = self.add_host("gateway-1", 21), self.add_host("gateway-2", 22)
         self.workstation = self.add_host("workstation", 100)
@@ -117,14 +122,38 @@ class Site:
         on_all(self.hosts, Host.boot)
         self.cluster.set_up({host: self.commands_of(host) for host in self.hosts[:-1]})
         on_all(self.hosts, self.set_up_host)
-        self.clients.start()
-        # A new election would wait one TTL for its first leader.
-        self.operator.ask(f"elect {self.database.name} --hand-over {self.database.value(self.database.hosts[0])}")
-        while found := self.impairments():
+        if self.settings["start"] == "new":
+            on_all(self.database.hosts, self.database.campaign)
+            self.clients.start()
+            # A new election would wait one TTL for its first leader.
+            self.operator.ask(f"elect {self.database.name} --hand-over {self.database.value(self.database.hosts[0])}")
+        else:
+            self.adopt()
+        self.await_set_up(self.impairments)
+        self.cluster.back_up()
+
+    def await_set_up(self, find_impairments: Callable[[], set[str]]) -> None:
+        while found := find_impairments():
             if self.history.now() > SET_UP_TIMEOUT_S or self.errors:
                 raise SetUpError(f"the site does not become whole: {', '.join(sorted(found))}\n{''.join(self.errors)}")
             time.sleep(0.2)
-        self.cluster.back_up()
+
+    def adopt(self) -> None:
+        """The database is in use before its candidates start, in the manual's order. Its clients must notice nothing."""
+        database, (primary, *replicas) = self.database, self.database.hosts
+        database.replicate_by_hand()
+        self.clients.start()
+        # An application may have no way yet to find the primary.
+        self.await_set_up(lambda: {text for text in self.impairments() if text.startswith(("no server", "db-"))})
+        with self.demanding(Promise.PRIMARY_STAYS, "the adoption"), self.demanding(Promise.WRITES_GO_ON, "the adoption"):
+            database.campaign(primary)
+            self.wait_until(lambda: self.listed(database.name) == {database.value(primary)}, ttls=4)
+            on_all(replicas, database.campaign)
+            self.wait_until(lambda: len(self.listed(f"{database.name}-replica")) == len(replicas), ttls=4)
+            # An operator takes a while to get to the next step.
+            time.sleep(2 * self.ttl_s)
+            database.finish_adoption()
+            time.sleep(self.ttl_s)
 
     def set_up_host(self, host: Host) -> None:
         if host in self.database.hosts:
@@ -166,6 +195,20 @@ class Site:
     def primary(self) -> Host:
         """The server that has acknowledged the last write."""
         return next(host for host in self.database.hosts if host.name == self.history.writes[-1].server)
+
+    def replicas(self) -> list[Host]:
+        return [host for host in self.database.hosts if host is not self.primary()]
+
+    def listed(self, service: str) -> set[str]:
+        has_answered, said = self.operator.ask(f"discover {service} -w addr")
+        return set(said.split()) if has_answered else set()
+
+    @contextlib.contextmanager
+    def demanding(self, promise: Promise, step: str) -> Iterator[None]:
+        """Lets check 7 judge the time in this block."""
+        began = self.history.now()
+        yield
+        self.history.add(self.history.demands, Demand, promise, step, began)
 
     def pick(self, target: str, chance: random.Random) -> list[Host]:
         primary, members = self.primary(), self.cluster.members

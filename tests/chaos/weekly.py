@@ -1,4 +1,4 @@
-"""The seeds of one week. Seeds 1 to 21 together bring every event on each of its targets, and later ones are ordinary. Pure."""
+"""The seeds of one week. Seeds 1 to 21 and 26 to 31 together bring every event on each of its targets. The others are ordinary. Pure."""
 import dataclasses
 import datetime
 import functools
@@ -6,16 +6,28 @@ import itertools
 import random
 
 from .checks import PATIENCE_S
+from .drills import COPIES
 from .events import EVENTS
 from .history import Effect, Kind
 from .manual import Manual
-from .plan import DURATIONS_TTLS, GAPS_TTLS, SETTINGS, Step, pick_settings, pick_steps
+from .plan import DURATIONS_TTLS, GAPS_TTLS, SETTINGS, Step, named_steps, pick_settings, pick_steps
 
 DEALT_SEEDS = range(1, 21)
 # Faults would hide what routine work alone does, so these seeds have none. They are slow, so each is in another part.
 ROUTINE_SEEDS = (1, 6, 11, 16)
 LOAD_SEED = 21
-LOAD_SETTINGS = {"database": "postgresql", "disk": "real", "members": "apart", "failsafe": "off"}
+LOAD_SETTINGS = {"database": "postgresql", "disk": "real", "members": "apart", "failsafe": "off", "start": "new"}
+# These play every drill that their settings allow, once on each target.
+DRILL_SEEDS = {
+    26: {"database": "postgresql", "servers": "three", "start": "adopted-with-stricter-replicas", **COPIES},
+    27: {"database": "redis", "servers": "three", "start": "adopted", **COPIES},
+    28: {"database": "postgresql", "servers": "two", "start": "adopted"},
+    29: {"database": "redis", "servers": "two"},
+}
+DRILLS_FOR_TWO = ("reboot_one_of_two", "go_alone_and_crash", "step_down_beside_slow_replay")
+# One machine has the earlier release. Its candidate must not be promoted without the writes of a primary that is alone.
+MIXED_SEEDS = {30: "postgresql", 31: "redis"}
+MIXED_EVENTS = "hand_over:replica,kill_service:primary::30,go_alone_and_crash:databases::60,power_off:primary::61"
 DATABASES = SETTINGS[""]["database"]
 # An event on one of these targets comes once for each database.
 DATABASE_TARGETS = ("primary", "replica", "primary-and-replica", "databases", "databases-and-members", "majority", "members", "all")
@@ -55,7 +67,7 @@ def number_of(week: str) -> int:
 def all_cases() -> list[Case]:
     cases = []
     for name, event in EVENTS.items():
-        for target in dict.fromkeys(event.targets if event.weight else ()):
+        for target in dict.fromkeys(event.targets if event.weight and not event.is_drill else ()):
             # On a machine that also has a database, the event would strike the database.
             needs = event.needs | ({"members": "apart"} if target == "member" else {})
             if target in DATABASE_TARGETS and "database" not in needs:
@@ -72,7 +84,7 @@ def deal(week: str) -> dict[int, Hand]:
     chance.shuffle(cases)
     # Cases that wait for each other are dealt in a row, so that they are spread evenly. Those that fit any database come last.
     cases.sort(key=lambda case: ("database" not in case.needs, case.target != "primary", EVENTS[case.name].lane))
-    hands = {seed: Hand({"database": DATABASES[seed % 2]}) for seed in DEALT_SEEDS}
+    hands = {seed: Hand({"database": DATABASES[seed % 2], "servers": "three"}) for seed in DEALT_SEEDS}
     for case in cases:
         is_routine = EVENTS[case.name].kind is Kind.ROUTINE
         fitting = [hand for seed, hand in hands.items() if (seed in ROUTINE_SEEDS) == is_routine and hand.can_take(case)]
@@ -101,12 +113,33 @@ def schedule(cases: list[Case], chance: random.Random, ttl_s: int) -> list[Step]
             for number, (case, start_s, duration_s) in enumerate(timed, 1)]
 
 
+def own_settings(wanted: dict[str, str]) -> dict[str, str]:
+    """Leaves out the settings of the other database."""
+    return {name: value for name, value in wanted.items() if name in SETTINGS[""] | SETTINGS[wanted["database"]]}
+
+
+def drill_steps(settings: dict[str, str], chance: random.Random, ttl_s: int) -> list[Step]:
+    """A site of two machines gets only the drills that take another course there."""
+    names = [name for name, event in EVENTS.items() if event.is_drill and event.fits(settings)
+             and (settings["servers"] == "three" or name in DRILLS_FOR_TWO)]
+    cases = [(name, target) for name in names for target in EVENTS[name].targets]
+    return [Step(number, number, name, target, 1.3 * ttl_s, chance.getrandbits(32), target == "primary")
+            for number, (name, target) in enumerate(chance.sample(cases, len(cases)), 1)]
+
+
 def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s: int, length_s: float) -> tuple[dict[str, str], list[Step]]:
     own_seed = 100 * number_of(week) + seed
     if seed == LOAD_SEED:
         names = [name for name, event in EVENTS.items() if not event.weight]
         return pick_settings(own_seed, LOAD_SETTINGS | given, manual), [
             Step(number, number, name, EVENTS[name].targets[0], 9 * ttl_s, number) for number, name in enumerate(names, 1)]
+    if seed in DRILL_SEEDS:
+        settings = pick_settings(own_seed, own_settings(DRILL_SEEDS[seed]) | given, manual)
+        return settings, drill_steps(settings, random.Random(own_seed), ttl_s)
+    if seed in MIXED_SEEDS:
+        parts = ("programs-and-hooks", "hooks")[(number_of(week) + seed) % 2]
+        settings = pick_settings(own_seed, own_settings({"database": MIXED_SEEDS[seed], "earlier-release": parts, **COPIES}) | given, manual)
+        return settings, named_steps(MIXED_EVENTS, settings, ttl_s)
     if seed not in DEALT_SEEDS:
         settings = pick_settings(own_seed, given, manual)
         return settings, pick_steps(own_seed, settings, ttl_s, length_s)
