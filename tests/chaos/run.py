@@ -58,8 +58,10 @@ class Run:
     def play_drill(self, step: Step) -> None:
         """It begins and ends with a whole site, so that no other event can excuse what goes wrong in it."""
         site = self.site
-        if self.history.events:
+        if self.history.events and not self.history.unmended:
             self.recover()
+        if self.history.unmended:
+            return
         if site.primary() is site.earlier_host:
             # The drills are about a primary of this release.
             self.play(dataclasses.replace(step, name="step_down", target="primary"), is_alone=True)
