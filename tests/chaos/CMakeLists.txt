@@ -17,9 +17,9 @@ foreach(first IN ITEMS 1 5 9 13 17)
 endforeach()
 chaos_test(chaos_week_under_load long 2400 --week now --seed 21 --seeds 1 --ttl 10)
 chaos_test(chaos_week_on_etcd long 2400 --week now --seed 22 --seeds 4 --store etcd)
-chaos_test(chaos_week_drills long 2400 --week now --seed 26 --seeds 2)
-chaos_test(chaos_week_two_machines long 2400 --week now --seed 28 --seeds 2)
-chaos_test(release_mixed_chaos long 2400 --week now --seed 30 --seeds 2)
+chaos_test(chaos_week_26 long 2400 --week now --seed 26 --seeds 2)
+chaos_test(chaos_week_28 long 2400 --week now --seed 28 --seeds 3)
+chaos_test(release_mixed_chaos long 2400 --week now --seed 31 --seeds 2)
 set_tests_properties(release_mixed_chaos PROPERTIES FIXTURES_REQUIRED release)
 
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>

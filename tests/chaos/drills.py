@@ -235,7 +235,7 @@ def expire_backlog(site, act):
 
 @drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", servers="three", **{"odd-host": "no"})
 def return_beside_stale_replica(site, act):
-    """Two complete servers start from their append-only files, just when a replica that lacks many writes answers again."""
+    """Two complete servers start from their append-only files, just after a replica that lacks many writes has woken up."""
     stale, good = act.chance.sample(site.replicas(), 2)
     complete = [site.primary(), good]
     with stopped(site.service_of(stale)):
@@ -246,4 +246,4 @@ def return_beside_stale_replica(site, act):
         time.sleep(1)
         power_off(complete)
         time.sleep(1.3 * site.ttl_s)
-        boot(complete)
+    boot(complete)

@@ -1,4 +1,4 @@
-"""The seeds of one week. Seeds 1 to 21 and 26 to 31 together bring every event on each of its targets. The others are ordinary. Pure."""
+"""The seeds of one week. Seeds 1 to 21 and 26 to 30 together bring every event on each of its targets. The others are ordinary. Pure."""
 import dataclasses
 import datetime
 import functools
@@ -17,16 +17,19 @@ DEALT_SEEDS = range(1, 21)
 ROUTINE_SEEDS = (1, 6, 11, 16)
 LOAD_SEED = 21
 LOAD_SETTINGS = {"database": "postgresql", "disk": "real", "members": "apart", "failsafe": "off", "start": "new"}
-# These play every drill that their settings allow, once on each target.
+# The settings of each of these seeds, and the drills that it plays on each of their targets.
 DRILL_SEEDS = {
-    26: {"database": "postgresql", "servers": "three", "start": "adopted-with-stricter-replicas", **COPIES},
-    27: {"database": "redis", "servers": "three", "start": "adopted", **COPIES},
-    28: {"database": "postgresql", "servers": "two", "start": "adopted"},
-    29: {"database": "redis", "servers": "two"},
+    26: ({"database": "postgresql", "servers": "three", "start": "adopted-with-stricter-replicas", **COPIES},
+         "step_down_beside_slow_replay fail_over_beside_slow_replay go_alone go_alone_and_crash empty_standby_names_and_crash mistype_pause"),
+    27: ({"database": "redis", "servers": "three", "start": "adopted", **COPIES}, "go_alone go_alone_and_crash mistype_pause"),
+    # Under --copies, a stale replica could not lead anyway.
+    28: ({"database": "redis", "servers": "three", **COPIES, "replication": "asynchronous", "lag": "limited"},
+         "restart_before_first_replica expire_backlog return_beside_stale_replica"),
+    29: ({"database": "redis", "servers": "two"}, "reboot_one_of_two go_alone_and_crash"),
+    30: ({"database": "postgresql", "servers": "two", "start": "adopted"}, "reboot_one_of_two go_alone_and_crash step_down_beside_slow_replay"),
 }
-DRILLS_FOR_TWO = ("reboot_one_of_two", "go_alone_and_crash", "step_down_beside_slow_replay")
 # One machine has the earlier release. Its candidate must not be promoted without the writes of a primary that is alone.
-MIXED_SEEDS = {30: "postgresql", 31: "redis"}
+MIXED_SEEDS = {31: "redis", 32: "postgresql"}
 MIXED_EVENTS = "hand_over:replica,kill_service:primary::30,go_alone_and_crash:databases::60,power_off:primary::61"
 DATABASES = SETTINGS[""]["database"]
 # An event on one of these targets comes once for each database.
@@ -118,11 +121,8 @@ def own_settings(wanted: dict[str, str]) -> dict[str, str]:
     return {name: value for name, value in wanted.items() if name in SETTINGS[""] | SETTINGS[wanted["database"]]}
 
 
-def drill_steps(settings: dict[str, str], chance: random.Random, ttl_s: int) -> list[Step]:
-    """A site of two machines gets only the drills that take another course there."""
-    names = [name for name, event in EVENTS.items() if event.is_drill and event.fits(settings)
-             and (settings["servers"] == "three" or name in DRILLS_FOR_TWO)]
-    cases = [(name, target) for name in names for target in EVENTS[name].targets]
+def drill_steps(names: str, chance: random.Random, ttl_s: int) -> list[Step]:
+    cases = [(name, target) for name in names.split() for target in EVENTS[name].targets]
     return [Step(number, number, name, target, 1.3 * ttl_s, chance.getrandbits(32), target == "primary")
             for number, (name, target) in enumerate(chance.sample(cases, len(cases)), 1)]
 
@@ -134,8 +134,8 @@ def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s:
         return pick_settings(own_seed, LOAD_SETTINGS | given, manual), [
             Step(number, number, name, EVENTS[name].targets[0], 9 * ttl_s, number) for number, name in enumerate(names, 1)]
     if seed in DRILL_SEEDS:
-        settings = pick_settings(own_seed, own_settings(DRILL_SEEDS[seed]) | given, manual)
-        return settings, drill_steps(settings, random.Random(own_seed), ttl_s)
+        wanted, names = DRILL_SEEDS[seed]
+        return pick_settings(own_seed, own_settings(wanted) | given, manual), drill_steps(names, random.Random(own_seed), ttl_s)
     if seed in MIXED_SEEDS:
         parts = ("programs-and-hooks", "hooks")[(number_of(week) + seed) % 2]
         settings = pick_settings(own_seed, own_settings({"database": MIXED_SEEDS[seed], "earlier-release": parts, **COPIES}) | given, manual)
