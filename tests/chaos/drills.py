@@ -6,14 +6,16 @@ import signal
 import time
 from collections.abc import Iterator
 
+from ..support.system_postgresql import VERSION
+from . import disks
 from .checks import NO_PRIMARY
 from .cluster import AS_ROOT
-from .events import Act, Missed, delayed, event, stopped, strike
+from .events import Act, Missed, event, stopped, strike
 from .history import Effect, Event, Kind, Promise
 from .host import Host
 
 # Each delayed read lets the replay advance by one page, so a load of some megabytes keeps it busy for about a minute.
-READ_DELAY_MS = 25
+READ_DELAY_S = 0.04
 LEAST_REPLAY_LAG_BYTES = 6_000_000
 COPIES = {"replication": "synchronous", "persistence": "append-only", "odd-host": "no"}
 
@@ -55,7 +57,7 @@ def slow_replay(site) -> Iterator[Host]:
     slowness = Event("a slow replay", Kind.ROUTINE, [host.name], set(), site.history.now())
     site.history.events.append(slowness)
     try:
-        with delayed(site, replayers, "pread64", READ_DELAY_MS):
+        with disks.slow_reads(host.folder / database.directory / f"{VERSION}/main/pg_wal", replayers, READ_DELAY_S):
             for _ in range(2):
                 database.load(site.primary())
             time.sleep(site.ttl_s / 2)

@@ -446,24 +446,19 @@ def is_traced(pid: int) -> bool:
     return False
 
 
-@contextlib.contextmanager
-def delayed(site, pids: list[int], calls: str, delay_ms: int) -> Iterator[None]:
-    """Each of these system calls waits that long."""
-    delay = f"--trace={calls} --inject={calls}:delay_enter={delay_ms}ms"
+@event(Kind.SILENT, "primary replica member", Effect.BLOCKS, Effect.UNSEEN, lane="disk")
+def slow_disk(site, act):
+    calls = "fsync,fdatasync,pwrite64,pwritev"
+    delay = f"--trace={calls} --inject={calls}:delay_enter={act.chance.choice((50, 500))}ms"
+    pids = site.service_of(act.host)
     attach = [f"--attach={pid}" for pid in pids]
     with subprocess.Popen(["strace", "-f", "-o/dev/null", *delay.split(), *attach], stderr=subprocess.DEVNULL) as tracer:
         try:
             if not site.wait_until(lambda: any(map(is_traced, pids)), ttls=1):
                 raise Missed("strace has not attached")
-            yield
+            act.hold()
         finally:
             tracer.terminate()
-
-
-@event(Kind.SILENT, "primary replica member", Effect.BLOCKS, Effect.UNSEEN, lane="disk")
-def slow_disk(site, act):
-    with delayed(site, site.service_of(act.host), "fsync,fdatasync,pwrite64,pwritev", act.chance.choice((50, 500))):
-        act.hold()
 
 
 @event(Kind.SILENT, "primary replica databases", Effect.BLOCKS, database="postgresql")
