@@ -88,7 +88,7 @@ clone() {
     save_settings
   fi
   # What was set with ALTER SYSTEM on the leader applies here too, unless this server has a value of its own.
-  run sed -i -E '/^ *(port|primary_conninfo|primary_slot_name)\b/d' "$new/postgresql.auto.conf"
+  run sed -i -E '/^ *(port|primary_conninfo|primary_slot_name)\b/d;'"/^$ALONE_LINE\$/d" "$new/postgresql.auto.conf"
   if [[ -e $state/settings/postgresql.auto.conf ]]; then
     run cat "$new/postgresql.auto.conf" "$state/settings/postgresql.auto.conf" | tac | awk '!seen[$0]++' | tac |
       write_file "$state/settings/postgresql.auto.conf"

@@ -1,23 +1,38 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034  # The callers use the variables.
 # Compares the N of --copies with what the server's settings really do. Pure.
 
-# Prints the lines for the report. The arguments are N, synchronous_commit and synchronous_standby_names.
+# Sets `named_replicas` to the number of replicas that synchronous_standby_names ($2) asks for, and `copies` to the number of
+# servers that have every acknowledged commit. $1 lists the values that synchronous_commit has for any session.
+count_copies() {
+  named_replicas=0
+  if [[ ${2^^} =~ ^\ *(ANY|FIRST)?\ *([0-9]+)\ *\( ]]; then
+    named_replicas=$((10#${BASH_REMATCH[2]}))
+  elif [[ -n ${2// /} ]]; then
+    named_replicas=1
+  fi
+  copies=$((named_replicas + 1))
+  case " ${1,,} " in *' off '* | *' local '* | *' false '* | *' no '* | *' 0 '*) copies=1 ;; esac
+}
+
+# Prints the lines for the report. The arguments are N and those of count_copies.
 judge_copies() {
-  local wanted=$(($1 - 1)) replicas=0 cure
-  if [[ ${3^^} =~ ^\ *(ANY|FIRST)?\ *([0-9]+)\ *\( ]]; then
-    replicas=$((10#${BASH_REMATCH[2]}))
-  elif [[ -n ${3// /} ]]; then
-    replicas=1
-  fi
-  if ((replicas < wanted)); then
-    cure="set synchronous_standby_names to ANY $wanted (...)"
-  elif ((wanted > 0)) && [[ $2 == off || $2 == local ]]; then
-    cure="set synchronous_commit = on"
-  else
-    return 0
-  fi
+  local copies named_replicas cure="set synchronous_commit = on, also for each role and database"
+  count_copies "$2" "$3"
+  ((copies < $1)) || return 0
+  if ((named_replicas < $1 - 1)); then cure="set synchronous_standby_names to ANY $(($1 - 1)) (...)"; fi
   echo "warning as the primary, it acknowledges commits that fewer servers have than --copies $1 says; $cure"
   echo last-resort
+}
+
+# Whether synchronous_standby_names ($1) includes the replica with the name $2. PostgreSQL ignores the case.
+names_replica() {
+  local rest=${1,,} each pattern='^[ ,]*("(([^"]|"")*)"|([^ ,()"]+))(.*)'
+  if [[ $rest =~ ^\ *(any|first)?\ *[0-9]+\ *\((.*) ]]; then rest=${BASH_REMATCH[2]}; fi
+  while [[ $rest =~ $pattern ]]; do
+    each=${BASH_REMATCH[2]//\"\"/\"}${BASH_REMATCH[4]} rest=${BASH_REMATCH[5]}
+    if [[ $each == '*' || $each == "${2,,}" ]]; then return 0; fi
+  done
+  return 1
 }
 
 # For the primary. The arguments are N, the numbers of its synchronous and its other replicas, and `yes` if Patroni has

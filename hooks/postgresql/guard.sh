@@ -75,4 +75,6 @@ boot_as_standby() {
   clear_recovery_targets || return
   [[ -e $data/standby.signal ]] || write_file "$data/standby.signal" < /dev/null || return
   if is_guarded; then run mv -f "$state/postmaster.opts" "$data/" 2> /dev/null || run rm -f "$data/postmaster.opts"; fi
+  # If this fails, the hook for the next role tries again.
+  remove_alone_line || true
 }

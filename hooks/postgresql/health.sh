@@ -3,12 +3,23 @@
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/copies.sh"
 
+# The values of synchronous_commit: that of this session, and those for roles and databases. One of the latter may apply to this
+# session and hide the server's own value, so the value in the files is added then.
+COMMIT_LEVELS="concat_ws(' ', current_setting('synchronous_commit'),
+  (SELECT string_agg(substr(item, 20), ' ') || coalesce((SELECT ' ' || setting FROM pg_file_settings
+      WHERE lower(name) = 'synchronous_commit' AND error IS NULL ORDER BY seqno DESC LIMIT 1), '')
+    FROM pg_db_role_setting, unnest(setconfig) item WHERE starts_with(lower(item), 'synchronous_commit=')
+      AND (setrole = 0 OR (SELECT rolcanlogin FROM pg_authid WHERE oid = setrole)) HAVING count(*) > 0))"
+
 # Cheap enough for every second. `read_state` parses the row.
-STATE_QUERY="SELECT pg_is_in_recovery(), $POSITION, CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
+STATE_QUERY="SELECT pg_is_in_recovery(), $POSITION, $REPLAY_LAG, CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
   (SELECT count(*) FROM pg_stat_get_wal_senders()), pid, sender_host || ':' || sender_port,
-  greatest(extract(epoch FROM now() - last_msg_receipt_time), 0)::int
+  greatest(extract(epoch FROM now() - last_msg_receipt_time), 0)::int,
+  $COMMIT_LEVELS, translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')
   FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver ON status = 'streaming'"
-read_state() { IFS='|' read -r in_recovery position is_paused senders receiver upstream silence_s <<< "$1"; }
+read_state() {
+  IFS='|' read -r in_recovery position replay_lag is_paused senders receiver upstream silence_s commit_levels standby_names <<< "$1"
+}
 
 # After this long without a message, a standby tests whether the leader can still be reached.
 QUIET_S=5
@@ -26,6 +37,16 @@ IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replic
     ELSE pg_current_wal_lsn() - restart_lsn >
       greatest(pg_size_bytes(current_setting('wal_keep_size')), pg_size_bytes(current_setting('max_wal_size'))) END"
 
+# The first error in the configuration files. A value that only waits for a restart is listed as an error too, and is left out.
+SETTINGS_ERROR="SELECT translate(sourcefile || ', line ' || sourceline || ': ' || error, chr(10), ' ') FROM pg_file_settings file
+  WHERE error IS NOT NULL AND sourcefile IS NOT NULL
+    AND (SELECT context FROM pg_settings WHERE name = lower(file.name)) IS DISTINCT FROM 'postmaster' ORDER BY seqno LIMIT 1"
+
+# Prints what keeps the running server from taking the setting $1 from its files, if that is known.
+explain_ignored_reload() {
+  if is_on_command_line "$1"; then echo "$1 is on the server's command line"; else sql "$SETTINGS_ERROR" 2> /dev/null || true; fi
+}
+
 # What changes slowly. The connection of a dead replica stays for a minute, but a live one replies every 10 s.
 # `read_details` parses the row.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
@@ -34,23 +55,28 @@ DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
     FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
       AND reply_time > now() - interval '15 s'),
-  current_setting('synchronous_commit'), translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')"
+  ($SETTINGS_ERROR)"
 read_details() {
-  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count commit_level standby_names <<< "$1"
+  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count settings_error <<< "$1"
   is_replaced=
   if runs_replaced_program; then is_replaced=yes; fi
 }
 
-# Prints the report's lines about --copies. A server that does not answer is judged by its files.
+# Prints the report's lines about --copies. A server that does not answer is judged by its files. The running server may have
+# other settings than its files, so the files can only show that there are too few copies. $1 is an upper limit for the number.
+# shellcheck disable=SC2120  # The monitor gives the argument.
 list_copies() {
-  ((${CONCLAVE_COPIES:-1} > 1)) || return 0
-  if [[ -z ${commit_level:-} ]]; then
-    local level
-    level=$(setting synchronous_commit)
-    [[ -z $level ]] || judge_copies "$CONCLAVE_COPIES" "$level" "$(setting synchronous_standby_names)"
-    return
+  local wanted=${CONCLAVE_COPIES:-1} levels=${commit_levels:-} names=${standby_names:-} copies named_replicas
+  if [[ -z $levels ]]; then
+    ((wanted > 1)) && levels=$(setting synchronous_commit) && [[ -n $levels ]] || return 0
+    names=$(setting synchronous_standby_names)
   fi
-  judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names"
+  count_copies "$levels" "$names"
+  if is_alone; then copies=1; elif ((copies < wanted)); then judge_copies "$wanted" "$levels" "$names"; fi
+  if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_levels:-} || $copies -lt $wanted ]]; then
+    echo "copies $((copies < ${1:-copies} ? copies : ${1:-copies}))"
+  fi
+  ((wanted > 1)) && [[ -n ${commit_levels:-} ]] || return 0
   local had_patroni=no
   if [[ -e $data/patroni.dynamic.json ]]; then had_patroni=yes; fi
   [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"
@@ -90,6 +116,30 @@ end_archive_doubts() {
   archived_timelines=
 }
 
+# Sets `obstacles` to whatever would keep a later hook from working, apart from errors in the configuration files.
+obstacles=()
+find_obstacles() {
+  local name line unit=postgresql@${cluster/\//-}.service names=(primary_conninfo primary_slot_name)
+  obstacles=()
+  if ((${CONCLAVE_COPIES:-1} > 1)); then names+=(synchronous_standby_names); fi
+  for name in "${names[@]}"; do
+    if is_on_command_line "$name"; then obstacles+=("$name is on the server's command line, where the hooks cannot change it; move it to a file"); fi
+  done
+  # For root, only an immutable file or a read-only mount fails this test.
+  if ((EUID == 0)) && [[ -e $data/postgresql.auto.conf && ! -w $data/postgresql.auto.conf ]]; then
+    obstacles+=("the hooks cannot change $data/postgresql.auto.conf; make it writable")
+  fi
+  [[ -n $cluster ]] || return 0
+  if [[ -r ${config%/*}/start.conf ]]; then
+    while read -r line _; do
+      if [[ $line == disabled ]]; then obstacles+=("the hooks cannot start the server; write manual or auto into ${config%/*}/start.conf"); fi
+    done < "${config%/*}/start.conf"
+  fi
+  if ((EUID == 0)) && [[ /etc/systemd/system/$unit -ef /dev/null || /run/systemd/system/$unit -ef /dev/null ]]; then
+    obstacles+=("the hooks cannot start the server; run systemctl unmask $unit")
+  fi
+}
+
 # Passes the report line of each warning to the command $@.
 list_warnings() {
   local note text borrowed
@@ -102,6 +152,10 @@ list_warnings() {
   if [[ -n ${is_replaced:-} ]]; then
     "$@" "warning runs a program that has been replaced; restart the server, or use --step-down if it is the primary"
   fi
+  if [[ -n ${settings_error:-} ]]; then
+    "$@" "warning $settings_error; correct that, or the server may ignore a reload and fail to start"
+  fi
+  for text in "${obstacles[@]}"; do "$@" "warning $text"; done
   for note in "$state"/archive-{gap,doubt-*}; do
     # Root would follow a link, and publish the first line of any file.
     if [[ -f $note && ! -L $note ]] && read -r text < "$note"; then "$@" "warning $text"; fi

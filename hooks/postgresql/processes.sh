@@ -25,6 +25,24 @@ is_running() {
     { [[ /proc/$pid/cwd -ef $data ]] || run test "/proc/$pid/cwd" -ef "$data"; }
 }
 
+# Whether the postmaster was killed. After a shutdown in any mode it removes its file, and it outlives the crash of a backend.
+has_crashed() {
+  local name letter parent
+  ! is_running && [[ ${pid:-} =~ ^[0-9]+$ ]] && { ! read_process "$pid" || [[ $letter == Z ]]; } || return 1
+  # The server may have shut down in order since the file was read.
+  local dead=$pid
+  pid=
+  ! is_running && [[ $pid == "$dead" && $status != stopping ]] || return 1
+  # The operator may have told systemd to restart the server.
+  [[ -z $cluster || ! -d /run/systemd/system ]] ||
+    [[ $(systemctl show --value -p Restart "postgresql@${cluster/\//-}" 2> /dev/null) == @(no|) ]]
+}
+
+is_asleep() {
+  local name letter parent
+  read_process "$1" && [[ $letter == S ]]
+}
+
 is_gone() { ! is_running; }
 is_stopping() { is_gone || [[ $status == stopping ]]; }
 

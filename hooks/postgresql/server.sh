@@ -5,6 +5,7 @@ set -euo pipefail
 {
   . "${BASH_SOURCE[0]%/*}/processes.sh"
   . "${BASH_SOURCE[0]%/*}/settings.sh"
+  . "${BASH_SOURCE[0]%/*}/alone.sh"
   . "${BASH_SOURCE[0]%/*}/guard.sh"
   . "${BASH_SOURCE[0]%/*}/package.sh"
   . "${BASH_SOURCE[0]%/*}/start-stop.sh"
@@ -14,6 +15,7 @@ say() { printf 'postgresql: %s\n' "$*" >&2; }
 report() { printf '%s\n' "${*//$'\n'/ }" >> "${CONCLAVE_REPORT:-/dev/null}"; }
 # A conclave of release 0.4 sets no CONCLAVE_COPIES, and would not understand the newer lines of a report.
 takes_newer_reports() { [[ -n ${CONCLAVE_COPIES:-} ]]; }
+speaks_protocol() { ((${CONCLAVE_HOOK_PROTOCOL:-1} >= $1)); }
 fail() {
   say "$@"
   report error "$@"

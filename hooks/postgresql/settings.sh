@@ -19,6 +19,14 @@ configuration_lines() {
   done < <(run grep -shi '^\s*[a-z]' "$@")
 }
 
+# The command line overrides every file. Call is_running first.
+is_on_command_line() {
+  local words=()
+  { mapfile -d '' words < "/proc/${pid:-none}/cmdline"; } 2> /dev/null || return 1
+  words=("${words[@]//-/_}")
+  [[ ${words[*],,} == *"$1="* ]]
+}
+
 # Edits postgresql.auto.conf with the sed script $1, and appends the further arguments as lines.
 edit_settings() {
   local file=$data/postgresql.auto.conf before='' after

@@ -16,6 +16,7 @@ leader_conninfo() {
 start_streaming() {
   mark_log
   set_upstream "$(leader_conninfo)"
+  stop_going_alone
   prepare_slot
   if is_running && [[ $status == ready ]] && obeys_recovery_target; then stop_server; fi
   stop_if_replaced

@@ -89,6 +89,9 @@ POSITION="CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()
     OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')
   THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) END - '0/0'"
 
+# How much of the WAL up to that position a standby has yet to replay.
+REPLAY_LAG="CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), 0) ELSE 0 END"
+
 # Whether the timeline $1 branches off, at the position $2, right after the checkpoint of a shutdown. Its first file begins
 # with a copy of that WAL. The record is shorter than 200 bytes. Call read_control first.
 follows_shutdown() {

@@ -393,7 +393,7 @@ class WithMonitor(Hooks):
         self.addCleanup(deadline.cancel)
         print(question, file=monitor.stdin, flush=True)
         self.reports = []
-        while (line := monitor.stdout.readline()).startswith("warning"):
+        while (line := monitor.stdout.readline()) and line.split()[0] not in ("ok", "fail", "check"):
             self.reports.append(line)
         deadline.cancel()
         self.assertTrue(line, self.recent())

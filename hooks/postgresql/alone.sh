@@ -1,0 +1,44 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# Lets the primary commit without a replica for the rest of its term, and puts the operator's own setting back.
+#
+# The line below is added to postgresql.auto.conf, which overrides all other files. The capitals mark the line as the hooks' own.
+# A comment could not do that, because ALTER SYSTEM drops all comments when it rewrites the file, but keeps the spelling of names.
+ALONE_LINE="SYNCHRONOUS_standby_NAMES = ''"
+
+# The note exists from before the setting is lowered until the operator's own setting is in effect again.
+is_alone() { [[ -e $state/alone ]]; }
+
+has_alone_line() {
+  local text=
+  { read -r -d '' text < "$data/postgresql.auto.conf"; } 2> /dev/null || true
+  [[ $text == *"$ALONE_LINE"* ]]
+}
+
+remove_alone_line() { ! has_alone_line || edit_settings "/^$ALONE_LINE\$/d"; }
+
+# It is the checkpointer that tells all sessions whether commits wait for a replica, and a busy checkpointer puts off a reload.
+# This query returns the checkpointer's process id only while that process pauses, which it does after it has reloaded.
+IDLE_CHECKPOINTER="SELECT max(pid) FROM pg_stat_activity
+  WHERE backend_type = 'checkpointer' AND wait_event IN ('CheckpointerMain', 'CheckpointWriteDelay')"
+checkpointer_has_reloaded() { is_asleep "$(sql "$IDLE_CHECKPOINTER" 2> /dev/null)"; }
+
+# Whether the running server has the synchronous_standby_names of its files. After a syntax error, no line counts as applied.
+has_standby_names_of_files() {
+  [[ $(sql "SELECT current_setting('synchronous_standby_names') = coalesce((SELECT setting FROM pg_file_settings
+      WHERE lower(name) = 'synchronous_standby_names' ORDER BY seqno DESC LIMIT 1), '')
+    AND EXISTS (SELECT FROM pg_file_settings WHERE applied)" 2> /dev/null) == t ]]
+}
+
+# Returns when the synchronous_standby_names of the files applies to every commit. Fails if the server does not take that value.
+# Call is_running first.
+apply_standby_names() {
+  kill -HUP "$pid" && within 3000 has_standby_names_of_files && patiently "$NO_LIMIT" checkpointer_has_reloaded
+}
+
+# A clone or a restored backup may have the line without the note. If the server ignores the reload, the checks report its setting.
+stop_going_alone() {
+  is_alone || has_alone_line || return 0
+  remove_alone_line
+  if is_running && [[ $status == ready ]]; then apply_standby_names || true; fi
+  run rm -f "$state/alone"
+}

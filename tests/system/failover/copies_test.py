@@ -1,0 +1,196 @@
+"""What the hooks for PostgreSQL tell the election about copies, the replay and crashes, and how they let a primary go on alone."""
+import concurrent.futures
+import contextlib
+import os
+import signal
+import subprocess
+from unittest import mock
+
+from hooks_test import rows
+from server import PROGRAMS, Server, slow_disk
+from settings_test import WithMonitor
+
+SYNCHRONOUS = "synchronous_standby_names = 'ANY 1 (walreceiver)'"
+
+
+class WithCopies(WithMonitor):
+    def setUp(self) -> None:
+        super().setUp()
+        self.enterContext(mock.patch.dict(os.environ, CONCLAVE_HOOK_PROTOCOL="2", CONCLAVE_COPIES="2"))
+
+    def lines(self, monitor: subprocess.Popen[str], role: str, leader: Server) -> list[str]:
+        """Returns the report of one round, and last the first word of the answer."""
+        health = self.ask(monitor, f"{role} {leader.value}")[0]
+        return [line.strip() for line in self.reports] + [health]
+
+    def change(self, server: Server, statement: str) -> None:
+        with contextlib.closing(server.connect()) as session:
+            for each in "SET synchronous_commit = local", statement, "SELECT pg_reload_conf()":
+                session.query(each)
+
+    def names(self, server: Server) -> str:
+        return server.sql("SHOW synchronous_standby_names")[0]
+
+
+class Copies(WithCopies):
+    def test_every_way_to_commit_without_a_replica_is_reported(self) -> None:
+        [leader] = self.group(1, SYNCHRONOUS)
+        self.change(leader, "CREATE ROLE app LOGIN")
+        monitor = self.monitor(leader)
+        self.assertEqual(self.lines(monitor, "leader", leader), ["replay-lag 0", "copies 2", "acknowledgers 0", "ok"])
+
+        def expect(count: int) -> None:
+            self.until(f"{count} copies", lambda: f"copies {count}" in self.lines(monitor, "leader", leader))
+            self.assertIn(f"copies {count}", self.warnings(leader, leader))
+            self.assertEqual("last-resort" in leader.reports, count < 2)
+
+        for target, setting in [("SYSTEM", "synchronous_standby_names = ''"), ("SYSTEM", "synchronous_commit = local"),
+                                ("ROLE app", "synchronous_commit = 'FALSE'"), ("DATABASE template1", "synchronous_commit = off"),
+                                ("DATABASE postgres", "synchronous_commit = 0")]:
+            with self.subTest(target=target, setting=setting):
+                self.change(leader, f"ALTER {target} SET {setting}")
+                expect(1)
+                # The monitor's next session begins under that setting.
+                leader.sql("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE application_name = 'conclave'")
+                expect(1)
+                self.change(leader, f"ALTER {target} RESET ALL")
+                expect(2)
+
+        self.assertTrue(leader.pg_ctl("restart", "-o", "-c synchronous_commit=off"))
+        expect(1)
+        self.assertTrue(leader.pg_ctl("restart", "-o", "-c work_mem=5MB"))
+        expect(2)
+        # The hooks' own sessions do not see this line.
+        leader.append("postgresql.conf", "synchronous_commit = off")
+        self.change(leader, "ALTER DATABASE postgres SET synchronous_commit = on")
+        expect(1)
+
+    def test_more_copies_count_only_when_commits_wait_for_them(self) -> None:
+        [leader] = self.group(1)
+        monitor = self.monitor(leader)
+        self.assertIn("copies 1", self.lines(monitor, "leader", leader))
+        leader.signal(signal.SIGSTOP, "checkpointer")
+        self.change(leader, f"ALTER SYSTEM SET {SYNCHRONOUS}")
+        self.until("the reload", lambda: self.names(leader))
+        for _ in range(3):
+            self.assertIn("copies 1", self.lines(monitor, "leader", leader))
+        leader.signal(signal.SIGCONT, "checkpointer")
+        self.until("two copies", lambda: "copies 2" in self.lines(monitor, "leader", leader))
+
+    def test_an_earlier_conclave_gets_no_new_line(self) -> None:
+        del os.environ["CONCLAVE_HOOK_PROTOCOL"]
+        [leader] = self.group(1, SYNCHRONOUS)
+        monitor = self.monitor(leader)
+        self.assertEqual(self.lines(monitor, "leader", leader), ["acknowledgers 0", "ok"])
+        leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
+        self.until("the crash", lambda: self.lines(monitor, "leader", leader) == ["check"])
+
+    def test_only_a_killed_postmaster_has_crashed(self) -> None:
+        [leader] = self.group(1, SYNCHRONOUS)
+        monitor = self.monitor(leader)
+
+        def restart() -> None:
+            for mode in "smart", "fast", "immediate":
+                self.assertTrue(leader.pg_ctl("restart", "-m", mode), self.recent())
+            leader.signal(signal.SIGKILL, "walwriter")
+            self.until("the recovery", lambda: "reinitializing" in leader.server_log() and leader.is_primary())
+            self.assertTrue(leader.pg_ctl("stop", "-m", "immediate"))
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            restarts = pool.submit(restart)
+            while not restarts.done():
+                self.assertNotIn("crashed", self.lines(monitor, "leader", leader))
+            restarts.result()
+        self.refuses(leader, "check", "not running", CONCLAVE_ROLE="leader")
+        self.assertNotIn("crashed", leader.reports)
+
+        leader.start()
+        leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
+        self.until("the crash", lambda: self.lines(monitor, "leader", leader)[-2:] == ["crashed", "fail"])
+        self.refuses(leader, "check", "has crashed", CONCLAVE_ROLE="leader")
+        self.assertIn("crashed", leader.reports)
+        self.succeeds(leader, "check", CONCLAVE_ROLE="none")
+
+
+class Alone(WithCopies):
+    def go_alone(self, leader: Server) -> None:
+        self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES="1")
+        # This rewrites the file.
+        self.change(leader, "ALTER SYSTEM SET work_mem = '5MB'")
+        self.assertEqual((self.names(leader), self.warnings(leader, leader)), ("", "copies 1"))
+
+    def test_it_releases_the_commits_that_hang_and_ends_on_order(self) -> None:
+        [leader] = self.group(1)
+        self.change(leader, f"ALTER SYSTEM SET {SYNCHRONOUS}")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            for row in 1, 2:
+                self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES="2")
+                commit = pool.submit(leader.sql, f"INSERT INTO writes VALUES ({row})")
+                self.until("a commit that hangs", lambda: leader.processes("waiting for"))
+                self.go_alone(leader)
+                self.go_alone(leader)
+                commit.result()
+        self.assertEqual(rows(leader), ["1", "2"])
+        self.succeeds(leader, "on-leader")
+        self.assertEqual(self.warnings(leader, leader), "copies 2\nacknowledgers 0")
+
+    def test_the_setting_neither_travels_nor_outlives_its_term(self) -> None:
+        [old], new = self.group(1, SYNCHRONOUS), Server(self, "b")
+        self.go_alone(old)
+        self.follow(new, old)
+        self.assertEqual(self.names(new), "ANY 1 (walreceiver)")
+        self.refuses(new, "set-copies", "not running as the primary", CONCLAVE_WANTED_COPIES="1")
+        new.stop()
+        old.sql("INSERT INTO writes VALUES (1)")
+        old.power_off()
+        self.succeeds(new, "on-leader")
+        self.go_alone(new)
+        self.assertIn("is rewound", self.follow(old, new))
+        self.assertEqual((self.names(old), self.warnings(old, new)), ("ANY 1 (walreceiver)", ""))
+        new.power_off()
+        self.succeeds(new, "on-leader")
+        self.assertEqual(self.names(new), "ANY 1 (walreceiver)")
+
+    def test_a_setting_that_does_not_take_effect_fails_the_hook(self) -> None:
+        [leader] = self.group(1, SYNCHRONOUS)
+        self.refuses(leader, "set-copies", "ANY 2", CONCLAVE_WANTED_COPIES="3")
+        self.refuses(leader, "set-copies", "positive number", CONCLAVE_WANTED_COPIES="x")
+        self.assertTrue(leader.pg_ctl("restart", "-o", "-c synchronous-standby-names=x"))
+        self.assertIn("synchronous_standby_names is on the server's command line", self.warnings(leader, leader))
+        self.refuses(leader, "set-copies", "command line", CONCLAVE_WANTED_COPIES="1")
+        self.assertTrue(leader.pg_ctl("restart", "-o", "-c work_mem=5MB"))
+        leader.append("postgresql.conf", "max_connections = 77")
+        self.assertNotIn("warning", self.warnings(leader, leader))
+        leader.append("postgresql.conf", "work_mem = = 5MB")
+        self.assertRegex(self.warnings(leader, leader), r"postgresql.conf, line \d+: syntax error")
+        self.refuses(leader, "set-copies", "syntax error", CONCLAVE_WANTED_COPIES="1")
+        self.assertNotIn("synchronous", (leader.data / "postgresql.auto.conf").read_text().lower())
+
+
+class Replay(WithCopies):
+    def lag(self, server: Server) -> int:
+        self.position(server)
+        return next(int(line.split()[1]) for line in server.reports if line.startswith("replay-lag"))
+
+    def test_a_hand_over_waits_for_a_slow_replay(self) -> None:
+        flag = slow_disk(self)
+        leader, replica = self.group(2, "autovacuum = off")
+        flag.touch()
+        leader.sql("SELECT count(pg_logical_emit_message(true, 'x', repeat('x', 8192))) FROM generate_series(1, 500)")
+        self.until("a lag", lambda: self.lag(replica) > 2 << 20)
+        self.assertGreater(int(self.lines(self.monitor(replica), "follower", leader)[0].removeprefix("replay-lag ")), 0)
+        self.succeeds(leader, "before-hand-over", CONCLAVE_SUCCESSOR=replica.value)
+        self.assertLess(self.lag(replica), 1 << 20)
+        self.assertEqual((leader.is_primary(), self.lag(leader)), (True, 0))
+
+    def test_a_successor_that_does_not_catch_up_is_refused(self) -> None:
+        leader, replica = self.group(2)
+        replica.sql("SELECT pg_wal_replay_pause()")
+        leader.sql("INSERT INTO writes VALUES (1)")
+        self.succeeds(leader, "before-hand-over", CONCLAVE_SUCCESSOR=replica.value)
+        leader.sql("SELECT pg_logical_emit_message(true, 'x', repeat('x', 20 << 20))")
+        self.until("a lag", lambda: self.lag(replica) > 20 << 20)
+        # This user cannot ask the successor.
+        self.refuses(leader, "before-hand-over", "does not catch up", CONCLAVE_SUCCESSOR=replica.value, PGUSER="absent")
+        replica.power_off()
+        self.assertGreater(self.lag(replica), 20 << 20)
