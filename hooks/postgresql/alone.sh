@@ -9,8 +9,8 @@ ALONE_LINE="SYNCHRONOUS_standby_NAMES = ''"
 is_alone() { [[ -e $state/alone ]]; }
 
 has_alone_line() {
-  local text=
-  { read -r -d '' text < "$data/postgresql.auto.conf"; } 2> /dev/null || true
+  local text
+  peek "$data/postgresql.auto.conf"
   [[ $text == *"$ALONE_LINE"* ]]
 }
 

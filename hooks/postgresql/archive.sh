@@ -5,7 +5,7 @@
 # One file may take this long. It is less than the default time limit of a hook, so that the cause can be named.
 ARCHIVE_PATIENCE_S=50
 
-is_archiving() { [[ $(setting archive_mode) == on && -n $(setting archive_command)$(setting archive_library) ]]; }
+is_archiving() { may_set archive_mode && [[ $(setting archive_mode) == on && -n $(setting archive_command)$(setting archive_library) ]]; }
 
 # Sets `unarchived` to the names of the files that wait for the archiver, the oldest first.
 list_unarchived() {
@@ -19,10 +19,11 @@ archive_failures() { sql 'SELECT failed_count FROM pg_stat_archiver' 2> /dev/nul
 
 # Waits until the archiver has taken the files that wait now. Fails if the archiver fails, hangs or exits before that.
 await_archiver() {
-  local file since failures archiver
+  local file since failures archiver found
   list_unarchived
   ((${#unarchived[@]} > 0)) && is_archiving || return 0
-  archiver=$(background_processes archiver)
+  find_background archiver
+  archiver=${found[0]:-}
   # After a failure, the archiver sleeps for a minute.
   kill -USR1 "$archiver" 2> /dev/null || true
   for file in "${unarchived[@]}"; do
@@ -55,13 +56,14 @@ note_archive_gap() {
 }
 
 # Whether this server has been the primary since it last followed. The note outlasts a start as a standby.
-was_primary() { [[ -e $state/has-led ]] || has_state '^(in production|shut down|shutting down)$'; }
+# Call read_control first.
+was_primary() { [[ -e $state/has-led ]] || had_state '^(in production|shut down|shutting down)$'; }
 
 # For a server that has just replaced the primary. Unless that has shut down in order, only it knows what it has archived.
 note_archive_doubt() {
   local former file fork
   is_archiving || return 0
-  file=$(run find "$data/pg_wal/" -maxdepth 1 -name '????????.history' | LC_ALL=C sort | tail -n 1)
+  find_last_history
   read -r former fork < <(run cat "$file" | entries_of | tail -n 1)
   [[ $former =~ ^[0-9]+$ ]] || return 0
   file=${file##*/}
@@ -81,7 +83,7 @@ is_abandoned() {
 # For on-follower. Archives what this server has left as a primary, before a rewind or a restartpoint removes it.
 complete_archive() {
   local file
-  was_primary || return 0
+  read_control && was_primary || return 0
   if is_archiving; then
     # An archiver that is killed may leave half a file in the archive.
     if is_running && [[ $status == stopping ]]; then

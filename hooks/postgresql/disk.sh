@@ -5,6 +5,8 @@
 DISK_TIMEOUT_S=30
 DISK_WARNING_S=10
 DISK_INTERVAL_S=5
+# While the position advances, the server itself shows that the disk of its WAL works.
+BUSY_DISK_INTERVAL_S=30
 # The usual size of a WAL file.
 DISK_RESERVE_KB=16384
 
@@ -25,12 +27,22 @@ unless_disk_hangs() {
   return "$result"
 }
 
-# Writes to each of the server's disks, and prints one line: `ok`, `full DIRECTORY` or `failed CAUSE`. Base backups leave
+# Sets `disks` to a directory on each of the server's disks.
+list_disks() {
+  local each
+  disks=("$state")
+  for each in "$data"/pg_tblspc/*/PG_"$version"_*; do
+    if [[ -e $each ]]; then disks+=("$each"); fi
+  done
+  if [[ -L $data/pg_wal ]] || mountpoint -q "$data/pg_wal"; then disks+=("$data/pg_wal"); fi
+}
+
+# Writes to each of the server's disks, and prints one line: `ok COUNT`, `full DIRECTORY` or `failed CAUSE`. Base backups leave
 # files named pgsql_tmp* out.
 probe_disks() {
-  local directory said directories=("$state" "$data"/pg_tblspc/*/PG_"$version"_*)
-  if [[ -L $data/pg_wal ]] || mountpoint -q "$data/pg_wal"; then directories+=("$data/pg_wal"); fi
-  for directory in "${directories[@]}"; do
+  local directory said disks
+  list_disks
+  for directory in "${disks[@]}"; do
     said=$(stat -fc '%a * %S / 1024' "$directory/" 2> /dev/null) || continue
     if ((said < DISK_RESERVE_KB)); then
       echo "full ${directory%.conclave}"
@@ -42,7 +54,7 @@ probe_disks() {
       return
     fi
   done
-  echo ok
+  echo "ok ${#disks[@]}"
 }
 
 # Prints a line for the report, or nothing. $1 is the last result of `probe_disks`, $2 the seconds for which the next one
@@ -72,10 +84,11 @@ watch_disks() {
     prober=
   elif [[ -n $prober ]]; then
     waited_s=$((now - probed_at))
-  elif ((now >= probed_at + DISK_INTERVAL_S)); then
+  elif ((now >= probed_at + DISK_INTERVAL_S)) &&
+    { [[ $probed != 'ok 1' ]] || ((now - still_since >= 2 || now >= probed_at + BUSY_DISK_INTERVAL_S)); }; then
     exec {prober}< <(probe_disks < /dev/null)
     probed_at=$now
   fi
   disk_report=
-  [[ $probed == ok && $waited_s == 0 ]] || disk_report=$(judge_disks "$probed" "$waited_s" $((now - still_since)))
+  [[ $probed == ok* && $waited_s == 0 ]] || disk_report=$(judge_disks "$probed" "$waited_s" $((now - still_since)))
 }

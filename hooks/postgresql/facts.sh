@@ -3,15 +3,39 @@
 
 # Sets `leader_system`, `leader_timeline`, `leader_position` and `leader_history`.
 identify_leader() {
-  local answer
-  answer=$(ask_walsender IDENTIFY_SYSTEM 2>&1) || fail "cannot replicate from $CONCLAVE_LEADER as $PGUSER;" \
-    "check listen_addresses and pg_hba.conf there, and the password in ${PGPASSFILE:-$HOME/.pgpass}: ${answer%%$'\n'*}"
-  [[ ${answer##*$'\n'} =~ ^([0-9]+)\|([0-9]+)\|([0-9A-F/]+) ]] || fail "$CONCLAVE_LEADER does not identify itself"
+  # The first timeline has no history, so the error for that is ignored.
+  local answer script='IDENTIFY_SYSTEM \gset
+    \echo identity :systemid :timeline :xlogpos
+    \set ON_ERROR_STOP off
+    TIMELINE_HISTORY :timeline;'
+  answer=$(on_leader psql -XAtqw -v ON_ERROR_STOP=1 -d "$connection_options replication=true" <<< "$script" 2>&1) ||
+    fail "cannot replicate from $CONCLAVE_LEADER as $PGUSER;" \
+      "check listen_addresses and pg_hba.conf there, and the password in ${PGPASSFILE:-$HOME/.pgpass}: ${answer%%$'\n'*}"
+  [[ $answer =~ identity\ ([0-9]+)\ ([0-9]+)\ ([0-9A-F]+)/([0-9A-F]+) ]] || fail "$CONCLAVE_LEADER does not identify itself"
   leader_system=${BASH_REMATCH[1]} leader_timeline=$((10#${BASH_REMATCH[2]})) leader_history=
-  leader_position=$(bytes_of "${BASH_REMATCH[3]}")
+  leader_position=$((16#${BASH_REMATCH[3]} << 32 | 16#${BASH_REMATCH[4]}))
   if ((leader_timeline > 1)); then
-    leader_history=$(ask_walsender "TIMELINE_HISTORY $leader_timeline" | sed '1s/^[^|]*|//' | entries_of)
+    [[ $answer == *.history\|* ]] || fail "$CONCLAVE_LEADER does not tell its history: ${answer##*$'\n'}"
+    leader_history=$(entries_of <<< "${answer#*.history|}")
   fi
+}
+
+print_leader_facts() {
+  printf '%s\n' "data=${data//$'\n'/ }" "leader=$CONCLAVE_LEADER" "leader_system=$leader_system" \
+    "leader_timeline=$leader_timeline" "leader_history=${leader_history//$'\n'/;}"
+}
+
+# Sets `facts` for a standby that is running, without reading its WAL. The last record is taken to begin as late as it can, so
+# trust these facts only if they lead to the plan `stream`. Fails if the server cannot tell them. Call read_control first.
+ask_standby_facts() {
+  local row file history='' segments=("$data"/pg_wal/????????????????????????)
+  find_last_history
+  local name=${file##*/} segment=${segments[-1]##*/}
+  [[ ${name:0:8} == "${segment:0:8}" && $name =~ ^[0-9A-F]{8} ]] || return 1
+  ask_server "SELECT CASE WHEN pg_is_in_recovery() THEN $POSITION END" && [[ $row =~ ^[0-9]+$ ]] || return 1
+  if [[ $name != 00000001.* ]]; then history=$(entries_of < "$file") || return 1; fi
+  facts=$(print_leader_facts && printf '%s\n' "system=$system" "timeline=$((16#${name:0:8}))" "history=${history//$'\n'/;}" \
+    "last_start=$((row - 1))" "last_end=$row")
 }
 
 # Prints the fact $1 as yes or no, by the command that follows.
@@ -19,8 +43,7 @@ yes_or_no() { if "${@:2}"; then echo "$1=yes"; else echo "$1=no"; fi; }
 
 # Call identify_leader first. Positions are in bytes, and the lines of a timeline's history are joined by semicolons.
 gather_facts() (
-  printf '%s\n' "data=${data//$'\n'/ }" "leader=$CONCLAVE_LEADER" "leader_system=$leader_system" \
-    "leader_timeline=$leader_timeline" "leader_history=${leader_history//$'\n'/;}"
+  print_leader_facts
   if read_control; then echo "system=$system"; fi
   if [[ $system != "$leader_system" ]]; then
     yes_or_no has_user_data has_user_data

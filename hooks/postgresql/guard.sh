@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154  # server.sh sets the variables.
+# shellcheck shell=bash disable=SC2016,SC2154  # server.sh sets the variables, and scripts expand their own.
 # Lets only the elected server start as a primary.
 #
 # Every other server has the file standby.signal. The primary cannot keep it, because PostgreSQL reads it again after
@@ -12,7 +12,8 @@
 # conclave has been killed, the link leads nowhere. No setting is involved, and base backups leave postmaster.opts out.
 
 is_guarded() { [[ -L $data/postmaster.opts ]]; }
-has_permit() { [[ -d $state/permit ]] || run test -d "$state/permit"; }
+# In a container, root may not look into the processes of other users.
+has_permit() { [[ -d $state/permit ]] || { [[ -L $state/permit ]] && ((EUID == 0)) && run test -d "$state/permit"; }; }
 
 # Sets `guardian` to the process that will run on-demote. Without conclave, that is up to whoever has called this hook.
 find_guardian() {
@@ -25,9 +26,9 @@ find_guardian() {
 
 # Returns when the process $1 has ended or is frozen, or when the directory $2 is gone.
 watch_guardian() {
-  local name letter parent silence
-  exec 2> /dev/null {silence}<> <(:)
-  while [[ -d $2 ]] && read_process "$1" && [[ $letter != [ZTt] ]]; do read -r -t 0.5 -u "$silence" || true; done
+  local name letter parent
+  exec 2> /dev/null
+  while [[ -d $2 ]] && read_process "$1" && [[ $letter != [ZTt] ]]; do nap 0.5; done
 }
 
 # Permits starts for as long as the process $1 lives. This fails once the permit has been revoked.
@@ -42,30 +43,31 @@ grant_permit() {
 # Ends the permit without writing to the disk.
 end_permit() {
   has_permit && [[ $(readlink "$state/permit") =~ ^/proc/([0-9]+)/ ]] || return 0
+  local holder=${BASH_REMATCH[1]}
   # The server's user can change the link, so root does not send the signal itself.
-  run sh -c "kill -KILL ${BASH_REMATCH[1]}" 2> /dev/null || true
-  within 1000 lacks_permit
+  run_script 'kill -KILL "$1"' "$holder" 2> /dev/null || true
+  within 1000 is_dead "$holder"
 }
-lacks_permit() { ! has_permit; }
 
+# The server's options stay in the state directory, because `pg_ctl restart` needs them.
 revoke_permit() {
   local terms=("$state"/term.*)
-  if [[ -e ${terms[0]}/postmaster.opts ]]; then run mv -f "${terms[0]}/postmaster.opts" "$state/postmaster.opts" || true; fi
-  [[ ! -d ${terms[0]} && ! -L $state/permit ]] || run rm -rf "$state"/term.* "$state/permit"
+  [[ -d ${terms[0]} || -L $state/permit ]] || return 0
+  run_script '[ ! -e "$2/postmaster.opts" ] || mv -f "$2/postmaster.opts" "$1/" || true; exec rm -rf "$1"/term.* "$1/permit"' \
+    "$state" "${terms[0]}"
 }
 
 # Call this before standby.signal disappears.
 raise_guard() {
-  local guardian options
+  local guardian options name
   revoke_permit
   if is_guarded; then options=$state/postmaster.opts; else options=$data/postmaster.opts; fi
-  options=$(run cat "$options" 2> /dev/null) || true
-  # `pg_ctl restart` reads the file.
-  write_file "$(run mktemp -d "$state/term.XXXXXXXX")/postmaster.opts" <<< "$options"
+  read -r -n 8 name < /proc/sys/kernel/random/uuid
+  # `pg_ctl restart` reads the file. It need not be durable, because a power cut ends the term.
+  run_script 'mkdir "$1"; cat "$2" > "$1/postmaster.opts" 2> /dev/null || true' "$state/term.$name" "$options"
   find_guardian
   grant_permit "$guardian" || fail "$owner cannot follow the link $state/permit"
-  run ln -sfn "../${state##*/}/permit/postmaster.opts" "$data/postmaster.opts"
-  run sync "$data"
+  run_script 'ln -sfn "$1" "$2/postmaster.opts"; exec sync "$2"' "../${state##*/}/permit/postmaster.opts" "$data"
 }
 
 # From now on, the server starts as a standby that never promotes itself. If this fails, it does not start at all.
@@ -73,8 +75,10 @@ boot_as_standby() {
   revoke_permit || return
   has_data || return 0
   clear_recovery_targets || return
-  [[ -e $data/standby.signal ]] || write_file "$data/standby.signal" < /dev/null || return
-  if is_guarded; then run mv -f "$state/postmaster.opts" "$data/" 2> /dev/null || run rm -f "$data/postmaster.opts"; fi
+  if is_guarded || [[ ! -e $data/standby.signal ]]; then
+    run_script 'true >> "$1/standby.signal"; sync "$1/standby.signal" "$1"
+      [ ! -L "$1/postmaster.opts" ] || mv -f "$2/postmaster.opts" "$1/" 2> /dev/null || rm -f "$1/postmaster.opts"' "$data" "$state" || return
+  fi
   # If this fails, the hook for the next role tries again.
   remove_alone_line || true
 }

@@ -38,14 +38,19 @@ IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replic
       greatest(pg_size_bytes(current_setting('wal_keep_size')), pg_size_bytes(current_setting('max_wal_size'))) END"
 
 # The first error in the configuration files. A value that only waits for a restart is listed as an error too, and is left out.
-SETTINGS_ERROR="SELECT translate(sourcefile || ', line ' || sourceline || ': ' || error, chr(10), ' ') FROM pg_file_settings file
+SETTINGS_ERROR="SELECT (SELECT translate(sourcefile || ', line ' || sourceline || ': ' || error, chr(10), ' ') FROM pg_file_settings file
   WHERE error IS NOT NULL AND sourcefile IS NOT NULL
-    AND (SELECT context FROM pg_settings WHERE name = lower(file.name)) IS DISTINCT FROM 'postmaster' ORDER BY seqno LIMIT 1"
+    AND (SELECT context FROM pg_settings WHERE name = lower(file.name)) IS DISTINCT FROM 'postmaster' ORDER BY seqno LIMIT 1)"
 
 # Prints what keeps the running server from taking the setting $1 from its files, if that is known.
 explain_ignored_reload() {
   if is_on_command_line "$1"; then echo "$1 is on the server's command line"; else sql "$SETTINGS_ERROR" 2> /dev/null || true; fi
 }
+
+# The name under which a standby connects. It is empty for a standby that is delayed on purpose.
+REPLICA_NAME="CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_apply_delay') = '0' THEN coalesce(
+  btrim(substring(current_setting('primary_conninfo') FROM 'application_name=(''[^'']*''|[^ ]+)'), chr(39)),
+  nullif(current_setting('cluster_name'), ''), 'walreceiver') END"
 
 # What changes slowly. The connection of a dead replica stays for a minute, but a live one replies every 10 s.
 # `read_details` parses the row.
@@ -55,9 +60,10 @@ DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
     FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
       AND reply_time > now() - interval '15 s'),
-  ($SETTINGS_ERROR)"
+  current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
 read_details() {
-  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count settings_error <<< "$1"
+  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count \
+    wal_level has_senders listens replica_name <<< "$1"
   is_replaced=
   if runs_replaced_program; then is_replaced=yes; fi
 }
@@ -82,6 +88,18 @@ list_copies() {
   [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"
 }
 
+# Sets `problem` if no replica could follow this server. Call read_details first.
+judge_settings() {
+  problem=
+  if [[ $wal_level == minimal ]]; then
+    problem="set wal_level = replica, and restart the server"
+  elif [[ $has_senders != t ]]; then
+    problem="set max_wal_senders to 10, and restart the server"
+  elif [[ -z $listens ]] || [[ $listens == localhost && ! ${CONCLAVE_VALUE:-localhost} =~ ^(localhost|127\.|\[::1\]) ]]; then
+    problem="add this machine's address to listen_addresses, and restart the server"
+  fi
+}
+
 # Sets `problem` if a standby's replay has stopped.
 judge_replay() {
   problem=
@@ -96,14 +114,14 @@ judge_replay() {
 
 # The replay waits for queries that it would disturb. Only a lock tells which sessions those are.
 end_conflicting_sessions() {
-  local count
-  count=$(sql "SELECT count(pg_terminate_backend(session.pid)) FROM pg_stat_activity session, pg_stat_activity startup
-               WHERE startup.backend_type = 'startup' AND $STARTUP_WAITS_FOR_QUERY
-                 AND session.backend_type = 'client backend' AND session.pid <> pg_backend_pid()
-                 AND CASE startup.wait_event_type WHEN 'Lock' THEN session.pid IN (SELECT held.pid FROM pg_locks held
-                       JOIN pg_locks wanted USING (database, relation) WHERE wanted.pid = startup.pid AND NOT wanted.granted)
-                     ELSE session.state <> 'idle' END" 2> /dev/null) || return
-  [[ $count == 0 ]] || say "ends $count sessions that hold up the replay"
+  local row
+  ask_server "SELECT count(pg_terminate_backend(session.pid)) FROM pg_stat_activity session, pg_stat_activity startup
+              WHERE startup.backend_type = 'startup' AND $STARTUP_WAITS_FOR_QUERY
+                AND session.backend_type = 'client backend' AND session.pid <> pg_backend_pid()
+                AND CASE startup.wait_event_type WHEN 'Lock' THEN session.pid IN (SELECT held.pid FROM pg_locks held
+                      JOIN pg_locks wanted USING (database, relation) WHERE wanted.pid = startup.pid AND NOT wanted.granted)
+                    ELSE session.state <> 'idle' END" || return
+  [[ $row == 0 ]] || say "ends $row sessions that hold up the replay"
 }
 
 # A former primary has said that it has dealt with the archive; see archive.sh.
@@ -156,7 +174,7 @@ list_warnings() {
     "$@" "warning $settings_error; correct that, or the server may ignore a reload and fail to start"
   fi
   for text in "${obstacles[@]}"; do "$@" "warning $text"; done
-  for note in "$state"/archive-{gap,doubt-*}; do
+  for note in "$state"/{left-out,archive-gap,archive-doubt-*}; do
     # Root would follow a link, and publish the first line of any file.
     if [[ -f $note && ! -L $note ]] && read -r text < "$note"; then "$@" "warning $text"; fi
   done

@@ -10,7 +10,7 @@ ask_walsender() { on_leader psql -XAtqw -d "$connection_options replication=true
 list_connection_options() {
   local name
   if has_data; then note_connection_options; fi
-  if [[ -e $state/connection-options ]]; then run cat "$state/connection-options" | tr -d '\n'; fi
+  if [[ -e $state/connection-options ]]; then printf %s "$(exec "${as_owner[@]}" cat "$state/connection-options")"; fi
   for name in passfile sslmode sslrootcert sslcert sslkey sslcrl sslcrldir gssencmode channel_binding require_auth \
     ssl_min_protocol_version sslnegotiation; do
     parameter "$name" "PG${name//_/}"
@@ -23,4 +23,20 @@ parameter() {
   value=${!variable:-}
   value=${value//\\/\\\\}
   if [[ -n $value ]]; then printf " %s='%s'" "$1" "${value//\'/\\\'}"; fi
+}
+
+# A replica whose name is not in the leader's synchronous_standby_names acknowledges no commit. The checks repeat this note as a
+# warning. Whoever sets PGAPPNAME has chosen the name, and may want that. Call read_state and read_details first.
+may_be_left_out() {
+  ((${CONCLAVE_COPIES:-1} > 1)) && [[ -z ${PGAPPNAME:-} && -n $replica_name ]] && ! names_replica "$standby_names" "$replica_name"
+}
+note_if_left_out() {
+  local names=
+  if may_be_left_out; then names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) || return 0; fi
+  if [[ -n $names ]] && ! names_replica "${names//[$'\t\n']/ }" "$replica_name"; then
+    [[ -e $state/left-out ]] || write_file "$state/left-out" <<< "acknowledges no commit, because the primary's\
+ synchronous_standby_names lacks its name \"$replica_name\"; add that name on every machine, or set PGAPPNAME"
+  elif [[ -e $state/left-out ]]; then
+    run rm -f "$state/left-out"
+  fi
 }

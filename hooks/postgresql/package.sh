@@ -12,7 +12,7 @@ is_being_installed() {
 await_package() {
   is_being_installed || return 0
   say "waits until the package postgresql-$version is installed"
-  while is_being_installed; do sleep 0.5; done
+  while is_being_installed; do nap 0.5; done
 }
 
 # Call is_running first.

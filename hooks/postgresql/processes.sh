@@ -11,7 +11,8 @@ read_process() {
   parent=${parent%% *}
 }
 
-# Also sets `pid` and `status` (starting, ready, standby or stopping), and `address`, the flags that reach the server.
+# Also sets `pid` and `status` (starting, ready, standby or stopping), `address`, the flags that reach the server, and
+# `server_letter`, the state of the postmaster's process.
 is_running() {
   local lines=() name letter parent
   { mapfile -t lines < "$data/postmaster.pid"; } 2> /dev/null || return 1
@@ -22,13 +23,22 @@ is_running() {
   address=(-h "${lines[4]:-localhost}" -p "${lines[3]:-5432}" -U "$superuser" -d postgres)
   # After a reboot, the file's process id may belong to another program or to another cluster.
   read_process "$pid" && [[ $letter != Z && ($name == postgres || $name == postmaster) ]] &&
-    { [[ /proc/$pid/cwd -ef $data ]] || run test "/proc/$pid/cwd" -ef "$data"; }
+    works_in_data "$pid" && server_letter=$letter
+}
+
+# In a container, root may not look into the processes of other users. The answer that the owner gets is then kept for a moment.
+checked_process='' checked_until=0
+works_in_data() {
+  if [[ -d /proc/$1/cwd ]] || ((EUID != 0)); then
+    [[ /proc/$1/cwd -ef $data ]]
+  elif [[ $1 != "$checked_process" ]] || ((SECONDS >= checked_until)); then
+    run test "/proc/$1/cwd" -ef "$data" && checked_process=$1 checked_until=$((SECONDS + 5))
+  fi
 }
 
 # Whether the postmaster was killed. After a shutdown in any mode it removes its file, and it outlives the crash of a backend.
 has_crashed() {
-  local name letter parent
-  ! is_running && [[ ${pid:-} =~ ^[0-9]+$ ]] && { ! read_process "$pid" || [[ $letter == Z ]]; } || return 1
+  ! is_running && [[ ${pid:-} =~ ^[0-9]+$ ]] && is_dead "$pid" || return 1
   # The server may have shut down in order since the file was read.
   local dead=$pid
   pid=
@@ -36,6 +46,11 @@ has_crashed() {
   # The operator may have told systemd to restart the server.
   [[ -z $cluster || ! -d /run/systemd/system ]] ||
     [[ $(systemctl show --value -p Restart "postgresql@${cluster/\//-}" 2> /dev/null) == @(no|) ]]
+}
+
+is_dead() {
+  local name letter parent
+  ! read_process "$1" || [[ $letter == Z ]]
 }
 
 is_asleep() {
@@ -46,32 +61,54 @@ is_asleep() {
 is_gone() { ! is_running; }
 is_stopping() { is_gone || [[ $status == stopping ]]; }
 
-all_postgres_processes() {
+# Sets `all_postgres` to the ids of the processes of all servers on this machine.
+list_all_postgres() {
   local entry name
-  for entry in /proc/[0-9]*; do
-    if { read -r name < "$entry/comm"; } 2> /dev/null && [[ $name == postgres || $name == postmaster ]]; then echo "${entry##*/}"; fi
-  done
+  all_postgres=()
+  for entry in /proc/[0-9]*/comm; do
+    if read -r name < "$entry" && [[ $name == postgres || $name == postmaster ]]; then all_postgres+=("${entry//[!0-9]/}"); fi
+  done 2> /dev/null
 }
 
 # Prints the ids of all processes of the server, including those that have outlived a killed postmaster.
 processes() {
-  local each candidates=()
-  for each in $(all_postgres_processes); do candidates+=("/proc/$each/cwd"); done
-  if ((${#candidates[@]} > 0)); then
-    { run find -L "${candidates[@]}" -maxdepth 0 -samefile "$data" 2> /dev/null || true; } | cut -d/ -f3
+  local each name letter parent all_postgres hidden=()
+  list_all_postgres
+  for each in "${all_postgres[@]}"; do
+    if [[ /proc/$each/cwd -ef $data ]]; then
+      echo "$each"
+    elif ((EUID == 0)) && [[ ! -d /proc/$each/cwd ]] && read_process "$each" && [[ $letter != Z ]]; then
+      hidden+=("/proc/$each/cwd")
+    fi
+  done
+  if ((${#hidden[@]} > 0)); then
+    { run find -L "${hidden[@]}" -maxdepth 0 -samefile "$data" 2> /dev/null || true; } | cut -d/ -f3
   fi
 }
 
-# Prints the ids of the background processes whose kind matches $1, such as `archiver`. A session's title has its
+# Sets `family` to the same ids. While the postmaster runs, the kernel lists its children, which is much quicker than a search.
+list_family() {
+  family=()
+  if is_running && [[ -r /proc/$pid/task/$pid/children ]]; then
+    { read -ra family < "/proc/$pid/task/$pid/children"; } 2> /dev/null || true
+    family+=("$pid")
+  else
+    mapfile -t family < <(processes)
+  fi
+}
+
+# Sets `found` to the ids of the background processes whose kind matches $1, such as `archiver`. A session's title has its
 # origin after the user and the database, so a user of that name does not match.
-background_processes() {
-  local each title
-  for each in $(processes); do
-    if { read -r -d '' title < "/proc/$each/cmdline"; } 2> /dev/null &&
-      [[ $title =~ ^postgres:\ (.*:\ )?($1)(\ |$) && ! $title =~ \[local\]|\([0-9]+\) ]]; then
-      echo "$each"
+find_background() {
+  local each title family
+  found=()
+  list_family
+  for each in "${family[@]}"; do
+    if read -r -d '' title < "/proc/$each/cmdline" && [[ $title != *'[local]'* && $title =~ ^postgres:\ (.*:\ )?($1)(\ |$) &&
+      ! $title =~ \([0-9]+\) ]]; then
+      found+=("$each")
     fi
-  done
+  done 2> /dev/null
 }
 
 # Whether one of the given processes has been stopped by a signal or a debugger.
@@ -83,15 +120,19 @@ any_is_frozen() {
   return 1
 }
 
-# shellcheck disable=SC2046  # The words are numbers.
-is_frozen() { any_is_frozen $(processes); }
+is_frozen() {
+  local family
+  list_family
+  any_is_frozen "${family[@]}"
+}
 
 # Whether a recovery or a checkpoint has advanced since the last call. A standby that lacks WAL also reads files, but it
 # is then found waiting for a timer or for restore_command.
 last_work='' last_segment=''
 is_working() {
-  local each work='' before=$last_work title name letter parent
-  for each in $(background_processes 'startup|checkpointer'); do
+  local each work='' before=$last_work title name letter parent found
+  find_background 'startup|checkpointer'
+  for each in "${found[@]}"; do
     if { read -r -d '' title < "/proc/$each/cmdline"; } 2> /dev/null &&
       [[ $title =~ [0-9A-F]{24} && ${BASH_REMATCH[0]} > $last_segment ]]; then
       last_segment=${BASH_REMATCH[0]}
@@ -106,12 +147,18 @@ is_working() {
   [[ -n $before && $last_work != "$before" ]]
 }
 
-# Repeats a command until it succeeds, for at most $1 milliseconds.
+# Sleeps for $1 seconds without starting a program, by reading from a pipe to which nobody writes.
+exec {silence}<> <(:)
+nap() { read -r -t "$1" -u "$silence" _ || true; }
+
+# Repeats a command until it succeeds, for at most $1 milliseconds. Most waits are short, so the pauses begin at 2 ms and grow.
 within() {
-  local end=$((${EPOCHREALTIME//[!0-9]/} + $1 * 1000))
+  local end=$((${EPOCHREALTIME//[!0-9]/} + $1 * 1000)) pause_ms=2 pause_s
   until "${@:2}"; do
     ((${EPOCHREALTIME//[!0-9]/} < end)) || return 1
-    sleep 0.05
+    printf -v pause_s 0.%03d "$pause_ms"
+    nap "$pause_s"
+    pause_ms=$((pause_ms < 50 ? pause_ms + pause_ms / 4 + 1 : 50))
   done
 }
 

@@ -1,9 +1,12 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Finds the PostgreSQL server of this machine, and asks it. docs/postgresql.md lists the variables.
 set -euo pipefail
+# Bash is much quicker without multibyte characters. A new variable is not exported, so the server keeps its locale.
+: "${LC_ALL=C}"
 # shellcheck source-path=SCRIPTDIR
 {
   . "${BASH_SOURCE[0]%/*}/processes.sh"
+  . "${BASH_SOURCE[0]%/*}/session.sh"
   . "${BASH_SOURCE[0]%/*}/settings.sh"
   . "${BASH_SOURCE[0]%/*}/alone.sh"
   . "${BASH_SOURCE[0]%/*}/guard.sh"
@@ -40,14 +43,17 @@ find_cluster() {
   fi
 }
 
+# Sets `data` to the path $1 without links.
+resolve_data() { if [[ $1 == /* ]] && cd -P "$1" 2> /dev/null; then data=$PWD; else data=$(realpath -m "$1"); fi; }
+
 # Sets `data`, `config` and `version`. For a cluster that Debian's tools manage, it also sets `cluster`.
 find_server() {
-  local installed=(/usr/lib/postgresql/*/bin/pg_ctl)
+  local installed=(/usr/lib/postgresql/*/bin/pg_ctl) up_to_data=$'^(.*\ndata_directory[[:blank:]=]*\')([^\']*)'
   version=15
   if [[ ${#installed[@]} == 1 && ${installed[0]} =~ /([0-9]+)/ ]]; then version=${BASH_REMATCH[1]}; fi
   cluster=${PGCLUSTER:-}
   if [[ -z $cluster && -n ${PGDATA:-} ]]; then
-    data=$(realpath -m "$PGDATA")
+    resolve_data "$PGDATA"
     config=$data/postgresql.conf
     [[ -e $config || ! -e $data/PG_VERSION ]] || fail "$config is missing; for a cluster of Debian, set PGCLUSTER instead of PGDATA"
     if [[ -r $data/PG_VERSION ]]; then read -r version < "$data/PG_VERSION"; fi
@@ -56,9 +62,13 @@ find_server() {
     version=${cluster%%/*}
     config=${PG_CLUSTER_CONF_ROOT:-/etc/postgresql}/$cluster/postgresql.conf
     [[ -r $config ]] || fail "cannot read $config; set PGCLUSTER to another cluster, or PGDATA to a data directory"
-    data=${PGDATA:-$(configuration_lines "$config" | sed -n "s/^data_directory\s*=\?\s*'\([^']*\)'.*/\1/Ip" | tail -n 1)}
+    read_configuration
+    data=${PGDATA:-}
+    if [[ -z $data && ${configuration,,} =~ $up_to_data ]]; then
+      data=${configuration:${#BASH_REMATCH[1]}:${#BASH_REMATCH[2]}}
+    fi
     [[ -n $data ]] || fail "$config does not set data_directory; set PGDATA as well as PGCLUSTER"
-    data=$(realpath -m "$data")
+    resolve_data "$data"
   fi
   [[ $version =~ ^[0-9]+$ ]] || fail "${version@Q} is no supported version of PostgreSQL; check PGCLUSTER or PGDATA"
   bin=${PG_BIN:-/usr/lib/postgresql/$version/bin}
@@ -70,13 +80,15 @@ find_server() {
 
 # Sets `owner`, the user that the server runs as, and `as_owner`, the words that run a program as that user.
 find_owner() {
-  local path uid gid home
+  local path uid listed gid home
   for path in "$data/PG_VERSION" "$config" "$data" "${data%/*}"; do
     if [[ -e $path ]]; then break; fi
   done
   [[ -e $path ]] || fail "$path is missing; correct PGDATA, or create that directory for the server's user"
   uid=$(stat -Lc %u "$path")
-  IFS=: read -r owner _ _ gid _ home _ < <(getent passwd "$uid") || fail "the owner of $path is not a known user"
+  while IFS=: read -r owner _ listed gid _ home _ && [[ $listed != "$uid" ]]; do :; done < /etc/passwd
+  [[ $listed == "$uid" ]] || IFS=: read -r owner _ _ gid _ home _ < <(getent passwd "$uid") ||
+    fail "the owner of $path is not a known user"
   ((uid != 0)) || fail "$path belongs to root; give it to the user that runs PostgreSQL"
   if ((EUID == 0)); then
     as_owner=(setpriv --reuid "$uid" --regid "$gid" --init-groups)
@@ -89,9 +101,18 @@ find_owner() {
 # Root never writes into the owner's directories itself, because it would follow a link that was put there.
 run() { "${as_owner[@]}" "$@"; }
 
+# Runs the shell script $1 with the further arguments, up to its first failure. That changes the user once for several programs.
+run_script() { run sh -ec "$1" sh "${@:2}"; }
+
 # Replaces the file $1 with standard input, atomically and durably.
-write_file() {
-  run dd of="$1.new" conv=fsync status=none && run mv -f "$1.new" "$1" && run sync "${1%/*}"
+# shellcheck disable=SC2016  # The script expands its own arguments.
+write_file() { run_script 'dd of="$1.new" conv=fsync status=none; mv -f "$1.new" "$1"; exec sync "${1%/*}"' "$1"; }
+
+# Sets `text` to the content of the file $1, without starting a program. Root would follow a link to any file, so the text must
+# only be examined, and never be copied or reported.
+peek() {
+  text=
+  { IFS= read -r -d '' text < "$1"; } 2> /dev/null || true
 }
 
 has_data() { [[ -e $data/PG_VERSION ]]; }
@@ -108,7 +129,10 @@ read_control() {
   system=${control[Database system identifier]}
 }
 
-is_primary() { is_running && read_control && [[ ${control[Database cluster state]} == 'in production' ]]; }
+# Whether the state matched $1 when the control file was last read.
+had_state() { [[ ${control[Database cluster state]:-} =~ $1 ]]; }
+has_state() { read_control && had_state "$1"; }
+is_primary() { is_running && has_state '^in production$'; }
 
 # Sends each argument to the local server. Call is_running first.
 sql() {

@@ -8,7 +8,7 @@ setting() { run "$bin/postgres" -C "$1" -D "$data" -c config_file="$config" 2> /
 # asking `setting` for several settings. The files must lie in one directory. A line `# includes PATH` names each further one.
 configuration_lines() {
   local line path pattern="^[[:alpha:]_]+[[:space:]=]*('([^']*)'|([^[:space:]#]+))"
-  ((${#FUNCNAME[@]} < 20)) || return 0
+  ((${#FUNCNAME[@]} < 20)) && [[ $# -gt 1 || -e $1 ]] || return 0
   while read -r line; do
     echo "$line"
     [[ ${line,,} == include* && $line =~ $pattern ]] || continue
@@ -16,7 +16,19 @@ configuration_lines() {
     [[ $path == /* ]] || path=${1%/*}/$path
     echo "# includes $path"
     if [[ -d $path ]]; then configuration_lines "$path"/*.conf; else configuration_lines "$path"; fi
-  done < <(run grep -shi '^\s*[a-z]' "$@")
+  done < <(exec grep -shi '^\s*[a-z]' "$@")
+}
+
+# Sets `configuration` to those lines, without postgresql.auto.conf. As for `peek`, they must not be copied or reported.
+configuration=
+read_configuration() { configuration=$'\n'$(configuration_lines "$config"); }
+
+# Whether any file may set a setting whose name contains $1. If none does, there is no need for `setting`, which is slow.
+may_set() {
+  local text
+  [[ -n $configuration ]] || read_configuration
+  peek "$data/postgresql.auto.conf"
+  [[ ${configuration,,}${text,,} == *"$1"* || ${text,,} == *include* ]]
 }
 
 # The command line overrides every file. Call is_running first.
@@ -35,18 +47,33 @@ edit_settings() {
   [[ $after == "$before" ]] || write_file "$file" <<< "$after"
 }
 
+# Sets `last_upstream` to the primary_conninfo in postgresql.auto.conf, in quotes, if that file ends with it. Nothing overrides it then.
+peek_upstream() {
+  local text
+  peek "$data/postgresql.auto.conf"
+  text=${text%$'\n'}
+  text=${text##*$'\n'}
+  last_upstream=
+  if [[ $text == 'primary_conninfo = '* ]]; then last_upstream=${text#*= }; fi
+}
+
 # Sets the server that a standby streams from.
 set_upstream() {
-  local value=${1//\\/\\\\}
+  local value=${1//\\/\\\\} last_upstream
+  value="'${value//\'/\'\'}'"
+  peek_upstream
+  [[ $last_upstream != "$value" ]] || return 0
   note_connection_options
-  edit_settings '/^\s*primary_conninfo\b/d' "primary_conninfo = '${value//\'/\'\'}'"
+  edit_settings '/^\s*primary_conninfo\b/Id' "primary_conninfo = $value"
 }
 
 # The operator's own primary_conninfo may demand TLS or name this replica. That outlasts the change of the address.
 note_connection_options() {
-  local rest kept='' pair="^\s*([a-z_]+)\s*=\s*('([^'\\]|\\\\.)*'|\S*)(.*)"
+  local rest last_upstream kept='' pair="^\s*([a-z_]+)\s*=\s*('([^'\\]|\\\\.)*'|\S*)(.*)" ours="host=[^ ]+ port=[0-9]+ user='"
+  peek_upstream
+  [[ ! $last_upstream =~ ^\'(\'$|$ours) ]] || return 0
   rest=$(setting primary_conninfo)
-  [[ -n $rest && ! $rest =~ ^host=[^\ ]+\ port=[0-9]+\ user=\' ]] || return 0
+  [[ -n $rest && ! $rest =~ ^$ours ]] || return 0
   if [[ $rest == postgres*://* ]]; then
     # The parameters of a URI.
     rest=$(sed -E "s/^[^?]*\??//; s/=([^&]*)/='\1'/g; s/&/ /g; s/%/\\\\x/g" <<< "$rest")
@@ -69,25 +96,27 @@ note_connection_options() {
 # promotes itself. Only those that are set get an empty value, which would hinder a later restore from a backup.
 RECOVERY_TARGETS=(recovery_target recovery_target_{time,xid,lsn,name,timeline} promote_trigger_file)
 clear_recovery_targets() {
-  local name harmless lines
+  local name harmless
   # The operator is restoring to a point in time right now.
   [[ ! -e $data/recovery.signal ]] || return 0
-  lines=$(configuration_lines "$config" && configuration_lines "$data/postgresql.auto.conf")
+  may_set recovery_target || may_set promote_trigger_file || return 0
   for name in "${RECOVERY_TARGETS[@]}"; do
-    [[ ${lines,,} == *"$name"* ]] || continue
+    may_set "$name" || continue
     harmless=
     if [[ $name == *timeline ]]; then harmless=latest; fi
     [[ ! $(setting "$name") =~ ^(latest)?$ ]] || continue
     edit_settings "s/^\s*$name\b/# &/I" || return
     [[ $(setting "$name") == "$harmless" ]] || edit_settings '' "$name = '$harmless'" || return
+    [[ $(setting "$name") =~ ^(latest)?$ ]] || return
     say "turns $name off in postgresql.auto.conf, because a standby would obey it"
   done
 }
 
 # Whether the running server was started with one of those settings.
 obeys_recovery_target() {
-  [[ ! -e $data/recovery.signal && $(sql "SELECT count(*) > 0 FROM pg_settings WHERE setting NOT IN ('', 'latest')
-    AND name = ANY (string_to_array('${RECOVERY_TARGETS[*]}', ' '))" 2> /dev/null) == t ]]
+  local row
+  [[ ! -e $data/recovery.signal ]] && ask_server "SELECT bool_or(current_setting(name, true) NOT IN ('', 'latest'))
+    FROM unnest(string_to_array('${RECOVERY_TARGETS[*]}', ' ')) name" && [[ $row == t ]]
 }
 
 # A standby runs only if these settings are at least as high as they were on the server that wrote its WAL. The control
@@ -109,12 +138,15 @@ running_setting() { sql "SHOW $1" 2> /dev/null || true; }
 
 # PostgreSQL pauses the replay when the primary has raised such a setting, and shuts down if it is then promoted.
 is_paused_by_sizes() {
-  [[ $(sql 'SELECT pg_is_wal_replay_paused()' 2> /dev/null) == t && -n $(needed_sizes running_setting) ]]
+  local row
+  ask_server 'SELECT pg_is_in_recovery() AND pg_is_wal_replay_paused()' && [[ $row == t && -n $(needed_sizes running_setting) ]]
 }
 
 # Adds the lines $1 for one start. The server reads them only when it starts, so they can be removed at once.
 lend_settings() {
-  local lines=()
+  local lines=() text
+  peek "$data/postgresql.auto.conf"
+  [[ -n $1 || $text == *' # for one start'* ]] || return 0
   if [[ -n $1 ]]; then mapfile -t lines <<< "$1"; fi
   edit_settings '/ # for one start$/d' "${lines[@]/%/ # for one start}"
 }

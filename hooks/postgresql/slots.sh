@@ -10,12 +10,16 @@ stream_without_slot() {
   slot=
 }
 
+leader_has_slot() { [[ $(ask_walsender "READ_REPLICATION_SLOT \"$slot\"" 2> /dev/null) == physical* ]]; }
+
 # Sets `slot`, and creates that slot on the leader.
 prepare_slot() {
   local said
   # An empty value hides the name in postgresql.conf. Release 0.3 wrote one, and a slot that came back unasked could fill the
   # primary's disk. So the value stays, unless stream_without_slot has written it, or failover slots need the name.
-  if [[ -e $state/without-slot || $(setting sync_replication_slots) == on ]]; then
+  slot=
+  [[ -e $state/without-slot ]] || may_set primary_slot_name || return 0
+  if [[ -e $state/without-slot ]] || { may_set sync_replication_slots && [[ $(setting sync_replication_slots) == on ]]; }; then
     edit_settings "/^primary_slot_name = ''$/d"
     run rm -f "$state/without-slot"
   fi
@@ -23,8 +27,9 @@ prepare_slot() {
   [[ $slot =~ ^[a-z0-9_]+$ ]] || return 0
   ask_leader "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
               WHERE slot_name = '$slot' AND slot_type = 'physical' AND wal_status = 'lost'" > /dev/null 2>&1 || true
-  [[ $(ask_walsender "READ_REPLICATION_SLOT \"$slot\"" 2> /dev/null) != physical* ]] || return 0
-  said=$(ask_walsender "CREATE_REPLICATION_SLOT \"$slot\" PHYSICAL RESERVE_WAL" 2>&1) || [[ $said == *"\"$slot\""* ]] ||
+  ! leader_has_slot || return 0
+  # Another server may create it at the same moment.
+  said=$(ask_walsender "CREATE_REPLICATION_SLOT \"$slot\" PHYSICAL RESERVE_WAL" 2>&1) || leader_has_slot ||
     stream_without_slot "the leader cannot create it: ${said%%$'\n'*}"
 }
 
@@ -39,7 +44,8 @@ is_slot_taken() {
 # Drops the slots that have a successor on the leader: those of the other replicas, that of the leader itself, and
 # failover slots, which PostgreSQL 17 copies back only if the name is free. The checks report any other slot that is left.
 drop_replaced_slots() {
-  local names dropped
+  local names dropped slots=("$data"/pg_replslot/*)
+  [[ -e ${slots[0]} ]] || return 0
   names=$(ask_leader "SELECT concat_ws(',', nullif(current_setting('primary_slot_name'), ''), string_agg(slot_name, ','))
                       FROM pg_replication_slots WHERE restart_lsn IS NOT NULL" 2> /dev/null) || return 0
   [[ $names =~ ^[a-z0-9_,]+$ ]] || return 0

@@ -1,7 +1,6 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
 # Starts and stops the server.
 
-has_state() { read_control && [[ ${control[Database cluster state]} =~ $1 ]]; }
 is_shut_down() { is_gone || has_state '^shut down'; }
 
 # Sets `is_killed`. A process that outlasts SIGKILL hangs on a disk, and will run no further instruction. A hook that starts
@@ -12,8 +11,9 @@ kill_server() {
     kill -KILL "${left[@]}" 2> /dev/null || true
     is_killed=yes
     if [[ ${left[*]} == "$before" ]] && ((++rounds == ${kill_rounds:-0})); then return; fi
+    # A process that does not hang is gone after a few milliseconds.
+    if [[ -z $before ]]; then nap 0.005; else nap 0.05; fi
     before=${left[*]}
-    sleep 0.05
   done
 }
 
@@ -36,10 +36,11 @@ begin_shutdown() {
 # A server whose data directory was moved or deleted goes on serving its sessions. Only its command line shows that it
 # is ours, unless it runs in a container, which may have the same path.
 kill_displaced_server() {
-  local each words children
-  for each in $(all_postgres_processes); do
+  local each words children all_postgres
+  list_all_postgres
+  for each in "${all_postgres[@]}"; do
     { mapfile -d '' words < "/proc/$each/cmdline"; } 2> /dev/null || continue
-    [[ ${words[1]:-} == -D && $(realpath -m -- "${words[2]:-/}") == "$data" ]] || continue
+    [[ ${words[1]:-} == -D && ! /proc/$each/cwd -ef ${words[2]:-/} && $(realpath -m -- "${words[2]:-/}") == "$data" ]] || continue
     run test "/proc/$each/root" -ef / -a ! "/proc/$each/cwd" -ef "$data" || continue
     say "kills the server, which has lost its directory $data"
     kill -STOP "$each" 2> /dev/null || continue
@@ -62,7 +63,7 @@ end_logical_senders() {
 
 # Waits for the last checkpoint. Afterwards, the server may still be sending WAL to a slow replica or to the archive.
 await_shutdown() {
-  patiently 10 is_shut_down || kill_stuck_server
+  within 100 is_gone || patiently 10 is_shut_down || kill_stuck_server
   within 500 is_gone || true
 }
 
@@ -78,46 +79,43 @@ stop_server() {
   kill_server
 }
 
-# The file that gets the server's standard error.
-start_log() {
-  if [[ -z $cluster ]]; then
-    echo "$data.log"
-  else
-    readlink "${config%/*}/log" || echo "/var/log/postgresql/postgresql-${cluster/\//-}.log"
-  fi
-}
-
-# With logging_collector, the messages go to another file soon after the start.
-log_file() {
+# Sets `logs` to the file that gets the server's standard error. With logging_collector, the messages go to another file soon after
+# the start, which is then the second element.
+list_logs() {
   local path=
+  if [[ -z $cluster ]]; then
+    logs=("$data.log")
+  elif [[ -L ${config%/*}/log ]]; then
+    logs=("$(readlink "${config%/*}/log")")
+  else
+    logs=("/var/log/postgresql/postgresql-${cluster/\//-}.log")
+  fi
   if [[ -e $data/current_logfiles ]]; then path=$(run sed -n '1s/^[a-z]* //p' "$data/current_logfiles"); fi
-  case $path in
-    '') start_log ;;
-    /*) echo "$path" ;;
-    *) echo "$data/$path" ;;
-  esac
+  [[ -z $path || $path == /* ]] || path=$data/$path
+  [[ -z $path || $path == "${logs[0]}" ]] || logs+=("$path")
 }
-
-list_logs() { { start_log && log_file; } | uniq; }
 
 # `recent_log` prints what the server has logged since `mark_log`. An older line would name the cause of an older failure.
 declare -A log_sizes
 mark_log() {
-  local file
-  while read -r file; do log_sizes[$file]=$(run stat -c %s "$file" 2> /dev/null) || true; done < <(list_logs)
+  local file logs
+  list_logs
+  for file in "${logs[@]}"; do log_sizes[$file]=$(exec stat -c %s "$file" 2> /dev/null) || true; done
 }
 recent_log() {
-  local file
-  list_logs | while read -r file; do run tail -c "+$((${log_sizes[$file]:-0} + 1))" "$file" 2> /dev/null || true; done
+  local file logs
+  list_logs
+  for file in "${logs[@]}"; do run tail -c "+$((${log_sizes[$file]:-0} + 1))" "$file" 2> /dev/null || true; done
 }
 
 fail_with_log() {
-  local cause
+  local cause logs
+  list_logs
   cause=$(recent_log | tail -n 20 |
     awk '/(FATAL|PANIC)[:,"]/ && !/starting up|accepting connections|shutting down|administrator command/ {
            text = $0; getline; if (/DETAIL:/) text = text " " $0 }
          END { gsub(/[0-9-]+ [0-9:.]+ [A-Z]+ \[[0-9]+\] /, "", text); print text }') || true
-  fail "$1; see $(log_file). ${cause:-${2:-}}"
+  fail "$1; see ${logs[-1]}. ${cause:-${2:-}}"
 }
 
 # PostgreSQL does not start while its lock files name any process of its user. That may be a zombie in a container without

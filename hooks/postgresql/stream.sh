@@ -18,7 +18,7 @@ start_streaming() {
   set_upstream "$(leader_conninfo)"
   stop_going_alone
   prepare_slot
-  if is_running && [[ $status == ready ]] && obeys_recovery_target; then stop_server; fi
+  if is_running && { is_on_command_line primary_conninfo || { [[ $status == ready ]] && obeys_recovery_target; }; }; then stop_server; fi
   stop_if_replaced
   start_server
   kill -HUP "$pid"
@@ -27,22 +27,30 @@ start_streaming() {
 # Sets `caught_up` and `progress`, and what `judge_replay` needs. The WAL receiver also shows `streaming` for a moment
 # before it fails, so the position decides. A server that is not yet consistent answers no query.
 ask_standby() {
-  local answer=
-  [[ $status != ready ]] || answer=$(sql "SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'
+  local row='' query="SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'
       AND sender_host = '$leader_host' AND sender_port = $leader_port AND received_tli >= $leader_timeline
       AND greatest(flushed_lsn, pg_last_wal_replay_lsn()) - '0/0' >= $leader_position),
     pg_is_wal_replay_paused(), $REPLAY_IS_BLOCKED, (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'),
     (SELECT pid FROM pg_stat_wal_receiver), (SELECT status FROM pg_stat_wal_receiver),
-    pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()" 2>&1) || {
-    refusal=${answer%%$'\n'*} answer=
-  }
-  IFS='|' read -r caught_up is_paused is_blocked startup receiver receiver_status progress <<< "${answer##*$'\n'}"
+    pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()"
+  # Only `sql` tells the cause of a failure.
+  [[ $status != ready ]] || ask_server "$query" || row=$(sql "$query" 2>&1) || refusal=${row%%$'\n'*} row=
+  IFS='|' read -r caught_up is_paused is_blocked startup receiver receiver_status progress <<< "${row##*$'\n'}"
+}
+
+# A reload changes nothing if a configuration file has a syntax error.
+check_reload() {
+  local row cause
+  ask_server "SELECT starts_with(current_setting('primary_conninfo'), 'host=$leader_host port=$leader_port ')" && [[ $row == f ]] || return 0
+  cause=$(explain_ignored_reload primary_conninfo)
+  [[ -z $cause ]] || fail "cannot change primary_conninfo: $cause"
 }
 
 # Called while no WAL arrives.
 mend_streaming() {
   # The process that replays also makes the connection. Synchronous commits on the leader may be waiting for that.
   [[ $status != ready ]] || end_conflicting_sessions || true
+  [[ $status != ready ]] || check_reload
   # More WAL of the former leader may have arrived since the first plan.
   local plan
   plan=$(make_plan gather_stall)
@@ -62,7 +70,7 @@ mend_streaming() {
 
 await_streaming() {
   local caught_up progress refusal last_progress='' has_reconnected='' since=$SECONDS looked=$SECONDS
-  while true; do
+  while nap 0.05; do
     if ! is_running; then
       has_stopped_for_sizes || fail_with_log "the server has stopped"
       start_server
@@ -78,9 +86,8 @@ await_streaming() {
     [[ -z $problem || ($is_blocked == t && $caught_up != t) ]] || fail "$problem"
     if [[ $caught_up == t ]]; then return; fi
     if [[ $progress != "$last_progress" ]]; then
-      ((SECONDS == since)) || report progress
+      if ((SECONDS != since)); then report progress && mark_log; fi
       last_progress=$progress since=$SECONDS looked=$SECONDS
-      mark_log
     fi
     if ((SECONDS - since >= PATIENCE_S)); then
       [[ -z $refusal ]] || fail "cannot ask the server as PG_SUPERUSER $superuser: $refusal"
@@ -94,6 +101,5 @@ await_streaming() {
       mend_streaming
       looked=$SECONDS
     fi
-    sleep 0.1
   done
 }

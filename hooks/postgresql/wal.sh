@@ -27,30 +27,45 @@ near_end() {
 # Prints the last record of the WAL file $1. Further arguments are for pg_waldump.
 last_record_in() { LC_ALL=C run "$bin/pg_waldump" "${@:2}" "$1" 2> /dev/null | tail -n 1 || true; }
 
+# Sets `last_start` and `last_end` from $1, if that is a record as pg_waldump prints it.
+parse_record() {
+  local length pattern='tot\): *[0-9]+/ *([0-9]+),.* lsn: ([0-9A-F]+)/([0-9A-F]+), prev'
+  [[ $1 =~ $pattern ]] || return 1
+  length=${BASH_REMATCH[1]} last_start=$((16#${BASH_REMATCH[2]} << 32 | 16#${BASH_REMATCH[3]}))
+  # Each further page of 8 kB begins with a header of 24 bytes, and records are padded to 8 bytes.
+  local further_pages=$(((last_start % 8192 + length - 1) / 8192))
+  last_end=$(((last_start + length + further_pages * 24 + 7) & ~7))
+  if [[ $1 == *'desc: SWITCH'* ]]; then last_end=$(((last_end + segment_size - 1) & -segment_size)); fi
+}
+
+# After an orderly shutdown of a primary, the control file points at the last record.
+read_shutdown_record() {
+  local records
+  had_state '^shut down$' || return 1
+  timeline=${control["Latest checkpoint's TimeLineID"]}
+  records=$(LC_ALL=C exec "${as_owner[@]}" "$bin/pg_waldump" -p "$data/pg_wal" -t "$timeline" -n 2 \
+    -s "${control[Latest checkpoint location]}" 2> /dev/null) || true
+  [[ $records != *$'\n'* ]] && parse_record "$records"
+}
+
 # Sets `timeline`, `last_start` and `last_end` from the last complete record, and `segment_size`. Call read_control first.
 read_last_record() {
-  local files=() pages=() i name record length
-  local pattern='tot\): *[0-9]+/ *([0-9]+),.* lsn: ([0-9A-F/]+), prev'
+  local files=() pages=() i name start
+  segment_size=${control[Bytes per WAL segment]:-}
+  [[ $segment_size =~ ^[0-9]+$ ]] || return 1
+  if read_shutdown_record; then return; fi
   # A clone or a rewind may move the directory away meanwhile. The caller reports the failure in its own words.
   mapfile -t files < <(run find "$data/pg_wal/" -maxdepth 1 -regextype egrep -regex '.*/[0-9A-F]{24}' 2> /dev/null | LC_ALL=C sort -r)
   ((${#files[@]} > 0)) || return 1
-  segment_size=${control[Bytes per WAL segment]:-}
-  [[ $segment_size =~ ^[0-9]+$ ]] || return 1
   # A file that waits to be reused has a future name, but its first page still carries an old position.
   mapfile -t pages < <(run head -qc 16 "${files[@]}" 2> /dev/null | od -An -v -w16 -tu8)
+  start=$(near_end)
   for i in "${!pages[@]}"; do
     name=${files[i]##*/}
     ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
     # A whole file takes some tenths of a second to decode, and a failover waits for that.
-    record=$(last_record_in "${files[i]}" --start "$(near_end)")
-    [[ $record =~ $pattern ]] || record=$(last_record_in "${files[i]}")
-    [[ $record =~ $pattern ]] || continue
-    timeline=$((16#${name:0:8})) length=${BASH_REMATCH[1]}
-    last_start=$(bytes_of "${BASH_REMATCH[2]}")
-    # Each further page of 8 kB begins with a header of 24 bytes, and records are padded to 8 bytes.
-    local further_pages=$(((last_start % 8192 + length - 1) / 8192))
-    last_end=$(((last_start + length + further_pages * 24 + 7) & ~7))
-    if [[ $record == *'desc: SWITCH'* ]]; then last_end=$(((last_end + segment_size - 1) & -segment_size)); fi
+    parse_record "$(last_record_in "${files[i]}" --start "$start")" || parse_record "$(last_record_in "${files[i]}")" || continue
+    timeline=$((16#${name:0:8}))
     return 0
   done
   return 1
@@ -68,15 +83,33 @@ has_commits_since() {
 # even branch off at the same position. PostgreSQL copies the present timeline's history into the new one, so a comment
 # that is added before the promotion tells the two apart.
 sign_next_timeline() {
-  local file earlier=
-  file=$(run find "$data/pg_wal/" -maxdepth 1 -name '????????.history' | LC_ALL=C sort | tail -n 1)
-  if [[ -n $file ]]; then earlier=$(run cat "$file")$'\n'; fi
-  write_file "${file:-$data/pg_wal/00000001.history}" <<< "$earlier# promotion $(< /proc/sys/kernel/random/uuid)"
+  local file uuid earlier=
+  find_last_history
+  if [[ -e $file ]]; then earlier=$(exec "${as_owner[@]}" cat "$file")$'\n'; fi
+  read -r uuid < /proc/sys/kernel/random/uuid
+  write_file "$file" <<< "$earlier# promotion $uuid"
+}
+
+# Sets `file` to the history of the latest timeline. The first timeline has such a file only once it has been signed.
+find_last_history() {
+  local each
+  file=$data/pg_wal/00000001.history
+  for each in "$data"/pg_wal/????????.history; do
+    if [[ -e $each ]]; then file=$each; fi
+  done
 }
 
 # Reduces a history file to its entries and signatures. A signature without an entry is of no timeline yet.
 entries_of() {
-  awk '/^# promotion/ { pending = pending $0 "\n" } /^[0-9]/ { printf "%s%s %s\n", pending, $1, $2; pending = "" }'
+  local first second rest pending=
+  while read -r first second rest || [[ -n $first ]]; do
+    if [[ "$first $second" == '# promotion' ]]; then
+      pending+="# promotion $rest"$'\n'
+    elif [[ $first == [0-9]* ]]; then
+      echo "$pending$first $second"
+      pending=
+    fi
+  done
 }
 
 # A condition on the row `startup` of pg_stat_activity: the replay waits for a query.

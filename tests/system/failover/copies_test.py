@@ -21,7 +21,7 @@ class WithCopies(WithMonitor):
     def lines(self, monitor: subprocess.Popen[str], role: str, leader: Server) -> list[str]:
         """Returns the report of one round, and last the first word of the answer."""
         health = self.ask(monitor, f"{role} {leader.value}")[0]
-        return [line.strip() for line in self.reports] + [health]
+        return [line.strip() for line in self.reports if not line.startswith("watch-pid")] + [health]
 
     def change(self, server: Server, statement: str) -> None:
         with contextlib.closing(server.connect()) as session:
@@ -82,6 +82,7 @@ class Copies(WithCopies):
         [leader] = self.group(1, SYNCHRONOUS)
         monitor = self.monitor(leader)
         self.assertEqual(self.lines(monitor, "leader", leader), ["acknowledgers 0", "ok"])
+        self.assertEqual(len(self.reports), 1)
         leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
         self.until("the crash", lambda: self.lines(monitor, "leader", leader) == ["check"])
 
@@ -105,6 +106,8 @@ class Copies(WithCopies):
         self.assertNotIn("crashed", leader.reports)
 
         leader.start()
+        self.lines(monitor, "leader", leader)
+        self.assertIn(f"watch-pid {leader.processes(f'{PROGRAMS}/postgres')[0]}\n", self.reports)
         leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
         self.until("the crash", lambda: self.lines(monitor, "leader", leader)[-2:] == ["crashed", "fail"])
         self.refuses(leader, "check", "has crashed", CONCLAVE_ROLE="leader")
@@ -194,3 +197,76 @@ class Replay(WithCopies):
         self.refuses(leader, "before-hand-over", "does not catch up", CONCLAVE_SUCCESSOR=replica.value, PGUSER="absent")
         replica.power_off()
         self.assertGreater(self.lag(replica), 20 << 20)
+
+
+class Effects(WithCopies):
+    """A hook must not take a step for done because it has asked for it."""
+
+    def assert_stays_detached(self, replica: Server) -> None:
+        self.assertIn("stops the server", self.succeeds(replica, "on-detach"))
+        self.assertEqual(replica.processes("postgres"), [])
+
+    def test_a_syntax_error_that_makes_the_server_ignore_a_reload(self) -> None:
+        old, new, replica = self.group(3)
+        replica.append("postgresql.conf", "work_mem = = 5MB")
+        self.assertIn("syntax error", "".join(self.lines(self.monitor(replica), "follower", old)))
+        self.hand_over(old, new)
+        self.refuses(replica, "on-follower", "syntax error", CONCLAVE_LEADER=new.value)
+        self.assert_stays_detached(replica)
+
+    def test_an_upstream_on_the_command_line(self) -> None:
+        leader, replica = self.group(2)
+        for mend in self.assert_stays_detached, lambda server: self.follow(server, leader):
+            self.assertTrue(replica.pg_ctl("restart", "-o", f"-c primary_conninfo='host=127.0.0.1 port={leader.port}'"))
+            self.until("the stream", lambda: replica.follows(leader))
+            self.assertIn("primary_conninfo is on the server's command line", self.warnings(replica, leader))
+            mend(replica)
+        self.assertNotIn("command line", self.warnings(replica, leader))
+
+    def test_a_line_that_follows_the_hooks_own_does_not_undo_a_detach(self) -> None:
+        leader, replica = self.group(2)
+        self.succeeds(replica, "on-detach")
+        replica.append("postgresql.auto.conf", f"Primary_Conninfo = 'host=127.0.0.1 port={leader.port}'")
+        replica.sql("SELECT pg_reload_conf()")
+        self.until("the stream", lambda: replica.follows(leader))
+        self.succeeds(replica, "on-detach")
+        self.assertEqual((replica.sql("SHOW primary_conninfo"), replica.processes("walreceiver")), ([""], []))
+
+    def test_a_logical_slot_of_the_same_name_is_not_taken_for_the_replicas(self) -> None:
+        leader, replica = self.group(2, "wal_level = logical")
+        leader.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+        replica.append("postgresql.conf", "primary_slot_name = feed")
+        self.assertIn("streams without the slot", self.follow(replica, leader))
+
+    def test_a_running_replica_that_is_ahead_is_not_pointed_at_the_new_leader(self) -> None:
+        """It has received a commit that it has not replayed. PostgreSQL itself would drop that commit without a word."""
+        old, new, ahead = self.group(3)
+        new.stop()
+        ahead.sql("SELECT pg_wal_replay_pause()")
+        old.sql("INSERT INTO writes VALUES (1)")
+        self.succeeds(old, "on-demote")
+        self.succeeds(new, "on-leader")
+        self.assertIn("is rewound", self.follow(ahead, new))
+        self.assertEqual(self.rows_in(ahead.saved()[0]), ["1"])
+
+
+class Adoption(WithCopies):
+    def test_a_primary_in_use_keeps_its_sessions_and_a_replica_that_is_left_out_is_reported(self) -> None:
+        leader, replica = Server(self, "a"), Server(self, "b")
+        leader.create()
+        replica.as_owner(PROGRAMS / "pg_basebackup", "-d", f"host=127.0.0.1 port={leader.port} application_name='the second'",
+                         "-c", "fast", "-N", "-R", "-D", replica.data)
+        replica.append("postgresql.conf", f"port = {replica.port}")
+        replica.start()
+        with contextlib.closing(leader.connect()) as application:
+            self.succeeds(leader, "on-leader")
+            self.follow(replica, leader)
+            application.query("INSERT INTO writes VALUES (1)")
+            monitor = self.monitor(replica)
+            for names, is_left_out in ("ANY 1 (walreceiver)", True), ('ANY 1 (walreceiver, "The Second")', False):
+                for server in leader, replica:
+                    self.change(server, f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
+                self.until("the report", lambda: ('lacks its name "the second"' in "".join(self.lines(monitor, "follower", leader))) == is_left_out)
+                self.assertEqual("lacks its name" in self.warnings(replica, leader), is_left_out)
+            application.query("INSERT INTO writes VALUES (2)")
+        self.assertEqual(replica.saved(), [])

@@ -382,6 +382,10 @@ class Debian(Hooks):
         self.refuses(second, "on-follower", "pgpass", CONCLAVE_LEADER=first.value)
         first.sql(f'ALTER ROLE "{OWNER.pw_name}" PASSWORD \'secret\'')
         self.follow(second, first)
+        start = second.folder / f"etc/{VERSION}/shop/start.conf"
+        for word in "disabled", "manual":
+            start.write_text(f"{word}\n")
+            self.assertEqual("cannot start the server" in self.warnings(second, first), word == "disabled")
         self.succeeds(second, "on-demote")
         first.sql("INSERT INTO writes VALUES (1)")
         first.power_off()

@@ -1,4 +1,5 @@
 """The hooks' decisions, as tables. No server is involved."""
+import shlex
 import subprocess
 import unittest
 
@@ -73,12 +74,23 @@ class Plans(unittest.TestCase):
             (1, "off", "", True), (2, "on", "", False), (2, "on", "*", True), (2, "remote_write", "any 1 (a, b)", True),
             (2, "local", "a", False), (2, "off", "a", False), (3, "on", "a, b", False), (3, "on", 'ANY 1 ("2 (x)")', False),
             (3, "on", "FIRST 2(a,b)", True), (3, "on", "2 (a, b)", True), (3, "on", '"15/main"', False),
+            (2, "on remote_apply", "a", True), (2, "on FALSE on", "a", False),
         ]:
             with self.subTest(settings):
                 self.assertEqual("last-resort" not in call("postgresql/copies.sh", "judge_copies", *settings), is_enough)
         for *counts, warns in [(2, 2, 0, "yes", False), (2, 0, 2, "no", True), (2, 1, 1, "yes", True), (2, 1, 1, "no", False)]:
             with self.subTest(counts):
                 self.assertEqual("warning" in call("postgresql/copies.sh", "judge_replicas", *counts), warns)
+
+    def test_names_of_replicas(self) -> None:
+        for names, name, is_named in [
+            ("", "a", False), ("*", "a", True), ("b, A", "a", True), ("ANY 1 (b,a)", "a", True), ("ANY 1 (ab)", "a", False),
+            ("any 1 (b)", "any", False), ("2 (b, c)", "2", False), ('FIRST 1 ("15/main", "a, b")', "a, b", True),
+            ('ANY 1 ("a, b")', "a", False), ('"a""b"', 'a"b', True), ("ANY 1 (b, *)", "a", True),
+        ]:
+            with self.subTest(names=names, name=name):
+                line = f"names_replica {shlex.join([names, name])} && echo True || echo False"
+                self.assertEqual(call("postgresql/copies.sh", "eval", line), str(is_named))
 
     def test_disks(self) -> None:
         for *facts, word in [("ok", 9, 99, ""), ("ok", 29, 99, "warning"), ("ok", 30, 30, "error"), ("ok", 99, 1, "warning"),

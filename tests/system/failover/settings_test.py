@@ -533,8 +533,9 @@ class Monitor(WithMonitor):
         of_leader, of_replica = self.monitor(leader), self.monitor(replica)
         leads, follows = f"leader {leader.value}", f"follower {leader.value}"
         self.assertEqual([self.ask(of_leader, leads)[0], self.ask(of_replica, follows)[0]], ["ok", "ok"])
-        for monitor, question in (of_leader, follows), (of_replica, leads), (of_replica, "none "), (of_replica, "follower $(x)"):
+        for monitor, question in (of_leader, follows), (of_replica, leads), (of_replica, "follower $(x)"):
             self.assertEqual(self.ask(monitor, question)[0], "check")
+        self.assertEqual(self.ask(of_replica, "none ")[0], "ok")
 
         leader.sql("INSERT INTO writes VALUES (1)")
         [written] = map(int, leader.sql("SELECT pg_current_wal_flush_lsn() - '0/0'"))
