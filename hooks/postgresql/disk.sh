@@ -5,8 +5,9 @@
 DISK_TIMEOUT_S=30
 DISK_WARNING_S=10
 DISK_INTERVAL_S=5
-# While the position advances, the server itself shows that the disk of its WAL works.
-BUSY_DISK_INTERVAL_S=30
+# A server with one disk gets the whole probe only this often. In between, a write is enough, and even that is needless while the
+# position advances.
+WHOLE_PROBE_INTERVAL_S=20
 # The usual size of a WAL file.
 DISK_RESERVE_KB=16384
 
@@ -48,13 +49,18 @@ probe_disks() {
       echo "full ${directory%.conclave}"
       return
     fi
-    said=$(LC_ALL=C exec "${as_owner[@]}" dd of="$directory/pgsql_tmp.conclave" conv=notrunc,fdatasync status=none <<< '' 2>&1) || true
-    if [[ $said == *'Input/output error'* || $said == *'Read-only file system'* ]]; then
-      echo "failed ${said%%$'\n'*}"
-      return
-    fi
+    probe_write "$directory" || return 0
   done
   echo "ok ${#disks[@]}"
+}
+
+# Prints `failed CAUSE` and fails if the disk of the directory $1 is broken.
+probe_write() {
+  local said
+  said=$(LC_ALL=C exec "${as_owner[@]}" dd of="$1/pgsql_tmp.conclave" conv=notrunc,fdatasync status=none <<< '' 2>&1) || true
+  [[ $said == *'Input/output error'* || $said == *'Read-only file system'* ]] || return 0
+  echo "failed ${said%%$'\n'*}"
+  return 1
 }
 
 # Prints a line for the report, or nothing. $1 is the last result of `probe_disks`, $2 the seconds for which the next one
@@ -72,7 +78,7 @@ judge_disks() {
 }
 
 # For the monitor, which never waits for a disk. Sets `disk_report` as `judge_disks` prints it.
-prober='' probed_at=-$DISK_INTERVAL_S probed=ok still_at='' still_since=0
+prober='' probed_at=-$DISK_INTERVAL_S whole_probe_due=0 probed=ok still_at='' still_since=0
 watch_disks() {
   local now waited_s=0
   # Unlike SECONDS, this does not jump when the clock is set.
@@ -84,9 +90,13 @@ watch_disks() {
     prober=
   elif [[ -n $prober ]]; then
     waited_s=$((now - probed_at))
-  elif ((now >= probed_at + DISK_INTERVAL_S)) &&
-    { [[ $probed != 'ok 1' ]] || ((now - still_since >= 2 || now >= probed_at + BUSY_DISK_INTERVAL_S)); }; then
+  elif ((now < probed_at + DISK_INTERVAL_S)); then
+    :
+  elif [[ $probed != 'ok 1' ]] || ((now >= whole_probe_due)); then
     exec {prober}< <(probe_disks < /dev/null)
+    probed_at=$now whole_probe_due=$((now + WHOLE_PROBE_INTERVAL_S))
+  elif ((now - still_since >= 2)); then
+    exec {prober}< <(if probe_write "$state"; then echo "$probed"; fi)
     probed_at=$now
   fi
   disk_report=
