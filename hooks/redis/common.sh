@@ -8,6 +8,8 @@ PATH=$PATH:/usr/sbin:/sbin
 
 # Tells conclave more than the exit status can.
 report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
+# Release 0.5 takes a line that it does not know for a wrong answer of the monitor.
+knows_protocol_2() { [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ]; }
 fail() {
   printf 'redis: %s\n' "$*" >&2
   report "error $*"
@@ -152,9 +154,16 @@ read_setting() {
 NO_WRITES=1000
 stop_writes() {
   read_setting min-replicas-to-write && ask config set min-replicas-to-write $((value % NO_WRITES + NO_WRITES)) &&
-    read_setting min-replicas-max-lag || return 1
-  # A lag of 0 turns the rule off.
-  ((value != 0)) || ask config set min-replicas-max-lag 3
+    restore_max_lag
+}
+
+# A min-replicas-max-lag of 0 turns min-replicas-to-write off. This turns it on, with the lag that set-copies has noted.
+restore_max_lag() {
+  local lag=
+  if [[ -s $notes.alone ]]; then read -r lag < "$notes.alone"; fi
+  [[ $lag == [12] ]] || lag=3
+  read_setting min-replicas-max-lag && { ((value != 0)) || ask config set min-replicas-max-lag "$lag"; } || return 1
+  remove_note alone || true
 }
 
 # Clients look the master up again only when their connection ends. Replicas stay connected.

@@ -5,6 +5,9 @@
 # file grows by the same commands as the offset. So a note says which size belonged to which offset, and the size after
 # the start tells the rest. The note lies with the file, so that a backup of the directory brings its own.
 
+# shellcheck source-path=SCRIPTDIR
+. "${BASH_SOURCE[0]%/*}/history.sh"
+
 noted='' writer='' note_failed=''
 
 # Sets `note`, and `born`: when the file was last rewritten, or 0 if that is unknown.
@@ -66,7 +69,10 @@ note_reading() {
 report_history() {
   [[ -n ${CONCLAVE_COPIES:-} ]] || return 0
   # A leader that has restarted has begun no history.
-  if [[ ${CONCLAVE_ROLE:-} != leader ]] || is_promoted; then report "history $history"; fi
+  if [[ ${CONCLAVE_ROLE:-} != leader ]] || is_promoted; then
+    report "history $history"
+    if knows_protocol_2; then report_former_histories "$history"; fi
+  fi
   if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
 }
 

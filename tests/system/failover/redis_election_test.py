@@ -1,28 +1,50 @@
 """Redis under `conclave elect`, with the command of the manual."""
 import os
+import signal
 import socket
 import threading
 from unittest import mock
 
 from redis_rig import AS_IN_THE_MANUAL, HOOKS, RedisRig
-from rig import BIN
+from rig import BIN, Process
 
 
 class Site(RedisRig):
     hooks = HOOKS
 
-    def begin(self, *settings: str, flags: tuple[object, ...] = ()) -> list[int]:
-        """Returns the master and its two replicas."""
+    def begin(self, *settings: str, flags: tuple[object, ...] = (), count: int = 3) -> list[int]:
+        """Returns the master and its replicas."""
         self.enterContext(mock.patch.dict(os.environ, self.variables))
         self.start_store(BIN / "conclaved")
-        ports = [self.redis(AS_IN_THE_MANUAL, *settings) for _ in range(3)]
+        ports = [self.redis(AS_IN_THE_MANUAL, *settings) for _ in range(count)]
+        self.flags = flags
+        self.candidates: dict[int, Process] = {}
         for port in ports:
-            candidate = self.conclave("elect", "cache", f"127.0.0.1:{port}", "--stay", "--register", "cache", "--hooks", self.hooks, *flags)
-            self.addCleanup(candidate.wait)
-            self.addCleanup(candidate.terminate)
+            self.campaign(port)
             self.until("a master", self.master)
         self.until_whole()
         return ports
+
+    def campaign(self, port: int) -> None:
+        candidate = self.conclave("elect", "cache", f"127.0.0.1:{port}", "--stay", "--register", "cache", "--hooks", self.hooks, *self.flags)
+        self.candidates[port] = candidate
+        self.addCleanup(candidate.wait)
+        self.addCleanup(candidate.terminate)
+
+    def shut_down(self, port: int) -> None:
+        self.candidates[port].terminate()
+        self.candidates[port].wait()
+        self.restart_redis(port, boots=False)
+
+    def restart_redis(self, port: int, boots: bool = True) -> None:
+        self.servers[port].terminate()
+        self.servers[port].wait()
+        if boots:
+            self.boot(port)
+
+    def start_machine(self, port: int) -> None:
+        self.boot(port)
+        self.campaign(port)
 
     def listed(self, service: str) -> list[int]:
         self.start(BIN / "conclave", "--endpoints", self.endpoints, "discover", service, "-w", "addr", output="listed").wait()
@@ -36,7 +58,8 @@ class Site(RedisRig):
         return " ".join((self.folder / "status").read_text().split())
 
     def until_whole(self) -> None:
-        self.until("a whole site", lambda: len(self.listed("cache-replica")) == 2 and self.ask(self.master(), "set", "probe", 1) == "OK"
+        self.until("a whole site", lambda: len(self.listed("cache-replica")) == len(self.candidates) - 1
+                   and self.ask(self.master(), "set", "probe", 1) == "OK"
                    and "Nothing needs attention" in self.status())
 
 
@@ -117,3 +140,62 @@ class Election(Site):
             self.boot(port)
         self.until_whole()
         self.assertEqual(self.ask(self.master(), "get", "k"), "precious")
+
+
+class Returns(Site):
+    """Servers come back in an awkward order."""
+
+    def restart_before_the_first_replica(self, *settings: str, awaits_backlog: bool) -> None:
+        master, *replicas = self.begin(*settings, flags=("--max-lag", 1000, "--ttl", 3))
+        self.fill(master, 100)
+        for replica in replicas:
+            self.catch_up(replica, master)
+        for port in *replicas, master:
+            self.shut_down(port)
+        self.start_machine(master)
+        self.until("the master", lambda: self.master() == master)
+        self.until("a backlog", lambda: not awaits_backlog or self.info(master)["repl_backlog_active"] == "1")
+        self.restart_redis(master)
+        for replica in replicas:
+            self.start_machine(replica)
+        self.until_whole()
+        self.assertEqual(self.ask(self.master(), "dbsize"), "101")
+
+    def test_a_master_restarts_from_its_append_only_file_before_it_has_a_replica(self) -> None:
+        self.restart_before_the_first_replica("appendonly yes", "appendfsync always", awaits_backlog=False)
+
+    def test_a_master_restarts_from_its_dump_before_it_has_a_replica(self) -> None:
+        self.restart_before_the_first_replica("save 3600 1", awaits_backlog=True)
+
+    def test_a_stale_replica_that_thaws_waits_for_the_servers_that_are_starting(self) -> None:
+        master, complete, stale = self.begin("appendonly yes", "appendfsync always", flags=("--ttl", 10))
+        self.freeze(stale)
+        self.ask(master, "client", "kill", "type", "replica")
+        self.until("a write", lambda: self.ask(master, "set", "probe", 2) == "OK")
+        self.fill(master, 100)
+        self.catch_up(complete, master)
+        self.until("a problem", lambda: "Nothing needs attention" not in self.status())
+        for port in complete, master:
+            self.shut_down(port)
+        os.kill(self.servers[stale].pid, signal.SIGCONT)
+        self.until("its wait", lambda: self.master() or "better-absent" in self.output("get", "--prefix", "+elect/cache/c/")
+                   and "unread" not in self.output("get", "--prefix", "+elect/cache/c/"))
+        for port in complete, master:
+            self.start_machine(port)
+        self.until_whole()
+        self.assertEqual(self.ask(self.master(), "dbsize"), "101")
+
+    def test_a_site_of_two_goes_on_alone_and_its_stale_replica_never_leads(self) -> None:
+        master, replica = self.begin("appendonly yes", "appendfsync always", flags=("--copies", 2, "--ttl", 3), count=2)
+        self.shut_down(replica)
+        self.until("a refusal", lambda: "NOREPLICAS" in self.ask(master, "set", "probe", 1))
+        self.do("elect", "cache", "--go-alone")
+        self.fill(master, 100)
+        self.crash(master)
+        self.until("a vacancy", lambda: not self.master())
+        self.start_machine(replica)
+        self.until("its reason", lambda: "may lack acknowledged writes" in self.status())
+        self.assertEqual(self.info(replica)["role"], "slave")
+        self.boot(master)
+        self.until_whole()
+        self.assertEqual((self.master(), self.ask(replica, "dbsize"), self.setting(master, "min-replicas-max-lag")), (master, "101", "3"))

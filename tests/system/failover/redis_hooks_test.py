@@ -10,6 +10,7 @@ from redis_rig import AS_IN_THE_MANUAL, HOOKS, RedisRig
 from rig import PEERS
 
 APPEND_ONLY = ("appendonly yes", "appendfsync always")
+TODAYS_CONCLAVE = {"CONCLAVE_COPIES": "2", "CONCLAVE_HOOK_PROTOCOL": "2"}
 
 
 class Follow(RedisRig):
@@ -50,6 +51,23 @@ class Follow(RedisRig):
                 self.assertIn("has restarted since its position was read", self.reported)
                 self.assertEqual(self.info(port)["role"], "slave")
             self.succeed("on-leader", port)
+
+    def test_a_redis_that_restarts_during_its_promotion_is_not_taken_for_promoted(self) -> None:
+        port = self.redis(AS_IN_THE_MANUAL)
+        # The hook stops at its note of the promotion, because the note's removal is a program that waits.
+        (self.folder / "notes").mkdir()
+        (self.folder / f"notes/127.0.0.1_{port}.promoted").touch()
+        (self.folder / "bin/rm").write_text(f"#!/bin/sh\ncd {self.folder}; touch waits; until [ -e go ]; do sleep 0.05; done\n")
+        (self.folder / "bin/rm").chmod(0o755)
+        with subprocess.Popen([HOOKS / "on-leader"], env=self.environment(port), stdout=self.log, stderr=self.log) as promotion:
+            try:
+                self.until("the hook", (self.folder / "waits").exists)
+                self.crash(port)
+                self.boot(port)
+            finally:
+                (self.folder / "go").touch()
+        self.assertEqual(promotion.returncode, 1)
+        self.assertIn("during the promotion", self.recent())
 
     def test_an_empty_leader_does_not_cost_the_data(self) -> None:
         full, empty = self.redis(), self.redis()
@@ -260,6 +278,144 @@ class Restarts(RedisRig):
         self.assertIn("has restarted", self.reported)
 
 
+class Histories(RedisRig):
+    """The moments at which Redis changes its replication ID, as hooks/redis/history.sh lists them."""
+
+    def names(self, port: int) -> list[str]:
+        """The history that the hooks report, and then its former names."""
+        self.succeed("priority-from", port, **TODAYS_CONCLAVE)
+        return [line.split()[1] for line in self.reported.splitlines() if line.startswith(("history ", "former-history "))]
+
+    def debuggable(self) -> tuple[str, ...]:
+        return () if self.info(self.redis())["redis_version"].startswith("6.") else ("enable-debug-command local",)
+
+    def test_a_master_keeps_the_name_of_its_promotion_through_every_renaming(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, *APPEND_ONLY, *self.debuggable())
+        self.succeed("on-leader", master)
+        self.assertEqual(self.setting(master, "repl-backlog-ttl"), "0")
+        seen = self.names(master)[:1]
+
+        def expire() -> None:
+            self.crash(replica)
+            self.ask(master, "config", "set", "repl-backlog-ttl", 1)
+            self.until("the expiry", lambda: self.info(master)["repl_backlog_active"] == "0")
+            self.ask(master, "config", "set", "repl-backlog-ttl", 0)
+
+        replica = self.redis()
+        for rename in (lambda: self.follow(replica, master), expire, lambda: self.ask(master, "--rdb", self.folder / "copy.rdb"),
+                       lambda: self.ask(master, "debug", "change-repl-id")):
+            rename()
+            name, *former = self.names(master)
+            self.assertNotIn(name, seen)
+            self.assertEqual(former, seen[:1])
+            seen.append(name)
+        for keep in ("debug", "reload"), ("replicaof", "no", "one"), ("replicaof", "127.0.0.1", 0):
+            self.assertEqual(self.ask(master, *keep), "OK")
+            self.assertEqual(self.names(master), [seen[-1], seen[0]])
+        self.succeed("priority-from", master, CONCLAVE_COPIES="2")
+        self.assertEqual(self.reported, f"history {seen[-1]}\n", "release 0.5 knows no other line")
+
+        other = self.redis()
+        self.follow(master, other)
+        self.succeed("on-detach", master)
+        self.assertEqual(self.names(master), [self.info(other)["master_replid"]])
+
+    def test_the_second_id_counts_until_the_histories_can_differ(self) -> None:
+        master, successor, replica = self.site(3)
+        self.fill(master, 3)
+        for port in successor, replica:
+            self.catch_up(port, master)
+        [first] = self.names(replica)
+        self.succeed("on-leader", successor)
+        self.follow(replica, successor)
+        second = self.info(successor)["master_replid"]
+        self.assertEqual([self.names(port) for port in (successor, replica)], [[second, first]] * 2)
+        self.until("a write", lambda: self.ask(successor, "set", "k", 1) == "OK")
+        self.catch_up(replica, successor)
+        self.assertEqual([self.names(port) for port in (successor, replica)], [[second]] * 2)
+
+    def test_a_master_without_replicas_keeps_its_history_over_a_restart(self) -> None:
+        for settings in APPEND_ONLY, ("save 3600 1",):
+            master, replica = self.site(2, *settings)
+            self.fill(master, 10)
+            self.crash(replica)
+
+            def restart(port: int = master) -> None:
+                self.ask(port, "shutdown")
+                self.servers[port].wait()
+                self.boot(port)
+
+            self.position(master)
+            restart()
+            self.position(master)
+            self.succeed("on-leader", master)
+            promoted_as = self.names(master)[0]
+            monitor = self.monitor(master, **TODAYS_CONCLAVE)
+            self.until("a backlog", lambda: f"former-history {promoted_as}" in self.round(monitor, "leader"))
+            self.assertIn("NOREPLICAS", self.ask(master, "set", "k", 1))
+            before = self.names(master), self.position(master)
+            restart()
+            self.assertEqual((self.names(master), self.position(master)), before)
+
+    def test_a_server_that_has_lost_its_data_claims_no_earlier_name(self) -> None:
+        master, _ = self.site(2)
+        self.fill(master, 1)
+        before = self.names(master)
+        self.crash(master)
+        self.boot(master)
+        self.assertEqual(set(self.names(master)) & set(before), set())
+
+    def test_a_link_from_an_earlier_history_is_not_taken_for_being_in_sync(self) -> None:
+        master, replica = self.site(2, *self.debuggable())
+        self.ask(master, "debug", "change-repl-id")
+        self.follow(replica, master)
+        self.assertEqual(self.names(replica), self.names(master)[:1])
+
+
+class Alone(RedisRig):
+    def set_copies(self, port: int, copies: int) -> int:
+        return self.hook("set-copies", port, CONCLAVE_WANTED_COPIES=str(copies))
+
+    def test_a_master_writes_alone_on_order_and_counts_those_writes(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, "min-replicas-to-write 2", "min-replicas-max-lag 1")
+        self.assertEqual(self.set_copies(master, 1), 1)
+        self.succeed("on-leader", master)
+        monitor, earlier_monitor = self.monitor(master, **TODAYS_CONCLAVE), self.monitor(master, CONCLAVE_COPIES="2")
+        self.assertEqual([self.set_copies(master, copies) for copies in (0, 1, 1)], [1, 0, 0])
+        self.fill(master, 10)
+        self.assertGreater(self.position(master), 1000)
+        self.assertEqual(self.ask(master, "wait", 1, 1), "0")
+        self.assertRegex(self.round(monitor, "leader"), r"\ncopies 1\nok \d+$")
+        self.assertNotIn("copies", self.round(earlier_monitor, "leader"))
+
+        self.assertEqual([self.set_copies(master, 2) for _ in range(2)], [0, 0])
+        self.assertIn("NOREPLICAS", self.ask(master, "set", "k", 1))
+        self.assertNotIn("copies", self.round(monitor, "leader"))
+        self.assertEqual([self.setting(master, f"min-replicas-{name}") for name in ("to-write", "max-lag")], ["2", "1"])
+
+    def test_every_other_role_ends_it_even_if_the_setting_was_stored(self) -> None:
+        leader = self.redis()
+        for name in "on-demote", "on-leader", "on-follower":
+            port = self.redis(AS_IN_THE_MANUAL, "min-replicas-max-lag 2")
+            self.succeed("on-leader", port)
+            self.assertEqual(self.set_copies(port, 1), 0)
+            if name != "on-demote":
+                self.ask(port, "config", "rewrite")
+                self.crash(port)
+                self.boot(port)
+                self.assertEqual(self.set_copies(port, 1), 1)
+            self.succeed(name, port, leader=leader)
+            self.assertEqual(self.setting(port, "min-replicas-max-lag"), "2")
+            self.assertNotEqual(self.ask(port, "set", "k", 1), "OK")
+
+    def test_it_fails_if_the_writes_could_not_be_counted(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, "user default on nopass ~* &* +@all -sync")
+        self.succeed("on-leader", master)
+        self.assertEqual(self.set_copies(master, 1), 1)
+        self.assertIn("SYNC", self.reported)
+        self.assertIn("NOREPLICAS", self.ask(master, "set", "k", 1))
+
+
 class Demotions(RedisRig):
     def test_clients_of_a_former_master_are_disconnected_and_readers_stay(self) -> None:
         master, successor, other = self.site(3)
@@ -306,6 +462,17 @@ class Demotions(RedisRig):
         self.fill(master, 1)
         self.assertEqual([self.hook("on-demote", master, CONCLAVE_REASON="hand-over") for _ in range(2)], [1, 0])
         self.assertEqual(self.info(master)["role"], "slave")
+
+    def test_a_replica_that_loses_its_link_in_a_hand_over_has_not_caught_up(self) -> None:
+        master, successor = self.site(2)
+        self.freeze(successor)
+        self.fill(master, 1)
+        with subprocess.Popen([HOOKS / "on-demote"], env=self.environment(master, CONCLAVE_REASON="hand-over"),
+                              stdout=self.log, stderr=self.log) as demotion:
+            self.until("the wait", lambda: "cmdstat_wait" in self.ask(master, "info", "commandstats")
+                       or "cmd=wait" in self.ask(master, "client", "list") or demotion.poll() is not None)
+            self.crash(successor)
+        self.assertEqual(demotion.returncode, 1)
 
     def test_a_replica_that_froze_earlier_is_not_waited_for(self) -> None:
         master, _, frozen = self.site(3)
@@ -448,6 +615,9 @@ class Settings(RedisRig):
         self.succeed("on-leader", successor)
         self.assertEqual(self.follow(master, successor), [])
         self.succeed("check", successor, "leader")
+        lone = self.redis(AS_IN_THE_MANUAL, *settings)
+        for name in "on-leader", "set-copies":
+            self.succeed(name, lone, CONCLAVE_WANTED_COPIES="1")
         self.succeed("check", master, "follower", successor)
         self.assertEqual(self.ask(master, "dbsize"), "3")
 
@@ -476,7 +646,7 @@ class Settings(RedisRig):
         self.cli_words = ["--user", "test"]
         self.hand_over("user default off", rights, "user test on >choose-a-password ~* &* +@all", "masteruser failover",
                        "masterauth choose-a-password", *APPEND_ONLY)
-        self.assertEqual([self.ask(port, "acl", "log") for port in self.servers], ["", ""])
+        self.assertEqual([self.ask(port, "acl", "log") for port in self.servers], ["", "", ""])
 
     def test_a_replica_that_serves_no_stale_data(self) -> None:
         self.hand_over("replica-serve-stale-data no")
@@ -498,14 +668,14 @@ class Settings(RedisRig):
             self.assertRegex(self.reported, f"^error .*{cause}.*\n$")
 
 
-class Oldest(Follow, Restarts, Demotions, Health, Settings):
+class Oldest(Follow, Restarts, Histories, Alone, Demotions, Health, Settings):
     programs = PEERS.parents[1] / "redis-oldest/bin"
 
 
-class Newest(Follow, Restarts, Demotions, Health, Settings):
+class Newest(Follow, Restarts, Histories, Alone, Demotions, Health, Settings):
     programs = PEERS.parents[1] / "redis-newest/bin"
 
 
-class Valkey(Follow, Restarts, Demotions, Health, Settings):
+class Valkey(Follow, Restarts, Histories, Alone, Demotions, Health, Settings):
     programs = PEERS.parents[1] / "valkey/bin"
     flavour = "valkey"

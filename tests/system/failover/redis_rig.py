@@ -118,8 +118,8 @@ class RedisRig(Rig):
     def catch_up(self, replica: int, master: int) -> None:
         self.until("the replica", lambda: self.info(replica)["master_repl_offset"] == self.info(master)["master_repl_offset"])
 
-    def monitor(self, port: int) -> "subprocess.Popen[str]":
-        return self.enterContext(subprocess.Popen([HOOKS / "monitor"], env=self.environment(port), text=True,
+    def monitor(self, port: int, **variables: str) -> "subprocess.Popen[str]":
+        return self.enterContext(subprocess.Popen([HOOKS / "monitor"], env=self.environment(port, **variables), text=True,
                                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log))
 
     def round(self, monitor: "subprocess.Popen[str]", role: str, leader: int | None = None) -> str:
