@@ -362,6 +362,8 @@ class Histories(RedisRig):
         self.fill(master, 1)
         before = self.names(master)
         self.crash(master)
+        # Redis 6.2 writes a dump for its replica.
+        (self.folder / str(master) / "dump.rdb").unlink(missing_ok=True)
         self.boot(master)
         self.assertEqual(set(self.names(master)) & set(before), set())
 
