@@ -8,8 +8,6 @@ PATH=$PATH:/usr/sbin:/sbin
 
 # Tells conclave more than the exit status can.
 report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
-# Release 0.5 takes a line that it does not know for a wrong answer of the monitor.
-knows_protocol_2() { [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ]; }
 fail() {
   printf 'redis: %s\n' "$*" >&2
   report "error $*"

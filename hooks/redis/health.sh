@@ -58,8 +58,6 @@ examine_leader() {
   [[ ${ours[role]} == master ]] || return 1
   problem="has restarted as a master; add 'replicaof 127.0.0.1 0' to its configuration"
   is_promoted || return 1
-  # Otherwise the hooks report no copies, because each client decides with WAIT how many its write needs.
-  if [[ -e $notes.alone && -z ${ours[min_slaves_good_slaves]:-} ]] && knows_protocol_2; then report "copies 1"; fi
   if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address; then
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1

@@ -71,7 +71,8 @@ report_history() {
   # A leader that has restarted has begun no history.
   if [[ ${CONCLAVE_ROLE:-} != leader ]] || is_promoted; then
     report "history $history"
-    if knows_protocol_2; then report_former_histories "$history"; fi
+    # Release 0.5 would take this line for a wrong answer of the monitor.
+    if [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ]; then report_former_histories "$history"; fi
   fi
   if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
 }

@@ -382,17 +382,16 @@ class Alone(RedisRig):
         master = self.redis(AS_IN_THE_MANUAL, "min-replicas-to-write 2", "min-replicas-max-lag 1")
         self.assertEqual(self.set_copies(master, 1), 1)
         self.succeed("on-leader", master)
-        monitor, earlier_monitor = self.monitor(master, **TODAYS_CONCLAVE), self.monitor(master, CONCLAVE_COPIES="2")
+        monitor = self.monitor(master, **TODAYS_CONCLAVE)
         self.assertEqual([self.set_copies(master, copies) for copies in (0, 1, 1)], [1, 0, 0])
         self.fill(master, 10)
         self.assertGreater(self.position(master), 1000)
         self.assertEqual(self.ask(master, "wait", 1, 1), "0")
-        self.assertRegex(self.round(monitor, "leader"), r"\ncopies 1\nok \d+$")
-        self.assertNotIn("copies", self.round(earlier_monitor, "leader"))
+        self.assertRegex(self.round(monitor, "leader"), r"^((former-)?history \w+\n)+ok \d+$")
 
         self.assertEqual([self.set_copies(master, 2) for _ in range(2)], [0, 0])
         self.assertIn("NOREPLICAS", self.ask(master, "set", "k", 1))
-        self.assertNotIn("copies", self.round(monitor, "leader"))
+        self.assertIn("warning refuses writes", self.round(monitor, "leader"))
         self.assertEqual([self.setting(master, f"min-replicas-{name}") for name in ("to-write", "max-lag")], ["2", "1"])
 
     def test_every_other_role_ends_it_even_if_the_setting_was_stored(self) -> None:
