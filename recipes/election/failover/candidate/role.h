@@ -113,7 +113,8 @@ struct ServiceNotes {
   // The number of servers, including this leader's, that have each write before it is acknowledged.
   // It is 0 if the service does not report it.
   std::int64_t copies = 0;
-  bool can_set_copies = false;  // the service understands Order::Kind::set_copies
+  bool can_set_copies = false;        // the service understands Order::Kind::set_copies
+  bool counts_acknowledgers = false;  // the service has reported `acknowledgers`, even if as 0
 
   friend bool operator==(const ServiceNotes&, const ServiceNotes&) = default;
 };
