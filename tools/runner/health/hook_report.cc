@@ -20,9 +20,14 @@ constexpr std::size_t kReportLineBytesMax = 1024;
 // Scripts use the low numbers for redirections of their own.
 constexpr int kLowestReportFd = 60;
 
-void add_warning(std::vector<std::string>& warnings, const std::string& text) {
-  if (text.empty() || warnings.size() >= HookReport::kWarningsMax) return;
-  if (std::ranges::find(warnings, text) == warnings.end()) warnings.push_back(text);
+void add_if_new(std::vector<std::string>& texts, const std::string& text, std::size_t size_max) {
+  if (text.empty() || texts.size() >= size_max) return;
+  if (std::ranges::find(texts, text) == texts.end()) texts.push_back(text);
+}
+
+// Of two numbers of copies, only the smaller one holds for all writes. 0 stands for no report.
+std::int64_t fewer_copies(std::int64_t one, std::int64_t other) {
+  return one == 0 || other == 0 ? std::max(one, other) : std::min(one, other);
 }
 
 }  // namespace
@@ -34,7 +39,7 @@ bool HookReport::add_line(std::string_view line) {
   if (word == "error") {
     error = text;
   } else if (word == "warning") {
-    add_warning(warnings, text);
+    add_if_new(warnings, text, kWarningsMax);
   } else if (word == "leader-unreachable") {
     cannot_reach_leader = true;
   } else if (word == "progress") {
@@ -43,6 +48,15 @@ bool HookReport::add_line(std::string_view line) {
     is_last_resort = true;
   } else if (word == "acknowledgers") {
     acknowledgers = std::max(parse_integer<int>(text).value_or(0), 0);
+  } else if (word == "copies") {
+    // A number that cannot be read promises no more than the leader's own copy.
+    copies = fewer_copies(copies, std::max(parse_integer<int>(text).value_or(1), 1));
+  } else if (word == "crashed") {
+    has_crashed = true;
+  } else if (word == "replay-lag") {
+    replay_lag = std::max<std::int64_t>(parse_integer<std::int64_t>(text).value_or(0), 0);
+  } else if (word == "former-history") {
+    add_if_new(former_histories, text, kFormerHistoriesMax);
   } else if (word == "history") {
     history = text;
   } else if (word == "own-history") {
@@ -54,11 +68,13 @@ bool HookReport::add_line(std::string_view line) {
 }
 
 void HookReport::add(const HookReport& other) {
-  for (const std::string& text : other.warnings) add_warning(warnings, text);
+  for (const std::string& text : other.warnings) add_if_new(warnings, text, kWarningsMax);
   cannot_reach_leader = cannot_reach_leader || other.cannot_reach_leader;
   has_progress = has_progress || other.has_progress;
   is_last_resort = is_last_resort || other.is_last_resort;
   acknowledgers = std::max(acknowledgers, other.acknowledgers);
+  copies = fewer_copies(copies, other.copies);
+  has_crashed = has_crashed || other.has_crashed;
 }
 
 std::string HookReport::lines() const {

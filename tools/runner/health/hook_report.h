@@ -18,6 +18,7 @@ struct HookReport {
   // The texts are stored in the cluster, so their size is limited.
   static constexpr std::size_t kTextBytesMax = 300;
   static constexpr std::size_t kWarningsMax = 4;
+  static constexpr std::size_t kFormerHistoriesMax = 8;
 
   std::string error{};
   std::vector<std::string> warnings{};
@@ -25,9 +26,13 @@ struct HookReport {
   bool has_progress = false;
   bool is_last_resort = false;
   std::int64_t acknowledgers = 0;
-  // These two are about the position that the same run gives.
+  std::int64_t copies = 0;   // 0: not reported
+  bool has_crashed = false;  // counts only in a run that fails
+  // The remaining fields are about the position that the same run gives.
   std::string history{};
   bool is_own_history = false;
+  std::vector<std::string> former_histories{};
+  std::int64_t replay_lag = 0;
 
   // Returns false for a line that is no part of a report.
   bool add_line(std::string_view line);

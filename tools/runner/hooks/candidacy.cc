@@ -50,7 +50,7 @@ void Candidacy::inherit_demotion() {
 
 void Candidacy::on_order(const election::Order& order) {
   using Kind = election::Order::Kind;
-  if (order.kind == Kind::guard || order.kind == Kind::prepare) {
+  if (order.kind == Kind::guard || order.kind == Kind::prepare || order.kind == Kind::set_copies) {
     port_.order_hooks(order);
     return;
   }

@@ -63,11 +63,12 @@ const char* reason_word(election::StopReason reason) {
 }
 
 const std::string& line_of(const HookSetting& setting, HookJob job) {
-  return job == HookJob::promote  ? setting.on_leader
-         : job == HookJob::follow ? setting.on_follower
-         : job == HookJob::demote ? setting.on_demote
-         : job == HookJob::detach ? setting.on_detach
-                                  : setting.before_hand_over;
+  return job == HookJob::promote   ? setting.on_leader
+         : job == HookJob::follow  ? setting.on_follower
+         : job == HookJob::demote  ? setting.on_demote
+         : job == HookJob::detach  ? setting.on_detach
+         : job == HookJob::prepare ? setting.before_hand_over
+                                   : setting.set_copies;
 }
 
 // Empty: it has succeeded.
@@ -164,6 +165,7 @@ class HookGuardian {
     }
     if (order.kind == Kind::follow) of_leader_ = body.environment;
     if (order.kind == Kind::detach || order.kind == Kind::prepare) of_errand_ = body.environment;
+    if (order.kind == Kind::set_copies) of_copies_ = body.environment;
     // An order to guard that only moves the deadline may lack the key.
     if (order.kind == Kind::lead || order.kind == Kind::clean_up ||
         (order.kind == Kind::guard && !machine_.is_demotion_due())) {
@@ -209,7 +211,7 @@ class HookGuardian {
     const std::string& line = line_of(setting_, job);
     if (line.empty()) {
       if (job == HookJob::promote || job == HookJob::follow) pass_on({});
-      return machine_.on_end(BootClock::now(), job, true);
+      return machine_.on_end(BootClock::now(), job, job != HookJob::set_copies);
     }
     // Each run has a file of its own, because a daemon that it starts keeps the file open.
     ReportFile& reports = reports_.emplace();
@@ -218,7 +220,8 @@ class HookGuardian {
         {.leave_running = setting_.hooks_leave_running, .outlasts_readers = true}, command_line_);
     reports.stop_passing_on();
     if (!hook) return on_hook_end({});
-    GuardedHooks::Environment environment = job == HookJob::follow ? of_leader_
+    GuardedHooks::Environment environment = job == HookJob::follow       ? of_leader_
+                                            : job == HookJob::set_copies ? of_copies_
                                             : job == HookJob::detach || job == HookJob::prepare
                                                 ? of_errand_
                                                 : of_term_;
@@ -330,6 +333,7 @@ class HookGuardian {
   GuardedHooks::Environment of_term_;
   GuardedHooks::Environment of_leader_;
   GuardedHooks::Environment of_errand_;  // of the latest order to detach or to prepare
+  GuardedHooks::Environment of_copies_;  // of the latest order to set the copies
   Instant valid_until_{};
   std::optional<GuardedCommand> hook_;
   HookJob job_ = HookJob::promote;     // of that hook
@@ -380,6 +384,8 @@ bool GuardedHooks::order(const election::Order& order, Environment environment) 
   } else if (order.kind != election::Order::Kind::wait) {
     detach_serial_.reset();
   }
+  if (order.kind == election::Order::Kind::set_copies) copies_serial_ = serial_;
+  if (order.kind == election::Order::Kind::lead) copies_serial_.reset();
   return send({.kind = ToGuardian::Kind::start,
                .valid_until = order.valid_until,
                .environment = std::move(environment)},
@@ -415,10 +421,12 @@ std::optional<std::variant<GuardedHooks::Message, GuardedHooks::HookEnd>> Guarde
     return static_cast<std::uint8_t>(serial_ - serial);
   };
   const std::uint8_t crossed = orders_since(packet->at(0));
+  const auto answers = [&](std::optional<std::uint8_t> serial) {
+    return serial && crossed <= orders_since(*serial);
+  };
   if (is_about_following(report) && crossed != 0) return next();
-  if (is_about_detaching(report) && (!detach_serial_ || crossed > orders_since(*detach_serial_))) {
-    return next();
-  }
+  if (is_about_detaching(report) && !answers(detach_serial_)) return next();
+  if (is_about_copies(report) && !answers(copies_serial_)) return next();
   return Message{report, decode_command_end(packet->substr(2)).value_or(CommandEnd{})};
 }
 

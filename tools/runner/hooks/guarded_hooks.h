@@ -26,6 +26,7 @@ struct HookSetting {
   std::string on_demote{};
   std::string on_detach{};
   std::string before_hand_over{};
+  std::string set_copies{};            // unlike the others, this line fails if it is empty
   std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
   GuardOptions guard{};                // of the command
   bool hooks_leave_running = false;    // a daemon that a hook starts outlives the hook
@@ -67,7 +68,7 @@ class GuardedHooks {
 
   // Becomes readable when next() may have a result.
   int fd() const { return connection_.get(); }
-  // Leaves out a report on following or detaching that has crossed a newer order.
+  // Leaves out a report on following, detaching or copies that has crossed a newer order.
   std::optional<std::variant<Message, HookEnd>> next();
   // The guardian was killed, and what it ran has ended. Known after next().
   bool is_gone() const { return !connection_.valid(); }
@@ -82,6 +83,7 @@ class GuardedHooks {
   Instant told_until_{};
   std::uint8_t serial_ = 0;                    // of the latest order
   std::optional<std::uint8_t> detach_serial_;  // of an order to detach that still holds
+  std::optional<std::uint8_t> copies_serial_;  // of this term's latest order to set the copies
 };
 
 }  // namespace conclave::runner

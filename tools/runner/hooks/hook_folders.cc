@@ -18,9 +18,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view kHookNames[] = {"check",       "priority-from",   "on-leader",
-                                           "on-follower", "on-demote",       "monitor",
-                                           "on-detach",   "before-hand-over"};
+constexpr std::string_view kHookNames[] = {"check",       "priority-from",    "on-leader",
+                                           "on-follower", "on-demote",        "monitor",
+                                           "on-detach",   "before-hand-over", "set-copies"};
 // A folder needs one of these, and is refused if one of them could not run. Under the other names,
 // a folder that is older than they are may have files for a purpose of its own.
 constexpr auto kBasicHookNames = std::span(kHookNames).first<5>();
@@ -160,7 +160,9 @@ std::string HookFolders::line(std::string_view hook) const {
   }
   if (programs.empty()) return {};
   // What is promoted last is the first to step back: an address leads to a database that works.
-  if (hook != "on-leader" && hook != "before-hand-over") std::ranges::reverse(programs);
+  if (hook == "on-demote" || hook == "on-follower" || hook == "on-detach") {
+    std::ranges::reverse(programs);
+  }
   if (hook == "on-demote" && programs.size() > 1) return demotion_line(programs);
   programs.back().insert(0, "exec ");
   return joined(programs, " && ");

@@ -31,7 +31,7 @@ struct HookFolders {
   static Result<HookFolders> read(const std::vector<std::string>& paths);
 
   // The shell line that runs that hook of all folders in their proper order; empty if none has it.
-  // Only for hooks that change the role, and for before-hand-over.
+  // Only for hooks that change the role, and for before-hand-over and set-copies.
   std::string line(std::string_view hook) const;
   // Null: no folder has that hook.
   const HookFolder* first_with(std::string_view hook) const;

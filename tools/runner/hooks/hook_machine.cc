@@ -10,6 +10,11 @@ namespace {
 
 constexpr int kAttemptsWithoutInsisting = 3;
 
+// Whether the hook runs during a term, and must not outlast the term.
+bool needs_leadership(HookJob job) {
+  return job == HookJob::prepare || job == HookJob::set_copies;
+}
+
 }  // namespace
 
 const char* hook_name(HookJob job) {
@@ -24,6 +29,8 @@ const char* hook_name(HookJob job) {
       return "on-detach";
     case HookJob::prepare:
       return "before-hand-over";
+    case HookJob::set_copies:
+      return "set-copies";
     case HookJob::command:
       break;
   }
@@ -69,6 +76,10 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
     case Kind::prepare:
       preparation_due_ = term_ == Term::leading;
       break;
+    case Kind::set_copies:
+      setting_copies_due_ =
+          term_ == Term::leading || term_ == Term::promoting || term_ == Term::due;
+      break;
     case Kind::clean_up:
       enter(Term::stopping, Urgency::lost);
       reason_ = StopReason::lost;
@@ -95,7 +106,7 @@ void HookMachine::enter(Term term, Urgency urgency) {
   urgency_ = urgency;
   reason_ = election::StopReason::hand_over;
   demotes_silently_ = term == Term::guarded;
-  preparation_due_ = false;
+  preparation_due_ = setting_copies_due_ = false;
   stop_following();
   stop_detaching();
   forget_failures();
@@ -156,6 +167,10 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
   if (job == HookJob::prepare) {
     if (term_ == Term::leading) report(succeeded ? Report::prepared : Report::preparation_failed);
     return;
+  }
+  if (job == HookJob::set_copies) {
+    if (term_ != Term::leading || setting_copies_due_) return;
+    return report(succeeded ? Report::copies_set : Report::setting_copies_failed);
   }
   if (job == HookJob::follow && !follows_newest_) return;
   if (job == HookJob::detach && !detaches_newest_) return;
@@ -225,7 +240,7 @@ void HookMachine::advance(Instant now) {
     begin_stop(Urgency::urgent, election::StopReason::out_of_time);
   }
   if (term_ == Term::stopping) wind_down(now);
-  if (hook_ && hook_->job == HookJob::prepare && term_ != Term::leading) {
+  if (hook_ && needs_leadership(hook_->job) && term_ != Term::leading) {
     force(*hook_, HookAction::Kind::terminate);
   }
   if (!hook_) start_due_hook(now);
@@ -241,6 +256,8 @@ void HookMachine::start_due_hook(Instant now) {
     forget_failures();
     demotion_due_ = true;
     hook_ = start(HookJob::promote, now);
+  } else if (term_ == Term::leading && std::exchange(setting_copies_due_, false)) {
+    hook_ = start(HookJob::set_copies, now);
   } else if (term_ == Term::leading && std::exchange(preparation_due_, false)) {
     hook_ = start(HookJob::prepare, now);
   } else if (term_ == Term::none && (following_due_ || detach_due_) && has_come(now, retry_at_)) {

@@ -13,7 +13,7 @@
 namespace conclave::runner {
 
 // What runs for a candidate: the hooks, one at a time, and the leader's command.
-enum class HookJob : std::uint8_t { promote, follow, demote, command, detach, prepare };
+enum class HookJob : std::uint8_t { promote, follow, demote, command, detach, prepare, set_copies };
 
 // "on-leader": the name of the hook's file and flag.
 const char* hook_name(HookJob job);
@@ -24,6 +24,11 @@ inline bool is_about_following(election::Report report) {
 
 inline bool is_about_detaching(election::Report report) {
   return report == election::Report::detached || report == election::Report::detach_failed;
+}
+
+inline bool is_about_copies(election::Report report) {
+  return report == election::Report::copies_set ||
+         report == election::Report::setting_copies_failed;
 }
 
 // The time limits count from a hook's start, or from its latest progress.
@@ -57,7 +62,8 @@ class HookMachine {
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
 
   // An order to lead needs its `valid_until`. Each order that begins a term or names another leader
-  // terminates an attempt to follow the former leader.
+  // terminates an attempt to follow the former leader. Of several orders to set the copies that
+  // overlap, only the latest is answered.
   void on_order(Instant now, const election::Order& order);
   void extend(Instant now, Instant valid_until);
   // The candidate's process is gone.
@@ -129,6 +135,7 @@ class HookMachine {
   bool detach_due_ = false;
   bool detaches_newest_ = false;  // the hook that runs has begun since the latest order to detach
   bool preparation_due_ = false;
+  bool setting_copies_due_ = false;
 
   Instant retry_at_{};
   Backoff pauses_{std::chrono::milliseconds(200), std::chrono::seconds(5)};

@@ -6,7 +6,11 @@ namespace conclave::runner {
 
 void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
   // A round that fails may end before it gets to its warnings.
-  if (report.error.empty() || !report.warnings.empty()) of_check_ = report;
+  const bool has_passed = report.error.empty();
+  if (has_passed || !report.warnings.empty()) of_check_ = report;
+  // Only a round that passes can take back what an earlier round has said about the writes.
+  if (has_passed || report.copies != 0) copies_ = report.copies;
+  is_last_resort_ = report.is_last_resort || (is_last_resort_ && !has_passed);
   rounds_without_leader_ =
       report.cannot_reach_leader ? std::min(rounds_without_leader_ + 1, fall_) : 0;
   // The service counts as loading until it is healthy, which may take several checks that pass.
@@ -43,8 +47,9 @@ election::ServiceNotes NoteKeeper::notes() const {
           .cannot_reach_leader = rounds_without_leader_ >= fall_,
           .cannot_demote = flaws_.cannot_demote,
           .is_loading = is_loading_,
-          .is_last_resort = of_check_.is_last_resort,
-          .acknowledgers = of_check_.acknowledgers};
+          .is_last_resort = is_last_resort_,
+          .acknowledgers = of_check_.acknowledgers,
+          .copies = copies_};
 }
 
 }  // namespace conclave::runner

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,6 +35,8 @@ class NoteKeeper {
   HookReport of_check_;
   int rounds_without_leader_ = 0;
   bool is_loading_ = false;
+  bool is_last_resort_ = false;
+  std::int64_t copies_ = 0;
   std::string check_error_;
   HookReport of_hook_;
   std::string hook_error_;

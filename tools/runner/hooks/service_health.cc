@@ -58,7 +58,8 @@ ServiceHealth::Expectation ServiceHealth::expectation() const {
   return {role, is_of_past ? "" : order_.value, serial_};
 }
 
-std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, bool has_passed) {
+std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, bool has_passed,
+                                            bool has_crashed) {
   if (!followed_at_) followed_at_ = now;
   // A promotion may restart the service. And a run that has outlasted its role looked for the wrong
   // thing.
@@ -66,7 +67,11 @@ std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, b
   if (!has_passed && !std::exchange(is_failing_, true)) {
     is_excused_ = count_.state() == HealthCount::State::healthy && is_caused_by_hook(now);
   }
-  const bool has_changed = count_.add(has_passed);
+  bool has_changed = count_.add(has_passed);
+  for (int failures = 1; has_crashed && !has_passed && !has_changed && failures < fall_;
+       ++failures) {
+    has_changed = count_.add(false);
+  }
   if (!has_passed) on_failure(now);
   const bool is_healthy = count_.state() == HealthCount::State::healthy;
   if (has_passed && is_healthy) {

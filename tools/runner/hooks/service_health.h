@@ -27,7 +27,7 @@ class ServiceHealth {
     std::uint64_t serial = 0;   // changes whenever a hook is ordered or has succeeded
   };
 
-  ServiceHealth(int rise, int fall) : count_(rise, fall) {}
+  ServiceHealth(int rise, int fall) : count_(rise, fall), fall_(fall) {}
 
   // Returns false for an order that the hooks are not to get: the candidate repeats its order to
   // follow after each recovery, also after an excused failure, and while the hook still runs.
@@ -37,8 +37,9 @@ class ServiceHealth {
   Expectation expectation() const;
   bool is_healthy() const { return count_.state() == HealthCount::State::healthy; }
   // `serial`: that of the expectation with which the run began. Returns whether the service is
-  // healthy, if that has changed.
-  std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed);
+  // healthy, if that has changed. A failure with `has_crashed` counts as `fall` failures.
+  std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed,
+                               bool has_crashed = false);
 
  private:
   // In `promoting` and `following` the hook is due or running.
@@ -49,6 +50,7 @@ class ServiceHealth {
   bool is_caused_by_hook(Instant now);
 
   HealthCount count_;
+  int fall_;
   Phase phase_ = Phase::idle;
   election::Order order_;  // the latest one
   std::uint64_t serial_ = 0;

@@ -216,6 +216,9 @@ class ElectionPolicy final : CandidacyPort {
     const bool is_sent = hooks_.value().order(order, variables(order));
     if (order.kind == Order::Kind::prepare)
       tell("preparing the hand-over to " + name_text(order.value));
+    if (order.kind == Order::Kind::set_copies) {
+      tell("setting the number of copies of each write to " + std::to_string(order.copies));
+    }
     if (order.kind == Order::Kind::detach) followed_ = order.fence;
     if (order.kind == Order::Kind::follow) {
       followed_ = order.fence;
@@ -350,12 +353,16 @@ class ElectionPolicy final : CandidacyPort {
 
   // The environment of the hooks and the COMMAND that follow from `order`.
   Variables variables(const Order& order) const {
-    if (order.kind == Order::Kind::prepare) {
+    if (order.kind == Order::Kind::prepare || order.kind == Order::Kind::set_copies) {
       Variables all = variables({.kind = Order::Kind::lead,
                                  .key = leader_.key,
                                  .value = leader_.value,
                                  .fence = leader_.fence});
-      all.emplace_back("CONCLAVE_SUCCESSOR", order.value);
+      if (order.kind == Order::Kind::prepare) {
+        all.emplace_back("CONCLAVE_SUCCESSOR", order.value);
+      } else {
+        all.emplace_back("CONCLAVE_WANTED_COPIES", std::to_string(order.copies));
+      }
       return all;
     }
     Variables all = {{"CONCLAVE_ELECTION_NAME", name_}};
@@ -368,15 +375,13 @@ class ElectionPolicy final : CandidacyPort {
       }
     }
     if (!hooks_) return all;
-    all.emplace_back("CONCLAVE_VALUE", request_.candidate.value);
-    all.push_back(request_.copies_variable());
     if (has_term) all.emplace_back("CONCLAVE_LEADER", order.value);
-    return all;
+    return request_.with_hook_variables(std::move(all));
   }
 
   void on_check(std::uint64_t serial, const HookReport& report) {
-    const std::optional<bool> is_healthy =
-        candidacy_.health().on_check(BootClock::now(), serial, report.error.empty());
+    const std::optional<bool> is_healthy = candidacy_.health().on_check(
+        BootClock::now(), serial, report.error.empty(), report.has_crashed);
     note_keeper_.on_check(report, candidacy_.health().is_healthy());
     pass_on_notes();
     if (!is_healthy) return;
@@ -389,6 +394,7 @@ class ElectionPolicy final : CandidacyPort {
   }
   void pass_on_notes() {
     const election::ServiceNotes before = std::exchange(notes_, note_keeper_.notes());
+    notes_.can_set_copies = !request_.hooks.set_copies.empty();
     if (notes_ == before) return;
     if (core_) core_->post([notes = notes_](CandidateCore& core) { core.set_notes(notes); });
     for (const std::string& text : notes_.warnings) {
@@ -400,7 +406,8 @@ class ElectionPolicy final : CandidacyPort {
   }
   void on_rank(std::uint64_t serial, const Result<std::int64_t>& number, const HookReport& report) {
     const election::Rank rank = number ? election::Rank(*number) : election::Rank();
-    const election::Provenance provenance{report.history, report.is_own_history};
+    const election::Provenance provenance{report.history, report.is_own_history,
+                                          report.former_histories, report.replay_lag};
     core_->post([=](CandidateCore& core) { core.set_rank(rank, serial, provenance); });
     if (std::exchange(has_rank_, rank.has_value()) && !number) {
       warn("--priority-from " + number.error().message +

@@ -40,9 +40,8 @@ struct ElectionRequest {
   std::optional<std::string> failsafe_address{};
 
   bool has_check() const;
-  std::pair<std::string, std::string> copies_variable() const {
-    return {"CONCLAVE_COPIES", std::to_string(candidate.copies != 0 ? candidate.copies : 1)};
-  }
+  // Returns `variables` together with the variables that every hook and every monitor gets.
+  Variables with_hook_variables(Variables variables) const;
 };
 
 // Prints the key of a leader that has no COMMAND, and returns the exit status of that. It may be

@@ -75,11 +75,8 @@ void ElectionChecks::read_rank_now(std::uint64_t serial) {
 }
 
 Variables ElectionChecks::variables() const {
-  return {{"CONCLAVE_ELECTION_NAME", request_.candidate.name},
-          request_.copies_variable(),
-          {"CONCLAVE_VALUE", request_.candidate.value},
-          {"CONCLAVE_ROLE", expectation_.role},
-          {"CONCLAVE_LEADER", expectation_.leader}};
+  return request_.with_hook_variables(
+      {{"CONCLAVE_ROLE", expectation_.role}, {"CONCLAVE_LEADER", expectation_.leader}});
 }
 
 void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) {
@@ -118,6 +115,7 @@ void ElectionChecks::repeat_check(const std::stop_token& stop) {
     for (Watch& watch : watches_) {
       if (!watch.processes.check || !report.error.empty()) continue;
       check(watch, report, serial, stop);
+      if (report.error.empty()) report.has_crashed = false;
       is_paced = is_paced || watch.processes.monitor;
     }
     if (stop.stop_requested()) return;

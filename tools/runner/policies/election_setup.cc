@@ -14,6 +14,8 @@ namespace {
 constexpr std::chrono::minutes kDefaultHookTimeout(1);
 // All leaders have one id, so the registry cannot name two, not even after --break.
 constexpr const char* kLeaderInstanceId = "leader";
+// Tells a monitor which report lines it may print, since an unknown line counts as a wrong answer.
+constexpr const char* kHookProtocol = "2";
 
 bool is_remembered(const ElectionRequest& request) {
   return !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
@@ -57,10 +59,7 @@ Result<std::vector<ServiceWatch>> prepare_watches(const ElectionRequest& request
                      .gives_position = folder.gives_position});
     if (folder.monitor.empty() || (!watch.check && !watch.gives_position)) continue;
     auto monitor = Monitor::prepare(folder.monitor, watch.prefix + "the monitor",
-                                    {{"CONCLAVE_ELECTION_NAME", request.candidate.name},
-                                     {"CONCLAVE_VALUE", request.candidate.value},
-                                     request.copies_variable()},
-                                    command_line);
+                                    request.with_hook_variables({}), command_line);
     if (!monitor) return monitor.error();
     watch.monitor.emplace(*std::move(monitor));
   }
@@ -72,6 +71,16 @@ Result<std::vector<ServiceWatch>> prepare_watches(const ElectionRequest& request
 bool ElectionRequest::has_check() const {
   return check.has_check() ||
          std::ranges::any_of(folders, [](const FolderWatch& each) { return !each.check.empty(); });
+}
+
+Variables ElectionRequest::with_hook_variables(Variables variables) const {
+  std::erase_if(variables, [](const auto& each) { return each.first == "CONCLAVE_ELECTION_NAME"; });
+  variables.emplace_back("CONCLAVE_ELECTION_NAME", candidate.name);
+  variables.emplace_back("CONCLAVE_VALUE", candidate.value);
+  variables.emplace_back("CONCLAVE_COPIES",
+                         std::to_string(candidate.copies != 0 ? candidate.copies : 1));
+  variables.emplace_back("CONCLAVE_HOOK_PROTOCOL", kHookProtocol);
+  return variables;
 }
 
 Result<election::CandidateConfig> candidate_config(const SupervisorOptions& options,
