@@ -116,6 +116,21 @@ struct PauseChange {
   std::optional<Leader> leader{};  // the leader that the pause keeps, or the leader after resume()
 };
 
+// The options of Election::go_alone().
+struct GoAloneOptions {
+  // Proceeds even if a candidate lacks the leader's `copies`, and so could be promoted without the
+  // writes that the leader acknowledges alone.
+  bool force = false;
+  std::stop_token stop{};
+  std::optional<Instant> deadline{};
+};
+
+struct GoneAlone {
+  Leader leader{};
+  bool is_alone =
+      false;  // false: enough replicas have caught up meanwhile, so it has ended already
+};
+
 // One term in an election's history. Times are milliseconds since 1970 on the clock of the
 // candidate that recorded them, so use them only for display.
 struct TermRecord {
@@ -173,6 +188,11 @@ struct CandidateStatus {
   std::string waiting{};    // why the first candidate in the queue does not lead yet; for display
   std::int64_t copies = 0;  // see CandidateOptions::copies (candidate.h)
   bool has_lost_data = false;  // the position has fallen; reported only with `copies` or in a pause
+  // `position`, `priority` and `lag` are only the last known values, because the candidate is not
+  // running or cannot read its position.
+  bool is_position_stale = false;
+  // How much the service has received but not applied. It is 0 unless the replay is slow.
+  std::int64_t replay_lag = 0;
 };
 
 struct PauseStatus {
@@ -209,6 +229,12 @@ struct ElectionStatus {
   // With `copies`: if the leader failed now, no candidate could take over without force.
   bool lacks_successor = false;
   std::optional<FailsafeStatus> failsafe{};  // set if a running candidate uses failsafe mode
+  bool is_alone = false;  // the leader commits without replicas, because of go_alone()
+  // With `copies`: the value of the present or last leader, if it may have acknowledged writes with
+  // fewer copies and the replicas have not caught up since. No replica leads without those writes.
+  std::optional<std::string> unreplicated_on{};
+  // How many replicas can acknowledge the leader's writes, if its hooks report that.
+  std::optional<std::int64_t> acknowledgers{};
 };
 
 // The leader, if any, from `revision` on.
@@ -349,6 +375,17 @@ class Election {
   // lost, and `force` is not set; the others as for pause().
   static Result<PauseChange> resume(Store& store, const std::string& name,
                                     const PauseOptions& options = {});
+
+  // Lets a leader with `copies` and a set-copies hook (docs/hooks.md) acknowledge writes without
+  // replicas, and blocks until it does. From then on, no replica is promoted without those writes.
+  // This ends by itself when enough replicas have caught up. If they are running now, it lasts until
+  // they have gone down and come back, or for 15 minutes if they stay. Errors after which nothing
+  // has changed: not_found: nobody leads; mismatch: the leader cannot go on alone; would_block: the
+  // election is paused, or a hand-over is under way; unavailable; the store's refusals. Otherwise
+  // refused: see GoAloneOptions::force, or the hook has failed, or the term has ended. After
+  // timed_out, cancelled and unknown_outcome, the request may be in effect.
+  static Result<GoneAlone> go_alone(Store& store, const std::string& name,
+                                    const GoAloneOptions& options = {});
 
   // The last 20 terms, the oldest first. Only candidates with hooks, callbacks or a position record
   // terms. Errors: those of a read.

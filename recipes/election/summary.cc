@@ -31,6 +31,10 @@ bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
   return status.leader_acts && candidate.contender.position == 1;
 }
 
+bool is_bystander(const CandidateStatus& candidate) {
+  return reason_of(candidate) == election::Reason::no_service;
+}
+
 bool is_awaited(const ElectionStatus& status) {
   return std::ranges::any_of(status.absent,
                              [](const auto& one) { return one.max_lag || one.copies != 0; });
@@ -130,6 +134,16 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
     add(true, "unfit",
         "has a candidate that is not ready: " + described(status, *unfit.front()) + others);
   }
+  if (const CandidateList all = running_with(status, is_bystander); !all.empty()) {
+    add(false, "no_service",
+        "ignores a candidate: " + subject_and(all, "has", "have") +
+            " neither hooks nor a position");
+  }
+  if (const CandidateList slow = running_with(status, &CandidateStatus::replay_lag);
+      !slow.empty()) {
+    add(false, "slow_replay",
+        "has a candidate that would be slow to take over: " + described(status, *slow.front()));
+  }
 }
 
 // Reports a leader that has failed while failover is paused, since nothing else would reveal it.
@@ -149,9 +163,27 @@ void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& sta
 // switching to a new leader is left out, even if it could take over.
 std::int64_t count_current_copies(const ElectionStatus& status) {
   return std::ssize(running_with(status, [&status](const CandidateStatus& one) {
-    return is_acting(status, one) || (one.in_sync && !one.follow_runs && !one.follow_fails &&
-                                      reason_of(one) != election::Reason::unhealthy);
+    return is_acting(status, one) ||
+           (one.position && one.in_sync && !one.follow_runs && !one.follow_fails &&
+            reason_of(one) != election::Reason::unhealthy);
   }));
+}
+
+// Reports a leader whose writes wait for replicas that it does not have.
+void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& status,
+                                 const std::string& flag) {
+  if (!status.leader_acts || status.is_alone) return;
+  const std::string text = "may accept no write: it has " + flag + ", but ";
+  if (const std::int64_t current = count_current_copies(status); current < status.copies) {
+    out.problem("too_few_copies", text + "only " + std::to_string(current) +
+                                      (current == 1 ? " copy is" : " copies are") +
+                                      " current; bring a replica back, or use --go-alone");
+  } else if (!status.unreplicated_on && status.acknowledgers &&
+             *status.acknowledgers + 1 < status.copies) {
+    out.problem("too_few_copies", text + "only " + std::to_string(*status.acknowledgers) +
+                                      " of its replicas can acknowledge writes; check which "
+                                      "replicas the leader's service waits for");
+  }
 }
 
 void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
@@ -161,18 +193,17 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     // While failover is paused, the leader's key outlives its process. Skip a leader whose process
     // is down, because its --copies setting is unknown.
     const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
-    return one.copies != status.copies && !is_kept;
+    return one.copies != status.copies && !is_kept && !is_bystander(one);
   });
   if (!others.empty()) {
     out.problem("ignores_copies",
                 "may lose acknowledged writes: " + subject_and(others, "campaigns", "campaign") +
                     " without " + flag + ", or with an earlier release or another client");
   }
-  if (const std::int64_t current = count_current_copies(status);
-      status.leader_acts && current < status.copies) {
-    out.problem("too_few_copies", "may accept no write: it has " + flag + ", but only " +
-                                      std::to_string(current) +
-                                      (current == 1 ? " copy is" : " copies are") + " current");
+  add_waiting_writes_findings(out, status, flag);
+  if (status.leader_acts && status.unreplicated_on) {
+    out.problem("alone", "has no failover: " + unreplicated_text(status));
+    return;
   }
   if (!status.lacks_successor) return;
   std::string text = "would have no leader if " + status.candidates.front().contender.value +
@@ -210,7 +241,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
     // Skip the leader while failover is paused: if its process is down, its settings are unknown.
     const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
-    return !one.max_lag && !one.never_leads && !is_kept;
+    return !one.max_lag && !one.never_leads && !is_kept && !is_bystander(one);
   });
   if (!unbound.empty()) {
     out.problem("ignores_max_lag",
@@ -267,6 +298,8 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   if ((candidate.max_lag || candidate.copies != 0) && candidate.lag > 0 && !acts) {
     parts.push_back(std::to_string(candidate.lag.value_or(0)) + " behind");
   }
+  if (candidate.replay_lag != 0)
+    parts.push_back(std::to_string(candidate.replay_lag) + " to replay");
   if (candidate.follow_fails) {
     parts.emplace_back("its follow hook fails");
   } else if (candidate.follow_runs) {
@@ -283,6 +316,16 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   }
   if (const std::string cause = cause_of(candidate); !cause.empty()) parts.push_back(cause);
   return joined(parts, ", ");
+}
+
+std::string unreplicated_text(const ElectionStatus& status) {
+  const std::string leader = status.unreplicated_on.value_or("");
+  if (status.is_alone) return leader + " goes on alone until a replica has caught up";
+  const std::string text = leader + " has acknowledged writes with fewer copies than --copies " +
+                           std::to_string(status.copies);
+  return text + (status.leader_acts
+                     ? "; make its service wait for replicas, and let them catch up"
+                     : "; bring it back, or accept their loss with --hand-over VALUE --force");
 }
 
 std::string vacancy_text(const ElectionStatus& status) {
@@ -306,7 +349,9 @@ std::string vacancy_text(const ElectionStatus& status) {
   }
   std::vector<std::string> parts;
   // This advice comes first, because long findings are truncated.
-  if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
+  if (status.unreplicated_on) {
+    parts.push_back(unreplicated_text(status));
+  } else if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
     const bool lags = std::ranges::any_of(held, [](const CandidateStatus* one) {
       return reason_of(*one) == election::Reason::behind;
     });

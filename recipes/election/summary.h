@@ -33,6 +33,8 @@ bool is_in_use(const ElectionStatus& status);
 bool is_held(const CandidateStatus& candidate);
 // Describes a candidate's condition for an operator: "300 behind, out of sync". May be empty.
 std::string condition_text(const ElectionStatus& status, const CandidateStatus& candidate);
+// Explains ElectionStatus::unreplicated_on, which must be set, and says what ends that state.
+std::string unreplicated_text(const ElectionStatus& status);
 // Explains why the election has no leader, and which candidates are missing or waiting.
 std::string vacancy_text(const ElectionStatus& status);
 

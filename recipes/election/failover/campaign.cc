@@ -5,6 +5,7 @@
 #include "conclave/base/os/stop.h"
 #include "conclave/election/election.h"
 #include "conclave/election/failover/candidate/candidate_core.h"
+#include "conclave/election/failover/commands/go_alone.h"
 #include "conclave/election/failover/commands/hand_over.h"
 #include "conclave/election/failover/commands/pause.h"
 #include "conclave/machine/inbox.h"
@@ -232,6 +233,16 @@ Result<PauseChange> Election::pause(Store& store, const std::string& name,
 Result<PauseChange> Election::resume(Store& store, const std::string& name,
                                      const PauseOptions& options) {
   return election::run_pause(store, {.name = name, .resumes = true}, options);
+}
+
+Result<GoneAlone> Election::go_alone(Store& store, const std::string& name,
+                                     const GoAloneOptions& options) {
+  using election::GoAloneMachine;
+  election::GoAloneConfig config{
+      .name = name, .force = options.force, .deadline = options.deadline.value_or(Instant::max())};
+  return machine::run_operation(
+      store, std::make_shared<GoAloneMachine>(std::move(config)), options.stop, options.deadline,
+      [](const GoAloneMachine::Fact&) {}, /*keeps_deadline=*/true);
 }
 
 Result<void> Leadership::resign(Timeout timeout) {

@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
+#include "conclave/election/failover/rules/alone.h"
 #include "conclave/election/failover/rules/holders.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/election/failover/stored/entries.h"
@@ -40,7 +41,10 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   const election::Rank mark = memory.leader_position();
   status.remembered = true;
   if (entry.settings.rank_changes) status.position = entry.position;
-  if (entry.follower.keeps_up && entry.lease != 0 && memory.vacant_after() == 0) {
+  // A record has no lease, and describes a candidate that is not running.
+  status.is_position_stale = status.position && (entry.lease == 0 || entry.reading.is_missing);
+  if (!status.is_position_stale) status.replay_lag = entry.provenance.replay_lag;
+  if (entry.follower.keeps_up && !status.is_position_stale && memory.vacant_after() == 0) {
     status.priority = status.position = election::likely_position(memory, entry);
   }
   if (status.position && mark && !election::is_of_other_history(*last, entry)) {
@@ -96,6 +100,19 @@ std::int64_t copies_in(const election::Snapshot& snapshot) {
   return least;
 }
 
+void add_leaders_copies(ElectionStatus& status, const election::Snapshot& snapshot,
+                        const election::Memory& memory) {
+  const election::Term* last = memory.last_promoted();
+  const auto record = snapshot.records.find(last != nullptr ? last->candidate : "");
+  if (record == snapshot.records.end()) return;
+  const election::Entry& leader = record->second;
+  if (election::has_unreplicated_writes(leader)) status.unreplicated_on = leader.process.label;
+  if (!status.leader_acts) return;
+  status.is_alone = election::is_asked_to_go_alone(snapshot, memory) &&
+                    (leader.alone.confirmed_request != 0 || memory.pause);
+  if (leader.notes.counts_acknowledgers) status.acknowledgers = leader.notes.acknowledgers;
+}
+
 void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
                 const election::Memory& memory) {
   status.history = history_of(memory);
@@ -108,6 +125,7 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
     }
   }
   status.copies = copies_in(snapshot);
+  add_leaders_copies(status, snapshot, memory);
   status.lacks_successor =
       status.copies != 0 && status.leader_acts &&
       !election::Holders(memory, snapshot.records, status.copies).has_successor(snapshot);
@@ -260,6 +278,7 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
   Txn txn;
   const election::CandidateName named = snapshot.resolve(value);
   bool is_running = false;
+  int count = 0;
   for (const auto& [candidate, record] : snapshot.records) {
     if (!named.matches(record)) continue;
     if (snapshot.entry_of(candidate) != nullptr) {
@@ -270,8 +289,11 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
     if (!released) return released.error();
     txn.compares.push_back(modified_at(record.key, record.revision));
     txn.success.emplace_back(Delete{.key = record.key});
+    ++count;
+    if (!record.alone.has_unreplicated_writes) continue;
+    const std::string stand_ins = keys.stand_ins(candidate);
+    txn.success.emplace_back(Delete{.key = stand_ins, .range_end = prefix_end(stand_ins)});
   }
-  const auto count = static_cast<int>(txn.success.size());
   if (count == 0 && is_running) {
     return Error{Errc::would_block,
                  value + " is running, or its lease has not expired yet; stop it first"};

@@ -186,6 +186,30 @@ struct PlantedBugs {
   // In failsafe mode, lag is measured from the leader's last stored replication position, not its
   // latest.
   bool trusts_stored_position = false;
+  // With --copies, a replica leads although the last leader has acknowledged writes alone.
+  bool ignores_unreplicated_writes = false;
+  // A leader that has acknowledged writes alone stores nothing that release 0.5 would understand.
+  bool stores_no_stand_ins = false;
+  // A new process forgets that its service has acknowledged writes alone.
+  bool restart_forgets_unreplicated_writes = false;
+  // Writes count as replicated once the leader waits for replicas again, before any has caught up.
+  bool setting_ends_unreplicated_writes = false;
+  // A leader that crashed while it was alone waits for its replicas before it leads again.
+  bool lone_leader_awaits_replicas = false;
+  // The service is told to commit alone before the store knows about it.
+  bool goes_alone_unrecorded = false;
+  // --go-alone ends at once if the replica that is about to be rebooted is still there.
+  bool alone_ends_before_departure = false;
+  // A request to go on alone also applies to the next leader.
+  bool successor_goes_alone = false;
+  // A successor is chosen without regard to how much it has to replay.
+  bool ignores_replay_lag = false;
+  // The leader is demoted while its successor still has much to replay.
+  bool hands_over_before_replay = false;
+  // A replica publishes the lag of its replay even if the lag is small.
+  bool stores_every_replay_lag = false;
+  // A candidate without hooks and without a position leads an election that judges positions.
+  bool bystander_leads = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -162,6 +162,7 @@ void CandidateProcess::take(const Order& order, const std::shared_ptr<session::C
     case Order::Kind::pause:
     case Order::Kind::guard:
     case Order::Kind::detach:
+    case Order::Kind::set_copies:
       break;
   }
   executor_.post([this, order] { candidacy_ ? candidacy_->on_order(order) : work(); });

@@ -33,6 +33,14 @@ void FailoverChecker::on_order(const Replica& replica, const Order& order) {
   const bool leads = order.kind == Order::Kind::lead;
   const bool demotes = order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up;
   if (order.kind == Order::Kind::clean_up) simulation_.count("leftovers demoted");
+  if (order.kind == Order::Kind::set_copies && order.copies == 1) {
+    simulation_.count("orders to go on alone");
+    const auto record =
+        snapshot_.records.find(election::candidate_id(who, replica.config.process.host));
+    if (record == snapshot_.records.end() || !record->second.alone.has_unreplicated_writes) {
+      return simulation_.fail(who + " goes on alone before the store knows");
+    }
+  }
   if (is_paused_ && leads) return simulation_.fail(who + " is promoted in a pause");
   if (is_paused_ && demotes && &replica == paused_leader_) {
     return simulation_.fail(who + " is demoted in a pause");

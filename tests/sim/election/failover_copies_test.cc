@@ -86,7 +86,7 @@ TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
   expect_rule_holds(run, {{PLANTED_BUG(election, counts_lost_copy), "write is lost"}});
 }
 
-TEST(CopiesSimulation, ALastResortLeadsForItsDataAndThenHandsOver) {
+TEST(CopiesSimulation, ALastResortLeadsForItsDataAndIsNotMoved) {
   LaggingReplica site(1);
   site.b->notes.is_last_resort = true;
   FailoverSimulation::power_off(*site.a);
@@ -94,7 +94,7 @@ TEST(CopiesSimulation, ALastResortLeadsForItsDataAndThenHandsOver) {
   EXPECT_EQ(site.simulation.leader(), site.b);
   site.c->stalled_until = {};
   site.simulation.advance(10s);
-  EXPECT_EQ(site.simulation.leader(), site.c);
+  EXPECT_EQ(site.simulation.leader(), site.b);
   EXPECT_FALSE(site.simulation.failed());
 }
 

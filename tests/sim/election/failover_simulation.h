@@ -10,6 +10,7 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/election/failover/commands/go_alone.h"
 #include "conclave/election/failover/commands/hand_over.h"
 #include "conclave/election/failover/commands/pause.h"
 #include "conclave/machine/operation.h"
@@ -44,6 +45,7 @@ enum class Incident : std::uint8_t {
   // These two need use_copies().
   power_cut,
   data_loss,
+  go_alone,  // needs allow_going_alone()
 };
 
 // Replicas of a database with candidates that the cluster remembers, under faults and operators.
@@ -156,6 +158,13 @@ class FailoverSimulation final : public Simulation {
     }
   }
 
+  // Call it after use_copies(). A loss of data is left out, because it may destroy the only copy.
+  void allow_going_alone() {
+    for (Replica& replica : replicas_) replica.reports_copies = replica.notes.can_set_copies = true;
+    std::erase(incidents_, Incident::data_loss);
+    incidents_.insert(incidents_.end(), 2, Incident::go_alone);
+  }
+
   // The rest is for tests that cause each event themselves. This one starts an election without
   // faults, and by default returns when the candidates' first TTL is over.
   void start_calm(election::Rank max_lag, Duration length = 6s) {
@@ -224,6 +233,20 @@ class FailoverSimulation final : public Simulation {
   std::deque<Replica>& replicas() { return replicas_; }
   const election::Snapshot& snapshot() const { return checker_.snapshot(); }
   void step_down() { befall(Incident::step_down, replicas_.front()); }
+  // These two return why the command has failed, or "" if it has succeeded.
+  std::string try_step_down() {
+    return run_command<election::HandOverMachine>(
+        election::HandOverConfig{.name = kElectionName, .steps_down = true});
+  }
+  std::string try_go_alone() {
+    return run_command<election::GoAloneMachine>(election::GoAloneConfig{.name = kElectionName});
+  }
+  // Whether the leader gets a write acknowledged within a second.
+  bool accepts_writes() {
+    const std::size_t before = replication_.value().acknowledged_writes();
+    advance(1s);
+    return replication_.value().acknowledged_writes() > before;
+  }
   void force_to_lead(const Replica& replica) {
     operate<election::HandOverMachine>(
         election::HandOverConfig{
@@ -389,6 +412,11 @@ class FailoverSimulation final : public Simulation {
         return world.after(world.between(500ms, 12s), [&victim] { power_on(victim); });
       case Incident::data_loss:
         return lose_data(victim);
+      case Incident::go_alone:
+        return operate<election::GoAloneMachine>(election::GoAloneConfig{.name = kElectionName},
+                                                 [this](const Result<GoneAlone>& done) {
+                                                   if (done) count("leaders gone alone");
+                                                 });
     }
   }
 
@@ -463,11 +491,22 @@ class FailoverSimulation final : public Simulation {
   bool is_store_settled() const { return world.now() > lost_store_at_ + 6s; }
 
   template <class Machine, class Config>
-  void operate(Config config, std::function<void(Result<typename Machine::Value>)> done) {
+  std::string run_command(Config config) {
+    const auto error = std::make_shared<std::optional<std::string>>();
+    operate<Machine>(
+        std::move(config), [error](const auto& done) { *error = done ? "" : done.error().message; },
+        1min);
+    while (!*error && !failed()) advance(10ms);
+    return error->value_or("the simulation has failed");
+  }
+
+  template <class Machine, class Config>
+  void operate(Config config, std::function<void(Result<typename Machine::Value>)> done,
+               Duration timeout = 15s) {
     if (!is_store_settled()) return done(Error{Errc::unavailable, "the store is new"});
     RecipeProcess& process = *processes_.emplace_back(
         std::make_unique<RecipeProcess>(server, weather_, false, sessions_lost_));
-    config.deadline = process.executor().now() + 15s;
+    config.deadline = process.executor().now() + timeout;
     ++operations_;
     const auto driver = std::make_shared<machine::OperationDriver<Machine>>(
         process.client(), std::make_shared<Machine>(std::move(config)),

@@ -58,6 +58,10 @@ void ReplicaProcess::check_and_read() {
   const std::optional<bool> is_healthy = candidacy_.health().on_check(
       executor_.now(), candidacy_.health().expectation().serial, passes);
   if (is_healthy) core_->set_healthy(*is_healthy);
+  if (replica_.reports_copies) {
+    const std::int64_t copies = replica_.commits_alone() ? 1 : replica_.config.copies;
+    replica_.notes.copies = replica_.takes_writes ? copies : 0;
+  }
   if (std::exchange(told_notes_, replica_.notes) != replica_.notes) core_->set_notes(told_notes_);
   if (!is_reading_) read_position();
   executor_.run_at(executor_.now() + 1s, [this] { check_and_read(); });
@@ -81,6 +85,10 @@ bool ReplicaProcess::order_hooks(Order order) {
   if (order.kind != Kind::clean_up) ++orders_;
   if (order.kind == Kind::follow || order.kind == Kind::detach) followed_ = order.fence;
   drive([this, order = std::move(order)](Instant now) {
+    if (order.kind == Kind::set_copies) {
+      wanted_copies_ = order.copies;
+      return hooks_.on_order(now, order);
+    }
     order_ = order;
     if (order.kind == Kind::lead) order_.valid_until = turn_->valid_until();
     hooks_.on_order(now, order_);
@@ -127,6 +135,7 @@ void ReplicaProcess::start_hook(HookJob job) {
     });
     return;
   }
+  if (job == HookJob::set_copies) return set_copies(length);
   if (job == HookJob::detach) {
     return end_hook_after(length, job, [this, &faults] {
       if (world_.chance(faults.following_fails, 200)) return false;
@@ -140,6 +149,7 @@ void ReplicaProcess::start_hook(HookJob job) {
     return end_hook_after(length, job, [this, &faults] {
       if (world_.chance(faults.promotion_fails, 100) || replica_.is_off) return false;
       replica_.takes_writes = true;
+      replica_.is_lowered = false;
       if (replica_.counts_anew) {
         replica_.position = 0;
         if (!replica_.provenance.history.empty()) replica_.provenance.history += "+";
@@ -154,6 +164,17 @@ void ReplicaProcess::start_hook(HookJob job) {
     if (world_.chance(faults.demotion_fails, 100)) return false;
     replica_.takes_writes = false;
     replica_.promoted_on.clear();
+    return true;
+  });
+}
+
+// In the worst case, writes stop waiting as the hook begins, and wait again only as it ends.
+void ReplicaProcess::set_copies(Duration length) {
+  const bool lowers = wanted_copies_ == 1;
+  if (lowers) replica_.is_lowered = true;
+  end_hook_after(length, HookJob::set_copies, [this, lowers] {
+    if (world_.chance(around_.faults.following_fails, 200)) return false;
+    replica_.is_lowered = lowers;
     return true;
   });
 }
@@ -174,7 +195,7 @@ void ReplicaProcess::end_hook_after(Duration length, HookJob job, std::function<
 bool ReplicaProcess::attach(const Order& order) {
   Replica* leader = around_.find(order.value);
   if (!leader->takes_writes || leader->promoted_on != order.key || replica_.is_off) return false;
-  replica_.takes_writes = false;
+  replica_.takes_writes = replica_.is_lowered = false;
   replica_.promoted_on.clear();
   replica_.source = leader;
   replica_.log.erase(std::ranges::mismatch(replica_.log, leader->log).in1, replica_.log.end());

@@ -54,6 +54,11 @@ struct Replica {
   // The rest is for synchronous_replication.h.
   WriteLog log{};
   bool is_off = false;  // the service is not running, but remembers whom it replicates
+  bool is_lowered = false;        // its set-copies hook has made it acknowledge writes alone
+  bool is_misconfigured = false;  // an operator has done the same by hand
+  bool reports_copies = false;
+
+  bool commits_alone() const { return is_lowered || is_misconfigured; }
 };
 
 // A candidate that the cluster remembers, with hooks that act on a Replica, take time and fail.
@@ -86,6 +91,7 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   void drive(std::function<void(Instant now)> tell);
   void start_hook(runner::HookJob job);
   void end_hook_after(Duration length, runner::HookJob job, std::function<bool()> effect);
+  void set_copies(Duration length);
   bool follow(const election::Order& order);
   bool attach(const election::Order& order);
   void check_and_read();
@@ -98,6 +104,7 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   runner::HookMachine hooks_;
   std::shared_ptr<session::Claim> turn_;
   election::Order order_;  // the latest one that the hook machine has got
+  std::int64_t wanted_copies_ = 0;
   std::uint64_t orders_ = 0;
   Fence followed_;
   election::ServiceNotes told_notes_;

@@ -42,10 +42,11 @@ void SynchronousReplication::acknowledge(const Replica& leader) {
       lengths.push_back(std::ssize(replica.log));
     }
   }
-  if (std::ssize(lengths) < copies_) return;
+  const std::int64_t copies = leader.commits_alone() ? 1 : copies_;
+  if (std::ssize(lengths) < copies) return;
   std::ranges::sort(lengths, std::greater());
   const WriteLog log(leader.log.begin(),
-                     leader.log.begin() + lengths.at(static_cast<std::size_t>(copies_ - 1)));
+                     leader.log.begin() + lengths.at(static_cast<std::size_t>(copies - 1)));
   if (begins_with(acknowledged_, log)) return;
   if (!begins_with(log, acknowledged_)) {
     return simulation_.fail("an acknowledged write is lost: " + leader.config.value +

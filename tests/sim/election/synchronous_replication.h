@@ -24,6 +24,7 @@ class SynchronousReplication {
   void check_upstreams(const election::Snapshot& snapshot) const;
   // Whether every replica has replicated lately, so that one of them may lose its data.
   bool is_whole() const;
+  std::size_t acknowledged_writes() const { return acknowledged_.size(); }
 
  private:
   void acknowledge(const Replica& leader);

@@ -25,11 +25,11 @@ const std::vector<HelpOutline>& help_outlines() {
        {{"Campaigning", ""},
         {"Choosing the leader", "priority priority-from max-lag copies never-lead preempt"},
         {"Hooks",
-         "hooks on-leader on-follower on-demote on-detach before-hand-over hook-timeout "
-         "follow-timeout"},
+         "hooks on-leader on-follower on-demote on-detach before-hand-over set-copies "
+         "hook-timeout follow-timeout"},
         kCheckSection,
         {"Looking at an election", "leader listen vacancies list history"},
-        {"For operators", "step-down hand-over pause resume forget force break"}}},
+        {"For operators", "step-down hand-over go-alone pause resume forget force break"}}},
       {"semaphore",
        "initial-limit timeout ttl status set-limit",
        {{"Limits", "initial-limit limit transient zone-limit fleet failure-budget weight zone"},

@@ -40,6 +40,7 @@ struct ElectFlags {
     list,
     history,
     step_down,
+    go_alone,
     pause,
     resume,
     hand_over,
@@ -71,7 +72,7 @@ Result<Hooks> hooks_of(const Arguments& arguments) {
   if (!folders) return folders.error();
   Hooks hooks{.folders = *std::move(folders)};
   for (const TextFlag flag : {kOnDemoteFlag, kOnLeaderFlag, kOnFollowerFlag, kOnDetachFlag,
-                              kBeforeHandOverFlag, kPriorityFromFlag}) {
+                              kBeforeHandOverFlag, kSetCopiesFlag, kPriorityFromFlag}) {
     const std::string name(flag.name);
     for (runner::HookFolder& folder : hooks.folders.folders) {
       if (arguments.has(flag)) folder.files.erase(name);
@@ -131,6 +132,9 @@ Result<void> read_data_limits(const Arguments& arguments, runner::ElectionReques
 // The part of elect_flags() that reads a candidate's flags.
 Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hooks hooks) {
   auto& lines = hooks.lines;
+  const bool has_service = !lines.empty() || arguments.has(kHooksFlag) ||
+                           arguments.has(kPriorityFlag) || arguments.get(kPreemptFlag) ||
+                           arguments.get(kNeverLeadFlag);
   auto check = check_options(arguments);
   if (!check) return check.error();
   const bool has_folder = arguments.has(kHooksFlag);
@@ -148,6 +152,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                             .on_demote = lines["on-demote"],
                                             .on_detach = lines["on-detach"],
                                             .before_hand_over = lines["before-hand-over"],
+                                            .set_copies = lines["set-copies"],
                                             .hooks_leave_running = has_folder,
                                             .identity = joined(identity, "\n")},
                                   .check = *check,
@@ -160,6 +165,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                .gives_position = folder.has("priority-from")});
   }
   if (const auto limits = read_data_limits(arguments, request); !limits) return limits.error();
+  request.candidate.has_no_service = !has_service;
   if (arguments.get(kStayFlag)) request.candidate.lifetime = election::Lifetime::many_terms;
   request.candidate.service.insists_on_clean_up = has_folder || request.candidate.max_lag;
   if (arguments.has(kFailsafeFlag)) request.failsafe_address = arguments.get(kFailsafeFlag);
@@ -202,6 +208,7 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   runner::ElectionRequest request = flags.request;
+  if (!options->command.empty()) request.candidate.has_no_service = false;
   // A busy service answers slowly, and a failover would not help it. A refusal counts at once.
   if (!arguments.has(kCheckTimeoutFlag)) {
     request.check.timeout =
@@ -320,6 +327,19 @@ int pause_or_resume(Client& client, const ElectFlags& flags) {
   return print(text + "\n");
 }
 
+int let_leader_go_alone(Client& client, const ElectFlags& flags) {
+  const auto done =
+      Election::go_alone(client, flags.name, {.force = flags.force, .deadline = flags.deadline});
+  if (!done) return fail_in_election(flags, done.error());
+  if (flags.json) {
+    Json out = Json::object().add("name", flags.name).add("alone", done->is_alone);
+    return print(out.add("leader", done->leader.value).line());
+  }
+  return print(name_text(flags.name) +
+               (done->is_alone ? " goes on alone; " : " has enough replicas again; ") +
+               name_text(done->leader.value) + " leads\n");
+}
+
 int forget_candidate(Client& client, const ElectFlags& flags) {
   const Result<int> count = flags.force
                                 ? Election::force_forget(client, flags.name, flags.candidate)
@@ -374,6 +394,7 @@ ElectAction elect_action_of(const Arguments& arguments) {
                                       {list, kListFlag, list_elections},
                                       {history, kHistoryFlag, show_history},
                                       {step_down, kStepDownFlag, hand_over_election},
+                                      {go_alone, kGoAloneFlag, let_leader_go_alone},
                                       {pause, kPauseFlag, pause_or_resume},
                                       {resume, kElectResumeFlag, pause_or_resume},
                                       {hand_over, kHandOverFlag, hand_over_election},
@@ -402,8 +423,10 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     return usage_error("elect needs a NAME; only --list goes without one");
   }
   const bool changes_leader = flags.action == hand_over || flags.action == step_down;
-  if (flags.force && !changes_leader && flags.action != resume && flags.action != forget) {
-    return usage_error("--force needs --hand-over, --step-down, --resume or --forget");
+  const bool may_be_forced = changes_leader || flags.action == resume || flags.action == forget ||
+                             flags.action == go_alone;
+  if (flags.force && !may_be_forced) {
+    return usage_error("--force needs --hand-over, --step-down, --resume, --forget or --go-alone");
   }
   if (flags.action == campaign) {
     if (arguments.operands.size() < 2) {
@@ -422,7 +445,8 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     flags.json = *json;
     flags.candidate = arguments.get(flags.action == forget ? kElectForgetFlag : kHandOverFlag);
   }
-  const bool waits = changes_leader || flags.action == pause || flags.action == resume;
+  const bool waits =
+      changes_leader || flags.action == pause || flags.action == resume || flags.action == go_alone;
   if (waits && arguments.has(kTimeoutFlag)) {
     if (arguments.get(kTimeoutFlag).count() <= 0) {
       return usage_error("--timeout of " + dashed(action.flag) + " must be longer than 0");

@@ -19,6 +19,7 @@ std::string candidate_details(const ElectionStatus& status, const CandidateStatu
   const std::string condition = printable(condition_text(status, candidate));
   return "  " + process_text(*info) + "  priority " +
          (candidate.priority ? std::to_string(*candidate.priority) : "last") +
+         (candidate.priority && candidate.is_position_stale ? " (last known)" : "") +
          (condition.empty() ? "" : "  " + condition);
 }
 
@@ -44,6 +45,8 @@ Json candidate_json(const CandidateStatus& candidate) {
   // "position" is the place in the queue.
   if (candidate.position) out.add("last_position", *candidate.position);
   if (candidate.lag) out.add("lag", *candidate.lag);
+  if (candidate.is_position_stale) out.add("position_stale", true);
+  if (candidate.replay_lag != 0) out.add("replay_lag", candidate.replay_lag);
   if (candidate.max_lag) out.add("max_lag", *candidate.max_lag);
   out.add("in_sync", candidate.in_sync).add("follow_runs", candidate.follow_runs);
   out.add("follow_fails", candidate.follow_fails).add("never_leads", candidate.never_leads);
@@ -100,6 +103,9 @@ std::string election_text(const ElectionStatus& status) {
     }
   }
   if (status.pause) text += "The election is paused.\n";
+  if (status.leader_acts && status.unreplicated_on) {
+    text += "There is no failover: " + printable(unreplicated_text(status)) + ".\n";
+  }
   if (const std::optional<FailsafeStatus>& failsafe = status.failsafe) {
     text += failsafe->is_on ? "The failsafe mode is on" : "The failsafe mode is off";
     text += (failsafe->obstacle.empty() ? "" : ": " + printable(failsafe->obstacle)) + ".\n";
@@ -121,6 +127,8 @@ Json election_json(const ElectionStatus& status) {
   if (status.mark) out.add("leader_position", *status.mark);
   if (status.max_lag) out.add("max_lag", *status.max_lag);
   if (status.copies != 0) out.add("copies", status.copies);
+  if (status.is_alone) out.add("alone", true);
+  if (status.unreplicated_on) out.add("unreplicated_writes", true);
   return out;
 }
 

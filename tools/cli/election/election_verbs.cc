@@ -12,7 +12,7 @@ namespace {
 
 // With these flags `elect` does not campaign.
 constexpr std::string_view kOtherActions =
-    "leader listen list break hand-over step-down pause resume history forget";
+    "leader listen list break hand-over step-down pause resume history forget go-alone";
 
 constexpr Flag kElectFlags[] = {
     kTtlRow,
@@ -33,8 +33,8 @@ constexpr Flag kElectFlags[] = {
     {kPriorityFromFlag,
      {.help = "shell command that prints the candidate's position, such as a replication offset; "
               "the highest position leads; it runs every --check-interval",
-      .excludes =
-          "priority leader listen list break hand-over step-down pause resume history forget"}},
+      .excludes = "priority leader listen list break hand-over step-down pause resume history "
+                  "forget go-alone"}},
     {kMaxLagFlag,
      {.help = "lead only if this candidate has followed the last leader, and its position is at "
               "most N below that leader's",
@@ -46,7 +46,7 @@ constexpr Flag kElectFlags[] = {
     {kNeverLeadFlag,
      {.help = "follow the leader, but never become the leader",
       .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
-                  "resume history forget"}},
+                  "resume history forget go-alone"}},
     {kFailsafeFlag,
      {.help = "keep the leader promoted while no candidate can reach the cluster; give the "
               "HOST:PORT at which this candidate listens for UDP from the others",
@@ -55,8 +55,9 @@ constexpr Flag kElectFlags[] = {
      {.help = "ask a leader with a lower priority to hand over", .excludes = kOtherActions}},
     {kHooksFlag,
      {.help = "folder with executables named check, priority-from, on-leader, on-follower and "
-              "on-demote, and optionally monitor, before-hand-over and on-detach; a flag of the "
-              "same name overrides the file; give it twice for a database and its virtual address",
+              "on-demote, and optionally monitor, before-hand-over, on-detach and set-copies; a "
+              "flag of the same name overrides the file; give it twice for a database and its "
+              "virtual address",
       .excludes = kOtherActions}},
     {kOnLeaderFlag,
      {.help = "shell line that promotes the service; if it fails, the next candidate leads",
@@ -75,6 +76,9 @@ constexpr Flag kElectFlags[] = {
     {kBeforeHandOverFlag,
      {.help =
           "shell line that runs on the leader before a hand-over; if it fails, the leader stays",
+      .excludes = kOtherActions}},
+    {kSetCopiesFlag,
+     {.help = "for --go-alone: shell line that sets how many servers must have each write",
       .excludes = kOtherActions}},
     {kHookTimeoutFlag,
      {.help = "a hook has failed after this time without progress (default: 1m, but one TTL for "
@@ -117,6 +121,12 @@ constexpr Flag kElectFlags[] = {
      {.help = "hand over to the best other candidate",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break pause resume forget"}},
+    {kGoAloneFlag,
+     {.help = "let a leader with --copies accept writes without a replica, until one has caught "
+              "up; there is no failover meanwhile",
+      .acts_on_existing = true,
+      .excludes = "VALUE COMMAND check leader listen list break hand-over step-down pause resume "
+                  "history forget"}},
     {kPauseFlag,
      {.help = "for maintenance: keep the leader, and run no hooks until --resume",
       .acts_on_existing = true,
@@ -128,7 +138,8 @@ constexpr Flag kElectFlags[] = {
     {kElectForceFlag,
      {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag and "
               "--copies; with --resume: resume even if conclave is not running on the leader, or "
-              "the candidate with the data cannot lead; with --forget: ignore --copies"}},
+              "the candidate with the data cannot lead; with --forget: ignore --copies; with "
+              "--go-alone: accept candidates without --copies"}},
     {kElectForgetFlag,
      {.help = "stop waiting for the candidate with this VALUE, which is gone for good",
       .acts_on_existing = true,
@@ -167,6 +178,7 @@ constexpr std::string_view kElectDetails =
     "\"warning TEXT\" and \"progress\"\n"
     "  CONCLAVE_REASON         only for --on-demote: why the term ends\n"
     "  CONCLAVE_SUCCESSOR      only for --before-hand-over: the successor's VALUE\n"
+    "  CONCLAVE_WANTED_COPIES  only for --set-copies: 1, or the N of --copies\n"
     "  CONCLAVE_ROLE           only for --check and --priority-from: \"leader\" after "
     "--on-leader has succeeded, \"follower\" after --on-follower has, and otherwise \"none\"";
 

@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/replay.h"
 
 namespace conclave::election {
 
@@ -63,7 +64,7 @@ void CandidateMachine::advance(Moment moment) {
   // if its service is unhealthy or its session is lost.
   pause_.advance(moment, is_active());
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
-  prepare_hand_over();
+  prepare_hand_over(now);
   note_stop();
   place_.set_leads_without_key(leads_without_key());
   // Revoke a lost session's lease only after the demotion, because our key on that lease stops
@@ -133,8 +134,16 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
 }
 
 void CandidateMachine::write_to_store(Instant now) {
-  session_.publish(now, entry(), context_.config.is_remembered && memory_.has_read(),
-                   published_role(), place_.key_in_queue());
+  const Entry own = entry();
+  PublishedRole role = published_role();
+  for (std::int64_t i = 1; own.alone.has_unreplicated_writes && i < own.copies; ++i) {
+    const Entry stand_in = stand_in_for(own, i);
+    role.stand_ins[context_.keys.records + stand_in.candidate] = stand_in.encode();
+  }
+  if (CONCLAVE_PLANTED(stores_no_stand_ins)) role.stand_ins.clear();
+  session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), role,
+                   place_.key_in_queue());
+  copies_.send_order(now, session_.is_written());
   memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
@@ -166,6 +175,7 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
                                  .catches_up = place_.state() == PlaceState::catching_up,
                                  .may_enter_at = place_.may_enter_at(),
                                  .deadline = place_.deadline()});
+  copies_.advance(moment.now);
   note_objection(moment.now);
 }
 
@@ -200,7 +210,7 @@ void CandidateMachine::note_objection(Instant now) {
   if (objection->kind != Verdict::Kind::stay_out) objection.reset();
   // With --copies, every failover first waits for replication to stop. That wait is not logged.
   if (objection && objection != objection_ && objection->reason != Reason::detaching &&
-      role_.state() == RoleState::idle && is_vacant_) {
+      role_.state() == RoleState::idle && (is_vacant_ || objection->reason == Reason::no_service)) {
     context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
   }
   objection_ = std::move(objection);
@@ -225,6 +235,7 @@ Entry CandidateMachine::entry() const {
   Entry entry = position_.entry();
   const PlaceState state = place_.state();
   failsafe_.add_to(entry);
+  copies_.add_to(entry);
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.pause.kept_key = pause_.kept_key();
   entry.pause.is_restored = !entry.pause.kept_key.empty() && position_.is_restored();
@@ -242,10 +253,21 @@ Entry CandidateMachine::entry() const {
   return entry;
 }
 
-// The service keeps leading while it prepares a hand-over, so a refusal causes no interruption.
-void CandidateMachine::prepare_hand_over() {
-  if (role_.state() != RoleState::leading || !place_.is_asked() || !awaits_preparation()) return;
+// The service keeps leading while it prepares a hand-over, and while the successor replays its
+// data. So a refusal causes no interruption.
+void CandidateMachine::prepare_hand_over(Instant now) {
+  if (context_.reader.snapshot() == nullptr) return;
+  if (role_.state() != RoleState::leading || !place_.is_asked()) return replay_wait_.reset();
   const Snapshot& snapshot = *context_.reader.snapshot();
+  if (awaits_replay(snapshot)) {
+    if (!replay_wait_ || replay_wait_->request != snapshot.request_revision) {
+      replay_wait_ = ReplayWait{snapshot.request_revision, now + kReplayTimeout};
+    }
+    if (context_.is_due_else_wake(now, replay_wait_->until)) {
+      return place_.refuse_request(std::string(kSlowReplayRefusal));
+    }
+  }
+  if (!awaits_preparation()) return;
   if (role_.preparation().has_failed(snapshot.request_revision)) {
     return place_.refuse_request(role_.notes().refusal);
   }
@@ -315,7 +337,7 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (is_unhealthy) return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
   if (role_.state() == RoleState::leading && !leads_without_key() && place_.is_asked() &&
-      !awaits_preparation()) {
+      !awaits_preparation() && !awaits_replay(*context_.reader.snapshot())) {
     return StopReason::hand_over;
   }
   return std::nullopt;
@@ -327,6 +349,9 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   // A follower keeps watching without a session, because a slow or full store may grant no lease.
   if (!session_.is_connected() && !(context_.was_queued && config.follows())) return Interest::none;
   if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
+  if (replay_wait_ || (objection_ && objection_->reason == Reason::no_service)) {
+    return Interest::entries;
+  }
   // A follower watches the status of all candidates, to compare its position with the leader's.
   if (config.rank_changes && config.has_follow_hook()) return Interest::entries;
   // A rollout wants this leader's host out of service. Watch the other candidates, to hand over
@@ -334,6 +359,10 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   if (is_drained_ && config.stays() && place_.has_turn()) return Interest::entries;
   if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
   if (config.follows() || config.is_remembered || memory_.view().pause) return Interest::queue;
+  // Read the election once, so that a mistyped command says at once why it does not campaign. Wait
+  // until our status is written, which shows that we have the rights to the election's keys.
+  if (config.has_no_service && !memory_.has_read() && session_.is_written())
+    return Interest::signals;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
 }
 
@@ -384,6 +413,11 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
     if (order && followed != Fence{} && followed != order->fence) return;
     if (order)
       position_.on_following(term_id(order->key, order->fence), report == Report::followed);
+    if (order && report == Report::followed && role_.state() == RoleState::idle)
+      copies_.on_followed();
+  }
+  if (report == Report::copies_set || report == Report::setting_copies_failed) {
+    copies_.on_answer(moment.now, report == Report::copies_set);
   }
   const RoleState before = role_.state();
   const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
@@ -394,6 +428,7 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   if (report == Report::promoted && is_of_term) {
     memory_.on_promoted();
     position_.on_promoted();
+    copies_.on_promoted();
   }
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/election/failover/candidate/candidate_copies.h"
 #include "conclave/election/failover/candidate/candidate_memory.h"
 #include "conclave/election/failover/candidate/candidate_pause.h"
 #include "conclave/election/failover/candidate/candidate_place.h"
@@ -16,7 +17,7 @@
 
 namespace conclave::election {
 
-// The state machine of a candidate. It has seven parts, which ../README.md lists. Each input goes
+// The state machine of a candidate. It has eight parts, which ../README.md lists. Each input goes
 // to the part that it concerns. advance() then calls decide() (rules/verdict.h), and lets every
 // part do the work that has become due.
 class CandidateMachine {
@@ -69,7 +70,7 @@ class CandidateMachine {
   void write_to_store(Instant now);
   void finish_if_due(Moment moment);
   Entry entry() const;
-  void prepare_hand_over();
+  void prepare_hand_over(Instant now);
   bool awaits_preparation() const;
   void note_stop();
   bool may_finish(Moment moment);
@@ -88,6 +89,7 @@ class CandidateMachine {
   CandidatePlace place_{context_, session_, memory_, position_, role_};
   CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
   CandidateFailsafe failsafe_{context_, memory_, role_, place_};
+  CandidateCopies copies_{context_, memory_, position_, role_};
   // Why this candidate must stay out of the queue, as of the latest snapshot. It is not updated
   // while the service itself cannot lead, for example because it is unhealthy.
   std::optional<Verdict> objection_;
@@ -96,6 +98,12 @@ class CandidateMachine {
   std::string wait_text_;    // why we are first in the queue but do not lead yet
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
+  // The hand-over request whose successor's replay we wait for, and when that wait ends.
+  struct ReplayWait {
+    std::int64_t request = 0;
+    Instant until{};
+  };
+  std::optional<ReplayWait> replay_wait_;
   bool finished_ = false;
 };
 

@@ -215,7 +215,10 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
     // Write back each candidate's status if the store has lost it or has an older version. Include
     // candidates that seem to be running, because a restored backup can show dead ones as alive.
     const auto stored = snapshot.records.find(candidate);
-    if (stored != snapshot.records.end() && stored->second.seen == record.seen) continue;
+    const bool is_as_new =
+        stored != snapshot.records.end() && stored->second.seen == record.seen &&
+        (stored->second.alone.has_unreplicated_writes || !record.alone.has_unreplicated_writes);
+    if (is_as_new) continue;
     txn.success.emplace_back(
         Put{.key = context_.keys.records + candidate, .value = record.encode()});
   }

@@ -262,7 +262,6 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   if (was_keyless) {
     ready_.key = key_;
   } else if (!resumes) {
-    was_last_resort_ = role_.notes().is_last_resort;
     ready_ = {.key = key_,
               .by_operator = given.by_operator,
               .round = given.round,
@@ -438,11 +437,6 @@ void CandidatePlace::yield_to_drain(Instant now) {
   if (snapshot == nullptr || state_ != State::holding ||
       role_.state() != CandidateRole::State::leading)
     return;
-  const Place* relief =
-      was_last_resort_ ? successor_of_last_resort(*snapshot, memory_.view()) : nullptr;
-  if (relief != nullptr && may_send(now)) {
-    request_ = context_.send(now, request_txn(context_.keys, *snapshot, *relief, {}));
-  }
   const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
   if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
   const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};

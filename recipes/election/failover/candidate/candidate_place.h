@@ -45,8 +45,7 @@ class CandidatePlace {
   // Tells the requester that the service has refused to hand over. Call this only while a request
   // for a hand-over is pending, and is_asked() is true.
   void refuse_request(const std::string& why);
-  // Starts a hand-over if a rollout wants this leader's host out of service. Also starts one if the
-  // service asked to lead only as a last resort, and another candidate can now take over.
+  // Starts a hand-over if a rollout wants this leader's host out of service.
   void yield_to_drain(Instant now);
   void preempt(Instant now, Preemption& preemption);
 
@@ -144,8 +143,7 @@ class CandidatePlace {
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool leads_without_key_ = false;
-  bool was_last_resort_ = false;  // when we won, our service wanted to lead only as a last resort
-  bool is_recording_ = false;     // the candidate has won, and waits until its term is stored
+  bool is_recording_ = false;  // the candidate has won, and waits until its term is stored
   // The candidate has served its only term. It exits unless the hand-over is cancelled.
   bool ends_unless_resumed_ = false;
 

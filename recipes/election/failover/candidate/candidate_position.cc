@@ -51,6 +51,7 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
   facts_.reading.is_missing = !position;
   if (position) {
     facts_.position = position;
+    replay_.on_reading(now, *position, provenance.replay_lag);
     facts_.provenance = std::move(provenance);
   }
   if (has_loaded_) note_highest();
@@ -74,6 +75,7 @@ bool CandidatePosition::keeps_up() const {
   const Place* leader = snapshot->acting_leader();
   if (leader == nullptr || leader->term() != facts_.synced) return false;
   if (role_.state() != CandidateRole::State::idle || role_.reason() != Reason::none) return false;
+  if (replay_.lag_if_slow() != 0) return false;
   if (is_outdated() || memory_.view().pause || snapshot->pending_request() != nullptr) return false;
   return std::ranges::all_of(snapshot->running(), [](const Entry* each) {
     return each->supports.pacing && !each->settings.preempts;
@@ -126,6 +128,11 @@ Entry CandidatePosition::entry() const {
   Entry entry = role_.entry(facts_);
   entry.reading.is_outdated = is_outdated();
   entry.follower.keeps_up = keeps_up();
+  entry.provenance.replay_lag = replay_.lag_if_slow();
+  entry.follower.has_replay_lagged = replay_.has_lagged();
+  if (replay_.has_lagged() && replay_.is_prompt() && position()) {
+    entry.follower.replayed_for_request = successor_request_;
+  }
   if (entry.settings.must_follow && role_.following().is_busy()) {
     entry.follower.hook =
         has_follow_failed_ ? Entry::FollowHook::retrying : Entry::FollowHook::running;
@@ -167,6 +174,7 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
                             request->to == placement.queue_key && view.vacant_after() == 0;
   const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
   note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
+  note_replay(now, is_successor ? snapshot.request_revision : 0);
   if (!context_.config.max_lag) return;
   // Check whether we lag by more than max_lag, in which case we must leave the queue. Do not mark
   // the successor in a hand-over as lagging, because the leader will wait for it to catch up.
@@ -174,6 +182,17 @@ void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
   if (is_final || was_read_behind_ || (!is_lag_checked_ && !is_successor))
     was_read_behind_ = is_behind();
   is_lag_checked_ = true;
+}
+
+// The leader keeps serving until its successor confirms that little is left to replay. `request` is
+// the revision of the hand-over request that names this candidate, or 0.
+void CandidatePosition::note_replay(Instant now, std::int64_t request) {
+  const bool is_new = std::exchange(successor_request_, request) != request;
+  if (request == 0 || !replay_.has_lagged()) return;
+  if (is_new) replay_.measure_anew();
+  if (is_new || (has_answered(asked_serial_) && context_.is_due_else_wake(now, ask_again_at_))) {
+    ask_for_position(now);
+  }
 }
 
 // A service that hangs during a failover might have missed writes, and without max_lag it could
@@ -333,9 +352,10 @@ Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
   return best;
 }
 
-void CandidatePosition::ask_for_position(Instant now) {
+std::uint64_t CandidatePosition::ask_for_position(Instant now) {
   ask_again_at_ = now + kCatchUpInterval;
   context_.actions.emplace_back(ReadPosition{++asked_serial_});
+  return asked_serial_;
 }
 
 bool CandidatePosition::is_outdated() const {

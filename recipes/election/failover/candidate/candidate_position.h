@@ -8,6 +8,7 @@
 #include "conclave/election/failover/candidate/candidate_context.h"
 #include "conclave/election/failover/candidate/candidate_memory.h"
 #include "conclave/election/failover/candidate/candidate_role.h"
+#include "conclave/election/failover/rules/replay.h"
 
 namespace conclave::election {
 
@@ -35,6 +36,9 @@ class CandidatePosition {
   // Marks the position as outdated until it is read again, because the hook may have changed data.
   void on_hook_ended() { after_hook_serial_ = asked_serial_ + 1; }
   void on_session_opened() { first_ttl_ends_.reset(); }
+  // Asks the service for its position, and returns the number of that query.
+  std::uint64_t ask_for_position(Instant now);
+  bool has_answered(std::uint64_t serial) const { return answered_serial_ >= serial; }
   // Call this after every input, before any of the queries below.
   void advance(Instant now, const Placement& placement);
 
@@ -83,7 +87,7 @@ class CandidatePosition {
   void note_silence();
   void note_overdue_reading(Instant now);
   void note_first_ttl(Instant now, const Placement& placement);
-  void ask_for_position(Instant now);
+  void note_replay(Instant now, std::int64_t request);
 
   CandidateContext& context_;
   const CandidateMemory& memory_;
@@ -126,6 +130,9 @@ class CandidatePosition {
   // position. So if this is higher, a follower has data that did not come from the leader.
   Rank best_follower_{};
   bool was_awaited_ = false;  // a demoted leader was waiting for this candidate to catch up
+
+  ReplayPace replay_;
+  std::int64_t successor_request_ = 0;  // the revision of a pending hand-over to us, or 0
 };
 
 }  // namespace conclave::election

@@ -70,6 +70,7 @@ Entry CandidateRole::entry(Entry entry) const {
   entry.rank = ranks_last_until_ ? std::nullopt : rank_;
   entry.settings.rank_changes = is_changing_;
   entry.settings.preempts = context_.config.preempts;
+  entry.settings.has_no_service = context_.config.has_no_service;
   entry.notes = notes_;
   entry.settings.yields_to_drain = context_.config.stays();
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -228,6 +229,8 @@ void CandidateRole::on_report(Instant now, Report report) {
     case Report::work_ended:
     case Report::detached:
     case Report::detach_failed:
+    case Report::copies_set:
+    case Report::setting_copies_failed:
       return;
   }
 }

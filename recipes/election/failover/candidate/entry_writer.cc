@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/base/bytes.h"
+
 namespace conclave::election {
 
 void EntryWriter::keep(Instant now, const std::string& entry, const std::string& record_key,
@@ -29,6 +31,7 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
     if (!is_published()) add_announcements(txn);
+    if (!is_published() && !record_key.empty()) add_stand_ins(txn);
   }
   sent_entry_ = entry + record_key;
   sent_serial_ = wanted_serial_;
@@ -65,6 +68,15 @@ void EntryWriter::add_announcements(Txn& txn) const {
   announce(guarded, context_.config.as_leader);
   guarded.success.emplace_back(Delete{.key = context_.keys.given});
   txn.success.emplace_back(std::move(guarded));
+}
+
+void EntryWriter::add_stand_ins(Txn& txn) const {
+  for (const auto& [key, value] : wanted_.stand_ins) {
+    txn.success.emplace_back(Put{.key = key, .value = value});
+  }
+  if (!wanted_.stand_ins.empty() || context_.config.copies == 0) return;
+  const std::string prefix = context_.keys.stand_ins(context_.candidate);
+  txn.success.emplace_back(Delete{.key = prefix, .range_end = prefix_end(prefix)});
 }
 
 Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -16,11 +17,13 @@ namespace conclave::election {
 struct PublishedRole {
   enum class Kind : std::uint8_t { none, leader, follower };
   Kind kind = Kind::none;
-  // The remaining fields are set only for a leader. `key` is the leader's key in the queue.
+  // The next three fields are set only for a leader. `key` is the leader's key in the queue.
   std::string key{};
   Fence fence{};
   // The value of the key that announces the promotion. It is empty during a promotion on --resume.
   std::string ready{};
+  // The records that stand_in_for() has made, by their keys. Any kind of role can have them.
+  std::map<std::string, std::string> stand_ins{};
 
   friend bool operator==(const PublishedRole&, const PublishedRole&) = default;
 };
@@ -57,6 +60,7 @@ class EntryWriter {
  private:
   void add_removals(Txn& txn) const;
   void add_announcements(Txn& txn) const;
+  void add_stand_ins(Txn& txn) const;
 
   CandidateContext& context_;
   std::string entry_key_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/election/failover/rules/drain.h"
+#include "conclave/election/failover/rules/replay.h"
 #include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
@@ -301,6 +302,10 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
 std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_request) const {
   const Place& leader = snapshot.queue.front();
   const Signal request = has_request ? snapshot.request.value() : Signal{};
+  if (request.refusal == kSlowReplayRefusal) {
+    return config_.successor +
+           " has too much to replay; the leader stays, and --force skips the wait";
+  }
   if (!request.refusal.empty()) {
     return "before-hand-over has failed on " + leader.label() + ": " + request.refusal +
            "; the leader stays, and --force skips that hook";

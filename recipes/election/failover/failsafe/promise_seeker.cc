@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/bystander.h"
 
 namespace conclave::election {
 namespace {
@@ -16,7 +17,8 @@ std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) 
     if (!place.entry) return place.label();
   }
   for (const Entry* entry : snapshot.running()) {
-    if (entry->failsafe.address.empty()) return entry->process.label;
+    if (entry->failsafe.address.empty() && !is_bystander(snapshot, *entry))
+      return entry->process.label;
   }
   for (const auto& [candidate, record] : snapshot.records) {
     if (record.failsafe.address.empty()) return record.process.label;
@@ -64,7 +66,9 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
     wanted_.peers = running_peers(snapshot, wanted_.leader);
     keep_promising_peers(now);
   }
-  const auto supports = [](const Entry* entry) { return entry->supports.promises_across_terms; };
+  const auto supports = [&](const Entry* entry) {
+    return entry->supports.promises_across_terms || is_bystander(snapshot, *entry);
+  };
   may_outlast_term_ =
       !outsider && std::ranges::all_of(snapshot.running(), supports) &&
       std::ranges::all_of(snapshot.records, [&](const auto& one) { return supports(&one.second); });

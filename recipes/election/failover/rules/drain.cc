@@ -1,6 +1,7 @@
 #include "conclave/election/failover/rules/drain.h"
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/replay.h"
 #include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
@@ -19,7 +20,7 @@ bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry
 const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
                                  const Entry& leader) {
   const auto merit = [&](const Entry& entry) {
-    return std::pair(!entry.notes.is_last_resort, Ranking::of(memory, entry));
+    return std::pair(!entry.notes.is_last_resort, Ranking::of(memory, ranked_by_replay(entry)));
   };
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
@@ -40,6 +41,7 @@ bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entr
 }
 
 std::string why_cancelled(const Signal& request) {
+  if (request.refusal == kSlowReplayRefusal) return request.refusal;
   if (!request.refusal.empty()) return "before-hand-over has failed: " + request.refusal;
   if (request.outcome() == RequestOutcome::behind) return "the successor has not caught up in time";
   return request.outcome() == RequestOutcome::refused ? "the successor has left the queue"
@@ -87,17 +89,6 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
     }
   }
   return {DrainKind::stay, "no other candidate could take over"};
-}
-
-const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory) {
-  const Entry* leader = entry_of_head(snapshot);
-  if (leader == nullptr || !leader->notes.is_last_resort || !leader->settings.yields_to_drain)
-    return nullptr;
-  if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request)
-    return nullptr;
-  const Place* successor = successor_for_drain(snapshot, memory, *leader);
-  return successor != nullptr && !successor->entry.value().notes.is_last_resort ? successor
-                                                                                : nullptr;
 }
 
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,

@@ -29,11 +29,6 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
                              const Memory& memory);
 
-// A service can ask to lead only as a last resort. If the leader's service has, this returns a
-// candidate that should replace it. Returns null if there is none, if an operator chose the leader,
-// or if a hand-over has already been requested in this term.
-const Place* successor_of_last_resort(const Snapshot& snapshot, const Memory& memory);
-
 // Non-null if a rollout wants the host of the first candidate in the queue out of service.
 const Drain* drain_of_head(const Snapshot& snapshot);
 

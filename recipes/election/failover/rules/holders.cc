@@ -5,6 +5,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/alone.h"
 #include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {
@@ -40,8 +41,8 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     terms_of_history_.insert(term.id);
     // Ignore the terms before a leader chosen with --force: the operator has accepted their loss.
     const bool was_forced = !term.chosen_at;
-    const bool may_have_acknowledged =
-        term.had_more_holders || count_holders_of(promoted_leaders_, terms) >= copies;
+    const bool may_have_acknowledged = term.had_more_holders || may_have_led_alone(term) ||
+                                       count_holders_of(promoted_leaders_, terms) >= copies;
     if (CONCLAVE_PLANTED(last_term_always_decides)) break;
     // Also stop at a term in which the service reset its replication offsets. Positions from
     // earlier terms cannot be compared with positions after the reset.
@@ -140,6 +141,34 @@ std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
   return doubts;
 }
 
+bool Holders::may_have_led_alone(const Term& term) const {
+  const auto record = records_.find(term.candidate);
+  if (record == records_.end() || CONCLAVE_PLANTED(ignores_unreplicated_writes)) return false;
+  const Entry& leader = record->second;
+  if (term.promoted) return has_unreplicated_writes(leader);
+  // The winner of this term might have been promoted, and have died before it could record that.
+  const bool was_never_promoted =
+      term.why_ended() == TermEnd::withdrawn || term.why_ended() == TermEnd::promotion_failed;
+  const bool has_written_nothing = has_reported(leader) && leader.position <= term.chosen_at;
+  return !was_never_promoted && !has_written_nothing && commits_with_too_few(leader.notes, copies_);
+}
+
+const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
+  for (const Term& term : std::views::reverse(memory_.terms)) {
+    if (may_have_led_alone(term)) {
+      if (term.candidate == own.candidate) return own.has_lost_data() ? &own : nullptr;
+      const Entry& leader = records_.at(term.candidate);
+      const bool is_final = has_reported(leader) && !leader.reading.is_missing &&
+                            !leader.has_lost_data() && term.promoted;
+      if (!is_final || own.position < leader.position) return &leader;
+    }
+    // Whoever led or followed in this term has all that earlier terms have acknowledged.
+    const bool took_part = term.candidate == own.candidate || term.id == own.synced;
+    if (&term == deciding_ || (term.promoted && took_part)) break;
+  }
+  return nullptr;
+}
+
 bool Holders::is_current(const Entry* running) const {
   return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
          !running->has_lost_data() && shares_history(*running);
@@ -147,7 +176,7 @@ bool Holders::is_current(const Entry* running) const {
 
 bool Holders::has_successor(const Snapshot& snapshot) const {
   const Term* last = memory_.last_promoted();
-  if (last == nullptr) return false;
+  if (last == nullptr || may_have_led_alone(*last)) return false;
   // Counts the candidates whose position would be unknown after the leader failed, starting with
   // the leader itself. If there are `copies_` of them, they alone might have an acknowledged write.
   std::int64_t silent = 1;

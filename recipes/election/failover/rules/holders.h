@@ -21,8 +21,9 @@ inline constexpr std::string_view kAnyUpstream = "?";
 // this leader. Each acknowledged write is on `copies` holders. So a candidate has all those writes
 // if fewer than `copies` holders may have a write that it lacks.
 //
-// A term with fewer than `copies` holders has acknowledged nothing. The *deciding* term is the last
-// term that may have acknowledged a write. The holders of later terms count as its holders too.
+// A term with fewer than `copies` holders has acknowledged nothing, unless its leader has
+// unreplicated writes. The *deciding* term is the last term that may have acknowledged a write. The
+// holders of later terms count as its holders too.
 class Holders {
  public:
   // `memory` and `records` must outlive this object.
@@ -41,6 +42,10 @@ class Holders {
   // `own` lacks.
   std::vector<std::string> possibly_ahead_of(const Entry& own) const;
 
+  // Returns a former leader that may have unreplicated writes (alone.h) that `own` lacks, or null.
+  // No number of other reports can make up for that leader's. It is `own` if `own` has lost them.
+  const Entry* lone_leader_ahead_of(const Entry& own) const;
+
   // Whether another candidate could take over if the current leader failed now.
   bool has_successor(const Snapshot& snapshot) const;
   // How many running candidates have all the data of the stopped candidate `absent`. Call this only
@@ -52,6 +57,7 @@ class Holders {
   std::int64_t count_holders_of(const std::set<std::string>& leaders,
                                 const std::set<TermId>& terms) const;
   bool may_have_more(const Entry& holder, const Entry& own) const;
+  bool may_have_led_alone(const Term& term) const;
   bool is_current(const Entry* running) const;
 
   const Memory& memory_;

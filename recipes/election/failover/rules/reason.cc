@@ -25,6 +25,8 @@ constexpr Wording kWordings[] = {
     {Reason::ending, "ending", "it is ending"},
     {Reason::not_running, "not-running", "it is not running"},
     {Reason::cannot_demote, "cannot-demote", "its on-demote cannot start"},
+    {Reason::no_service, "no-service",
+     "it has neither hooks nor a position, so it cannot run the service of this election"},
     {Reason::never_leads, "never-leads", "it never leads"},
     {Reason::paused, "paused", "the election is paused"},
     {Reason::disputed, "disputed",

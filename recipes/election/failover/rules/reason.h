@@ -18,6 +18,7 @@ enum class Reason : std::uint8_t {
   ending,
   not_running,
   cannot_demote,
+  no_service,
 
   // An operator has forbidden the candidate to lead.
   never_leads,

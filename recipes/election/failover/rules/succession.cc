@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/bystander.h"
+#include "conclave/election/failover/rules/replay.h"
 
 namespace conclave::election {
 namespace {
@@ -90,7 +92,8 @@ Ranking Ranking::of(const Memory& memory, const Entry& entry) {
   if (is_drained && rank && !entry.settings.rank_changes)
     rank = std::numeric_limits<std::int64_t>::min();
   Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,
-                  !entry.follow_runs()};
+                  !entry.follow_runs(), -entry.provenance.replay_lag};
+  if (CONCLAVE_PLANTED(ignores_replay_lag)) ranking.negated_replay_lag = 0;
   if (CONCLAVE_PLANTED(ignores_running_follow_hook)) ranking.is_idle = true;
   return ranking;
 }
@@ -102,6 +105,7 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
   for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
     const std::optional<Entry>& entry = snapshot.queue[i].entry;
     if (!entry || entry->reason != Reason::none || Ranking::of(memory, *entry) <= ranking) continue;
+    if (is_bystander(snapshot, *entry)) continue;
     best = &snapshot.queue[i];
     ranking = Ranking::of(memory, *entry);
   }
@@ -111,9 +115,14 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
 const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory) {
   Snapshot in_service = snapshot;
   std::erase_if(in_service.queue, [&snapshot](const Place& place) {
+    if (!place.entry || snapshot.is_head(place.kv.key)) return false;
+    if (is_bystander(snapshot, *place.entry)) return true;
     if (CONCLAVE_PLANTED(ranks_ignore_drain)) return false;
-    return place.entry && place.entry->is_drained && !snapshot.is_head(place.kv.key);
+    return place.entry->is_drained;
   });
+  for (Place& place : in_service.queue) {
+    if (place.entry) place.entry = ranked_by_replay(*place.entry);
+  }
   Snapshot preferred = in_service;
   std::erase_if(preferred.queue, [&](const Place& place) {
     return place.entry && !snapshot.is_head(place.kv.key) &&
@@ -161,7 +170,7 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   if (CONCLAVE_PLANTED(preempts_out_of_sync)) is_outdated = false;
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
       !snapshot.ready || leader->entry->reading.is_outdated || own->entry->is_drained ||
-      is_outdated) {
+      own->entry->provenance.replay_lag != 0 || is_outdated) {
     higher_since_.reset();
     return std::nullopt;
   }

@@ -40,6 +40,8 @@ struct Ranking {
   // as a last resort.
   bool is_in_service = true;
   bool is_idle = true;  // the --on-follower hook is not running
+  // The replay lag with a minus sign, so that the candidate with less to replay is greater.
+  std::int64_t negated_replay_lag = 0;
 
   static Ranking of(const Memory& memory, const Entry& entry);
   friend auto operator<=>(const Ranking&, const Ranking&) = default;
@@ -51,7 +53,8 @@ inline constexpr std::optional<Ranking> kAnyRanking;
 // candidates, the one that is earlier in the queue wins.
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
                          std::optional<Ranking> ranking);
-// The best successor in the queue, or null. Skips hosts that a rollout is taking out of service.
+// The successor in the queue that has applied the most data, or null. Skips hosts that a rollout is
+// taking out of service.
 const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory);
 
 // Asks the leader to hand over. The transaction fails if the leader or the successor has left the

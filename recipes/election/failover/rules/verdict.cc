@@ -10,6 +10,8 @@
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
 #include "conclave/election/failover/planted_bugs.h"
+#include "conclave/election/failover/rules/alone.h"
+#include "conclave/election/failover/rules/bystander.h"
 #include "conclave/election/failover/rules/holders.h"
 #include "conclave/election/failover/rules/succession.h"
 
@@ -54,6 +56,16 @@ bool has_all_of_last_term(const Memory& memory, const Entry& own) {
          own.led.final_term == last.id && !own.has_lost_data() && own.position >= last.position;
 }
 
+// Whether the candidate led the latest term without replicas, and has lost no data since. It must
+// not wait for those replicas, because they may have been down for the whole term.
+bool has_all_of_lone_term(const Situation& at) {
+  if (CONCLAVE_PLANTED(lone_leader_awaits_replicas)) return false;
+  const auto record = at.records.find(at.own.candidate);
+  return record != at.records.end() && has_unreplicated_writes(record->second) &&
+         at.memory.terms.back().candidate == at.own.candidate &&
+         is_last_leader(at.memory, at.own) && at.own.position >= at.memory.leader_position();
+}
+
 // With --copies, a candidate leads only if it is certain to have every acknowledged write.
 std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& holders) {
   if (at.memory.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
@@ -61,7 +73,10 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   const std::optional<Signal>& given = at.snapshot->given;
   if (given && given->has_caught_up && at.snapshot->is_head(at.queue_key)) return std::nullopt;
   if (!holders.has_reported(at.own)) return stay_out(Reason::detaching);
-  if (has_all_of_last_term(at.memory, at.own)) return std::nullopt;
+  if (const Entry* leader = holders.lone_leader_ahead_of(at.own)) {
+    return stay_out(Reason::may_lack_writes, leader);
+  }
+  if (has_all_of_last_term(at.memory, at.own) || has_all_of_lone_term(at)) return std::nullopt;
   const std::vector<std::string> doubts = holders.possibly_ahead_of(at.own);
   std::int64_t allowed = at.own.copies - 1;
   if (CONCLAVE_PLANTED(needs_one_report_less)) ++allowed;
@@ -189,6 +204,7 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   // exempt, because its service is already promoted.
   if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
+  if (is_bystander(*at.snapshot, at.own)) return stay_out(Reason::no_service);
   bool never_leads = at.own.settings.never_leads;
   if (CONCLAVE_PLANTED(never_lead_leads)) never_leads = false;
   if (never_leads) return stay_out(Reason::never_leads);

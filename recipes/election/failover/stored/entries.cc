@@ -121,6 +121,8 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("must_follow", settings.must_follow);
   codec.if_set("may_pause", settings.may_pause);
   codec.if_set("never_leads", settings.never_leads);
+  codec.if_set("no_service", settings.has_no_service);
+  codec.if_set("knows_unreplicated", supports.unreplicated_writes);
   codec.if_set("knows_pauses", supports.pauses);
   codec.if_set("pacing", supports.pacing);
   codec.if_set("across_terms", supports.promises_across_terms);
@@ -135,12 +137,17 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("loading", notes.is_loading);
   codec.if_set("last_resort", notes.is_last_resort);
   codec.if_set("acknowledgers", notes.acknowledgers);
+  codec.if_set("counts_acknowledgers", notes.counts_acknowledgers);
+  codec.if_set("service_copies", notes.copies);
+  codec.if_set("can_set_copies", notes.can_set_copies);
   codec.if_set("candidate", candidate);
   codec.if_set_unbounded("max_lag", max_lag);
   codec.if_set_unbounded("position", position);
   codec.if_set_unbounded("highest", highest_position);
   codec.if_set("history", provenance.history);
   codec.if_set("own_history", provenance.is_own);
+  codec.if_set_unbounded("replay_lag", provenance.replay_lag);
+  provenance.replay_lag = std::max<std::int64_t>(provenance.replay_lag, 0);
   codec.if_set("unread", reading.is_missing);
   codec.if_set("outdated", reading.is_outdated);
   codec.if_set_unbounded("read_after", reading.after_term);
@@ -152,6 +159,8 @@ void Entry::describe(session::FieldCodec& codec) {
                        : (fails ? FollowHook::failed : FollowHook::idle);
   codec.if_set("keeps_up", follower.keeps_up);
   codec.if_set("detached", follower.is_detached);
+  codec.if_set("replay_lagged", follower.has_replay_lagged);
+  codec.if_set_unbounded("replayed_for", follower.replayed_for_request);
   codec.if_set_unbounded("seen", seen);
   codec.if_set_unbounded("synced", synced);
   codec.if_set_unbounded("failed", failed);
@@ -173,6 +182,25 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("waits", wait_text);
   codec.if_set("copies", copies);
   codec.if_set("upstreams", upstreams);
+  codec.if_set("unreplicated", alone.has_unreplicated_writes);
+  codec.if_set("lowered", alone.may_be_lowered);
+  codec.if_set_unbounded("alone_for", alone.confirmed_request);
+  codec.if_set_unbounded("alone_failed_for", alone.failed_request);
+  codec.if_set("stand_in", is_stand_in);
+}
+
+Entry stand_in_for(const Entry& leader, std::int64_t number) {
+  Entry stand_in{.process = leader.process};
+  stand_in.process.label += " (alone)";
+  stand_in.candidate = leader.candidate + "+" + std::to_string(number);
+  stand_in.copies = leader.copies;
+  stand_in.upstreams = {leader.candidate};
+  stand_in.is_stand_in = true;
+  // These keep release 0.5 from waiting for the stand-in, or turning failsafe mode off for it.
+  stand_in.settings.never_leads = true;
+  stand_in.failsafe.address = leader.failsafe.address;
+  stand_in.supports.promises_across_terms = true;
+  return stand_in;
 }
 
 std::string Entry::encode() const {
@@ -256,7 +284,7 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     const bool is_record = kv.key.starts_with(keys.records);
     if (!is_record && !kv.key.starts_with(keys.entries)) continue;
     std::optional<Entry> entry = Entry::decode(kv.value);
-    if (!entry) continue;
+    if (!entry || entry->is_stand_in) continue;
     entry->key = kv.key;
     entry->revision = kv.mod_revision;
     entry->is_drained = snapshot.drain_of(*entry) != nullptr;
@@ -283,6 +311,10 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
     if (kv.key == keys.given) snapshot.given = signal_about(snapshot, kv);
     // Keys arrive sorted, so `snapshot.given` is already set when take_request() looks at it.
     if (kv.key == keys.request) take_request(snapshot, kv);
+    if (kv.key == keys.alone) {
+      snapshot.alone = Signal::decode(kv.value);
+      snapshot.alone_revision = kv.mod_revision;
+    }
     if (kv.key == keys.roster) {
       snapshot.roster = Roster::decode(kv.value);
       snapshot.roster_revision = kv.mod_revision;
@@ -311,6 +343,7 @@ bool Snapshot::take_reading(const KeyValue& kv) {
     into.led.position = newer->led.position;
     into.max_lag = newer->max_lag;
     into.follower.keeps_up = newer->follower.keeps_up;
+    into.provenance.replay_lag = newer->provenance.replay_lag;
     into.revision = kv.mod_revision;
   };
   Entry updated = *entry;

@@ -29,7 +29,9 @@ namespace conclave::election {
 //   +elect/<name>/s/memory         Memory: past terms, and whether failover is paused; no lease
 //   +elect/<name>/s/drain/<candidate>   Drain: a rollout wants the host out of service; no lease
 //   +elect/<name>/s/roster         Roster: the leader's peers in failsafe mode; no lease
+//   +elect/<name>/s/alone          Signal: an operator lets the leader go on alone; no lease
 //   +elect/<name>/m/<candidate>    a *record*: the candidate's last Entry; no lease
+//   +elect/<name>/m/<candidate>+<n>   a *stand-in* for release 0.5; see stand_in_for(); no lease
 //
 // `request` and `given` have no lease, because attaching a key to another client's lease requires
 // permission for all keys of that lease. `request` names the leader's queue key, and `given` names
@@ -52,7 +54,9 @@ struct Keys {
   // The key that a rollout writes when it wants the candidate's host out of service.
   std::string drain(const Entry& entry) const;
   // The election-wide keys that have no lease, and so remain after all candidates have exited.
-  std::vector<std::string> lasting() const { return {memory, request, given, roster}; }
+  std::vector<std::string> lasting() const { return {memory, request, given, roster, alone}; }
+  // The common prefix of the keys of a candidate's stand-ins.
+  std::string stand_ins(const std::string& candidate) const { return records + candidate + "+"; }
 
   std::string queue;
   std::string root;
@@ -65,6 +69,7 @@ struct Keys {
   std::string records;
   std::string roster;
   std::string drains = signals + "drain/";
+  std::string alone = signals + "alone";
 };
 
 // Extracts the election's name from an Entry key, a Keys::memory key or a Conclave queue key.
@@ -83,12 +88,14 @@ struct Entry {
     bool must_follow = false;  // the candidate has an --on-follower hook, so it can be out of sync
     bool may_pause = false;
     bool never_leads = false;
+    bool has_no_service = false;  // see CandidateConfig::has_no_service
   };
   // Features that candidates of earlier releases lack.
   struct Features {
     bool pauses = true;                  // supported since release 0.3
     bool pacing = false;                 // since 0.5: followers may publish positions less often
     bool promises_across_terms = false;  // since 0.5: a promise not to lead survives a re-election
+    bool unreplicated_writes = false;    // since 0.6, with --copies: it maintains `alone`
   };
   // Whether the replication position is up to date. An outdated one is used only for display.
   struct Reading {
@@ -105,6 +112,20 @@ struct Entry {
     // every 20 s.
     bool keeps_up = false;
     bool is_detached = false;  // with --copies: the service has stopped replicating
+    // The service has reported a replay lag at some time, so a hand-over to it waits for the next
+    // field.
+    bool has_replay_lagged = false;
+    // The revision of a hand-over request, if the service has applied nearly all of its data since.
+    std::int64_t replayed_for_request = 0;
+  };
+  // The state of a leader that commits with fewer copies than --copies says, or has done so.
+  struct Alone {
+    // It stays set until enough replicas have caught up, or the service has followed another leader.
+    bool has_unreplicated_writes = false;
+    bool may_be_lowered = false;  // the service may still have the setting of --go-alone
+    // The revision of the request to go on alone that the service has carried out, or has failed to.
+    std::int64_t confirmed_request = 0;
+    std::int64_t failed_request = 0;
   };
   // The candidate's latest term as leader.
   struct LedTerm {
@@ -146,7 +167,7 @@ struct Entry {
   // The highest position that the service has had since it last switched leaders or was promoted. A
   // lower `position` means that data was lost. Empty unless `position` is lower or is outdated.
   Rank highest_position{};
-  Provenance provenance{};
+  Provenance provenance{};  // `replay_lag` is 0 unless the replay is slow; see rules/replay.h
   Reading reading{};
   Follower follower{};
   LedTerm led{};
@@ -163,6 +184,8 @@ struct Entry {
   // With --copies: the candidate ids of the leaders that the service may be replicating from,
   // oldest first. A leader names itself.
   std::vector<std::string> upstreams{};
+  Alone alone{};
+  bool is_stand_in = false;
 
   // Snapshot::of() sets these four fields. They are not part of the stored value.
   std::string key{};
@@ -190,6 +213,13 @@ struct Entry {
   static std::optional<Entry> decode(std::string_view value);
 };
 
+// Release 0.5 does not know Entry::Alone. But with --copies N, it promotes no replica while N
+// candidates may have more data. So a leader with unreplicated writes also stores N-1 records of
+// replicas that do not exist, and never report a position. Together with the leader they make N,
+// until the leader reports that it is not ahead. This returns the record with the given `number`.
+// Snapshot::of() leaves these records out.
+Entry stand_in_for(const Entry& leader, std::int64_t number);
+
 struct CandidateName {
   std::string value{};
   std::string host{};  // if empty, any host matches
@@ -209,9 +239,9 @@ enum class RequestOutcome : std::uint8_t {
   other,   // an outcome that a later release has stored
 };
 
-// A message between candidates, stored in a key. There are three kinds: a request that the leader
-// hand over, a notice to the successor that it was chosen, and the leader's announcement that it
-// has been promoted.
+// A message between candidates, stored in a key. There are four kinds: a request that the leader
+// hand over, a notice to the successor that it was chosen, the leader's announcement that it has
+// been promoted, and a request that the leader go on alone.
 struct Signal {
   // The leader's queue key. When the message tells the successor that it was chosen, this is the
   // successor's queue key instead.
@@ -282,6 +312,8 @@ struct Snapshot {
   std::map<std::string, Drain> drains{};   // the candidates whose hosts a rollout needs, by id
   std::optional<Roster> roster{};
   std::int64_t roster_revision = 0;  // 0 if the key does not exist
+  std::optional<Signal> alone{};     // the stored request to go on alone, even if it has lapsed
+  std::int64_t alone_revision = 0;   // 0 if the key does not exist
 
   // `queue_kvs` must hold the keys below "<name>/", sorted by create revision. `own_kvs` must hold
   // the keys below "+elect/<name>/".
