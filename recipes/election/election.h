@@ -378,12 +378,14 @@ class Election {
 
   // Lets a leader with `copies` and a set-copies hook (docs/hooks.md) acknowledge writes without
   // replicas, and blocks until it does. From then on, no replica is promoted without those writes.
-  // This ends by itself when enough replicas have caught up. If they are running now, it lasts until
-  // they have gone down and come back, or for 15 minutes if they stay. Errors after which nothing
-  // has changed: not_found: nobody leads; mismatch: the leader cannot go on alone; would_block: the
-  // election is paused, or a hand-over is under way; unavailable; the store's refusals. Otherwise
-  // refused: see GoAloneOptions::force, or the hook has failed, or the term has ended. After
-  // timed_out, cancelled and unknown_outcome, the request may be in effect.
+  // This ends by itself when enough replicas have caught up. If they are running now, it lasts
+  // until they have gone down and come back, or for 15 minutes if they stay.
+  //
+  // Errors after which nothing has changed: not_found: nobody leads; mismatch: the leader cannot go
+  // on alone; would_block: the election is paused, or a hand-over is under way; unavailable; the
+  // store's refusals. The error is `refused` in the case that GoAloneOptions::force describes, if
+  // the hook fails, and if the term ends meanwhile. After timed_out, cancelled and unknown_outcome,
+  // the request may be in effect.
   static Result<GoneAlone> go_alone(Store& store, const std::string& name,
                                     const GoAloneOptions& options = {});
 

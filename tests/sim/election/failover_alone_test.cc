@@ -1,4 +1,4 @@
-// A leader that acknowledges writes without its replicas, by --go-alone or by an operator's mistake.
+// A leader that acknowledges writes without its replicas, by --go-alone or by a wrong setting.
 
 #include <cstdint>
 #include <map>

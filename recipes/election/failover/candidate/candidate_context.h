@@ -130,8 +130,8 @@ struct CandidateConfig {
   std::function<bool(const std::string& runs_on, std::int64_t pid)> is_gone{};
   // The session's TTL. It also limits how long this candidate waits for other candidates.
   Duration ttl = std::chrono::seconds(10);
-  // True for a `conclave elect` without hooks, a position, a priority or a command. Such a candidate
-  // stays out of an election that judges positions; see rules/bystander.h.
+  // True for a `conclave elect` without hooks, a position, a priority or a command. Such a
+  // candidate stays out of an election that judges positions; see rules/bystander.h.
   bool has_no_service = false;
 };
 

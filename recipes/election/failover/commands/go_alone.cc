@@ -67,7 +67,8 @@ void GoAloneMachine::check_outcome(Instant now, const Snapshot& snapshot) {
                (entry.notes.hook_error.empty() ? "" : " (" + entry.notes.hook_error + ")");
   }
   if (!failure_) return;
-  // Withdraw the request. The leader would keep trying, and might go on alone when nobody expects it.
+  // Withdraw the request. Otherwise the leader would keep trying, and might go on alone later, when
+  // nobody expects it.
   Txn txn;
   txn.success.emplace_back(Delete{.key = keys_.alone});
   send(now, snapshot, std::move(txn));

@@ -120,10 +120,11 @@ struct Entry {
   };
   // The state of a leader that commits with fewer copies than --copies says, or has done so.
   struct Alone {
-    // It stays set until enough replicas have caught up, or the service has followed another leader.
+    // Stays set until enough replicas have caught up, or the service has followed another leader.
     bool has_unreplicated_writes = false;
     bool may_be_lowered = false;  // the service may still have the setting of --go-alone
-    // The revision of the request to go on alone that the service has carried out, or has failed to.
+    // The revision of the request to go on alone that the service has carried out, and that of a
+    // request that it has failed to carry out.
     std::int64_t confirmed_request = 0;
     std::int64_t failed_request = 0;
   };
