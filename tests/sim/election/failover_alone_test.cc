@@ -196,7 +196,7 @@ TEST(AloneSimulation, ItOutlastsAPauseAndLapsesWithAHandOver) {
 }
 
 // Release 0.5 takes every record for a candidate's, and judges by possibly_ahead_of() alone.
-bool would_lead_in_release_05(const Site& site, const Replica& replica) {
+bool would_lead_in_release_05(Site& site, const Replica& replica) {
   const election::Keys keys(kElectionName);
   std::map<std::string, election::Entry> records;
   for (const auto& [key, kv] : site.simulation.server.store().keys()) {

@@ -29,6 +29,8 @@ conclave_python_test(elect_contract_etcd long elect_contract_test.OnEtcd)
 conclave_python_test(elect_hooks_faults long elect_faults_test.FaultsOnConclaved)
 conclave_python_test(elect_failsafe processes elect_failsafe_test.OnConclaved)
 conclave_python_test(elect_failsafe_etcd long elect_failsafe_test.OnEtcd)
+conclave_python_test(elect_alone processes elect_alone_test.OnConclaved)
+conclave_python_test(elect_alone_etcd long elect_alone_test.OnEtcd)
 conclave_python_test(elect_failover processes elect_failover_test.OnConclaved)
 conclave_python_test(elect_failover_slow long elect_failover_test.OnEtcd elect_failover_test.SlowOnConclaved
   elect_failover_test.SlowOnEtcd)
