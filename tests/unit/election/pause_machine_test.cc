@@ -1,9 +1,12 @@
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "conclave/election/failover/commands/pause.h"
@@ -25,7 +28,7 @@ std::optional<PauseChange> pause_with(Reason leaders_reason) {
   entry.set_reason(leaders_reason);
   Memory memory;
   memory.pause = Pause{.since_ms = 1, .key = turn.key, .lease = turn.lease};
-  const std::vector<KeyValue> own{
+  std::vector<KeyValue> own{
       {.key = keys.entry_of(turn.key), .value = entry.encode(), .lease = 1},
       {.key = keys.memory, .value = memory.put(keys.memory).value, .mod_revision = 5},
       {.key = keys.ready, .value = Signal{.key = turn.key}.encode()}};
@@ -41,6 +44,9 @@ std::optional<PauseChange> pause_with(Reason leaders_reason) {
         const bool reads_queue = read->get.key == keys.queue;
         pausing.on_get({}, read->request,
                        GetResult{.revision = 7, .kvs = reads_queue ? std::vector{turn} : own});
+      } else if (std::holds_alternative<machine::SendTxn>(action)) {
+        ++own[1].mod_revision;
+        pausing.on_txn({}, 0, TxnResult{.succeeded = true, .results = {}});
       }
     }
   }
@@ -87,6 +93,90 @@ TEST(PauseMachine, ReportsARefusalOnlyIfNoEarlierWriteCanArrive) {
   EXPECT_EQ(pause_whose_writes_fail({kFull}), kFull);
   EXPECT_EQ(pause_whose_writes_fail({Errc::unavailable, kFull}), kFull);
   EXPECT_EQ(pause_whose_writes_fail({Errc::unknown_outcome, kFull}), Errc::unknown_outcome);
+}
+
+// An election without a leader, in a store that can delay or refuse the operator's writes.
+class DelayedWriteTest : public testing::Test {
+ protected:
+  enum class Writes : std::uint8_t { applied, delayed, refused };
+
+  Result<PauseChange> run(bool resumes, Writes writes) {
+    machine::Clocks clocks{};
+    PauseMachine command(
+        {.name = "db", .resumes = resumes, .deadline = clocks.now + std::chrono::seconds(1)});
+    command.start(clocks);
+    for (;;) {
+      const auto actions = command.take_actions();
+      for (const PauseMachine::Action& action : actions) {
+        if (const auto* ended = std::get_if<PauseMachine::Ended>(&action)) return ended->result;
+        if (const auto* read = std::get_if<machine::SendGet>(&action)) {
+          command.on_get(clocks, read->request, answer(read->get));
+        } else if (const auto* write = std::get_if<machine::SendTxn>(&action)) {
+          command.on_txn(clocks, 0, answer(write->txn, writes));
+        }
+      }
+      if (!actions.empty()) continue;
+      clocks.now = command.timer();
+      command.on_timer(clocks);
+    }
+  }
+  GetResult answer(const Get& get) const {
+    GetResult found{.revision = 100, .kvs = {}};
+    if (get.key == keys_.queue) return found;
+    found.kvs = {{.key = keys_.entry(1, 1), .value = Entry().encode(), .lease = 1}};
+    if (memory_.mod_revision != 0) found.kvs.push_back(memory_);
+    return found;
+  }
+  Result<TxnResult> answer(const Txn& txn, Writes writes) {
+    if (writes == Writes::applied) return TxnResult{.succeeded = apply(txn), .results = {}};
+    if (writes == Writes::refused) return Error{Errc::permission_denied, "denied"};
+    delayed_.push_back(txn);
+    return Error{Errc::unknown_outcome, "no answer"};
+  }
+  bool apply(const Txn& txn) {
+    for (const Compare& compare : txn.compares) {
+      if (compare.key == keys_.memory && compare.number != memory_.mod_revision) return false;
+    }
+    const Put& put = std::get<Put>(txn.success.back());
+    if (!put.ignore_value) memory_.value = put.value;
+    ++memory_.mod_revision;
+    return true;
+  }
+  bool is_paused_in_the_end() {
+    EXPECT_FALSE(delayed_.empty());
+    for (const Txn& txn : std::exchange(delayed_, {})) apply(txn);
+    return Memory::decode(memory_.value).pause.has_value();
+  }
+
+  const Keys keys_{"db"};
+  KeyValue memory_{
+      .key = keys_.memory, .value = Memory().put(keys_.memory).value, .mod_revision = 5};
+  std::vector<Txn> delayed_;
+};
+
+TEST_F(DelayedWriteTest, NoPauseArrivesAfterResumeHasFoundNone) {
+  for (const std::int64_t revision : {5, 0}) {
+    memory_.mod_revision = revision;
+    EXPECT_FALSE(run(/*resumes=*/false, Writes::delayed));
+    EXPECT_FALSE(run(/*resumes=*/true, Writes::applied).value().changed);
+    EXPECT_FALSE(is_paused_in_the_end()) << revision;
+  }
+}
+
+TEST_F(DelayedWriteTest, NoResumptionArrivesAfterPauseHasFoundAPause) {
+  EXPECT_TRUE(run(/*resumes=*/false, Writes::applied).value().changed);
+  EXPECT_THAT(run(/*resumes=*/true, Writes::delayed).error().message,
+              testing::HasSubstr("may have arrived"));
+  EXPECT_FALSE(run(/*resumes=*/false, Writes::applied).value().changed);
+  EXPECT_TRUE(is_paused_in_the_end());
+}
+
+TEST_F(DelayedWriteTest, ResumeFailsWhileItCannotBarADelayedPause) {
+  EXPECT_FALSE(run(/*resumes=*/true, Writes::delayed));
+}
+
+TEST_F(DelayedWriteTest, AUserWhoMayOnlyReadStillLearnsThatNothingIsPaused) {
+  EXPECT_FALSE(run(/*resumes=*/true, Writes::refused).value().changed);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -51,6 +52,7 @@ class OperatorMachine {
   }
   void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
     is_sending_ = false;
+    if (std::exchange(is_touching_, false)) return on_touched(clocks, answer);
     if (!answer) {
       const Error& error = answer.error();
       if (!machine::is_transient(error.code)) return end_with_refusal(error);
@@ -94,13 +96,35 @@ class OperatorMachine {
   // Sends `txn`, to be applied only if the stored terms and pause state are still as in `snapshot`.
   void send(Instant now, const Snapshot& snapshot, Txn txn) {
     txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
+    open_revision_ = snapshot.memory_revision;
     send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
   }
   void send(Action request) {
     is_sending_ = true;
     actions_.push_back(std::move(request));
   }
-  bool is_sending() const { return is_sending_; }
+  // A write that got no answer, from this command or from an earlier one, can still be applied for
+  // as long as the memory key keeps its revision. So call this before telling the operator that
+  // something is already as requested. It returns true if no such write can be applied any more.
+  // Otherwise it changes the revision, and step() is called again.
+  bool bar_delayed_writes(Instant now, const Snapshot& snapshot) {
+    const bool is_open =
+        snapshot.memory_revision != 0 && snapshot.memory_revision == open_revision_;
+    return !is_open || !touch_memory(now, snapshot);
+  }
+  // Gives the memory key a new revision without changing its content, and creates the key if it is
+  // missing. Returns false if the store refuses that, as it does for a user who may only read.
+  bool touch_memory(Instant now, const Snapshot& snapshot) {
+    if (is_touch_refused_ || !may_send()) return !is_touch_refused_;
+    const bool exists = snapshot.memory_revision != 0;
+    Txn txn;
+    txn.success.emplace_back(
+        Put{.key = keys_.memory, .ignore_value = exists, .ignore_lease = exists});
+    is_touching_ = true;
+    send(now, snapshot, std::move(txn));
+    return true;
+  }
+  bool is_sending() const { return is_sending_ && !is_touching_; }
   // False for a short delay after a write has failed.
   bool may_send() const { return send_at_ == Instant::max(); }
   std::string why_unanswered() const {
@@ -127,12 +151,24 @@ class OperatorMachine {
     end(may_be_stored_ ? machine::refused_after_write(refusal) : refusal);
   }
 
+  void on_touched(Clocks clocks, const Result<TxnResult>& answer) {
+    if (!answer && machine::is_transient(answer.error().code)) {
+      send_at_ = clocks.now + kPauseBeforeAskingAgain;
+    } else if (!answer) {
+      if (may_be_stored_) return end_with_refusal(answer.error());
+      is_touch_refused_ = true;
+    }
+    reader_.refresh(clocks.now);
+    advance(clocks);
+  }
+
   void advance(Clocks clocks) {
     if (has_ended_) return;
     wake_at_ = Instant::max();
     if (clocks.now >= send_at_) send_at_ = Instant::max();
     if (const Snapshot* snapshot = reader_.snapshot(); snapshot != nullptr && !is_sending_) {
       answer_by_ = Instant::max();
+      if (!open_revision_) open_revision_ = snapshot->memory_revision;
       step(clocks, *snapshot);
     }
     if (clocks.now >= std::min(answer_by_, deadline_)) time_out();
@@ -147,7 +183,11 @@ class OperatorMachine {
   Instant send_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
   std::string outage_;  // why the last read has not reached the cluster
+  // The latest revision of the memory key on which a delayed write may depend.
+  std::optional<std::int64_t> open_revision_;
   bool is_sending_ = false;
+  bool is_touching_ = false;  // the unanswered request is that of touch_memory()
+  bool is_touch_refused_ = false;
   bool has_ended_ = false;
 };
 

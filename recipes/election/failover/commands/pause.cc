@@ -32,10 +32,17 @@ PauseMachine::PauseMachine(PauseConfig config)
     : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
 
 void PauseMachine::step(Clocks clocks, const Snapshot& snapshot) {
-  if (may_send()) config_.resumes ? resume(clocks, snapshot) : pause(clocks, snapshot);
+  if (!may_send()) return;
+  // If the snapshot does not show the effect of the last write, this step writes again.
+  is_write_open_ = false;
+  config_.resumes ? resume(clocks, snapshot) : pause(clocks, snapshot);
 }
 
 void PauseMachine::time_out() {
+  if (is_write_open_) {
+    return end(Error{Errc::timed_out,
+                     "timed out: no answer from the cluster; the request may have arrived"});
+  }
   end(has_begun_
           ? Error{Errc::timed_out,
                   "timed out: the leader has not confirmed yet; the request remains in effect"}
@@ -50,7 +57,8 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
     }
     const Place* head = snapshot.head();
     const bool may_confirm = head != nullptr && head->entry && head->entry->settings.may_pause;
-    if (!may_confirm || head->entry.value().pause.is_confirmed) return succeed(snapshot);
+    if (!may_confirm || head->entry.value().pause.is_confirmed)
+      return succeed(clocks.now, snapshot);
     has_begun_ = true;
     return;
   }
@@ -58,11 +66,14 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
     return end(Error{Errc::not_found, "there is no election " + config_.name});
   }
   if (const std::string why = why_not_pausable(keys_, snapshot); !why.empty()) {
-    return end(Error{Errc::mismatch, why + "; nothing was done"});
+    return refuse(clocks.now, snapshot, {Errc::mismatch, why + "; nothing was done"});
   }
   if (snapshot.pending_request() != nullptr) {
-    return end(Error{Errc::would_block, "a hand-over is under way; nothing was done"});
+    return refuse(clocks.now, snapshot,
+                  {Errc::would_block, "a hand-over is under way; nothing was done"});
   }
+  // Create the memory key first, so that a later --resume can bar our write if that is delayed.
+  if (snapshot.memory_revision == 0 && touch_memory(clocks.now, snapshot)) return;
   has_begun_ = true;
   Txn txn;
   txn.compares = {modified_at(keys_.request, snapshot.request_revision)};
@@ -76,7 +87,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
       send(
           machine::SendRevoke{std::exchange(to_revoke_, 0), clocks.now + machine::kRequestTimeout});
     } else if (!snapshot.is_head(kept_key_) || snapshot.ready) {
-      succeed(snapshot);
+      succeed(clocks.now, snapshot);
     }
     return;
   }
@@ -86,7 +97,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   // stored our request to resume, withdraw that request first, and fail on the next step.
   if (const std::string why = config_.force ? "" : why_data_would_be_lost(snapshot); !why.empty()) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
-    return end(Error{Errc::refused, why + "; the election stays paused"});
+    return refuse(clocks.now, snapshot, {Errc::refused, why + "; the election stays paused"});
   }
   const Term* term = snapshot.memory.paused_term();
   const bool is_promoted = term != nullptr && !term->demoted;
@@ -101,10 +112,11 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
   if (CONCLAVE_PLANTED(resumes_without_leader)) needs_leader = false;
   if (needs_leader) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
-    return end(Error{Errc::refused,
-                     "the leader " + term->leader + " has no process on " + term->host +
-                         ", and its service was never demoted; start that candidate again, or "
-                         "stop its service and resume with --force; the election stays paused"});
+    return refuse(
+        clocks.now, snapshot,
+        {Errc::refused, "the leader " + term->leader + " has no process on " + term->host +
+                            ", and its service was never demoted; start that candidate again, or "
+                            "stop its service and resume with --force; the election stays paused"});
   }
   Txn txn;
   if (!pause->key.empty()) txn.success.emplace_back(Delete{.key = pause->key});
@@ -117,10 +129,16 @@ void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<
   Memory memory = snapshot.memory;
   memory.pause = std::move(pause);
   txn.success.emplace_back(memory.put(keys_.memory));
+  is_write_open_ = true;
   send(clocks.now, snapshot, std::move(txn));
 }
 
-void PauseMachine::succeed(const Snapshot& snapshot) {
+void PauseMachine::refuse(Instant now, const Snapshot& snapshot, Error why) {
+  if (!may_be_stored_ || bar_delayed_writes(now, snapshot)) end(std::move(why));
+}
+
+void PauseMachine::succeed(Instant now, const Snapshot& snapshot) {
+  if (!bar_delayed_writes(now, snapshot)) return;
   PauseChange change{.changed = has_begun_};
   const Place* leader = snapshot.acting_leader();
   // Do not report a leader that is retrying a failed demotion, because it is about to leave.
@@ -131,6 +149,7 @@ void PauseMachine::succeed(const Snapshot& snapshot) {
 }
 
 void PauseMachine::on_written(const Result<TxnResult>& answer) {
+  if (answer && answer->succeeded) is_write_open_ = false;
   if (answer && !answer->succeeded) to_revoke_ = 0;
 }
 
