@@ -30,6 +30,10 @@ struct PlantedBugs {
   bool breaks_promise = false;
   // A restarted candidate ignores that its previous process may have promised not to lead.
   bool forgets_predecessors_promise = false;
+  // A restarted candidate takes its earlier process for dead although its peers have not restarted.
+  bool one_restart_suffices = false;
+  // Restarted candidates give the last leader no time to show that it is alive.
+  bool trusts_restarts_at_once = false;
   // In failsafe mode, a candidate promises not to lead although it can reach the cluster.
   bool promises_with_cluster = false;
   // A candidate promises not to lead although it has seen the leader's term end.

@@ -29,6 +29,8 @@ class RandomFailsafeRun final : public FailsafeSite {
     const bool has_copies = has_max_lag && world.chance(1, 2);
     if (world.chance(1, 3)) promotion_time = 2s;
     for (FailsafeHost& host : hosts) {
+      // A restarted `conclave elect` demotes its service without waiting for its old key to expire.
+      if (seed % 2 == 0) host.config.is_absent_here = [](std::int64_t) { return true; };
       if (ttls_differ) host.config.ttl = world.between(2s, 5s);
       host.config.rank_changes = has_max_lag;
       if (has_max_lag) host.config.max_lag = 10;
@@ -79,6 +81,7 @@ class RandomFailsafeRun final : public FailsafeSite {
     illness,
     hand_over,
     pause,
+    power_cut,
     full,
   };
 
@@ -132,6 +135,13 @@ class RandomFailsafeRun final : public FailsafeSite {
         return operate<election::PauseMachine>(election::PauseConfig{}, [this, length](bool) {
           world.after(length, [this] { resume(); });
         });
+      case Fault::power_cut:
+        // One host may be spared.
+        for (FailsafeHost& host : hosts) {
+          if (host.process == nullptr || (&host == &victim && world.chance(1, 3))) continue;
+          strike(Fault::crash, host, world.between(0ms, 1s));
+        }
+        return;
       case Fault::full:
         return fill_store(server, length / 2);
       default:
@@ -151,14 +161,11 @@ class RandomFailsafeRun final : public FailsafeSite {
     fault == Fault::crash ? process->crash() : process->kill();
   }
 
-  // A request for the pause that has timed out may still arrive, so it resumes until none can.
-  void resume(int times = 2) {
-    operate<election::PauseMachine>(
-        election::PauseConfig{.resumes = true}, [this, times](bool succeeded) {
-          const int left = times - (succeeded ? 1 : 0);
-          if (left == 0) is_paused_ = false;
-          if (left > 0) world.after(succeeded ? 7s : 1s, [this, left] { resume(left); });
-        });
+  void resume() {
+    operate<election::PauseMachine>(election::PauseConfig{.resumes = true}, [this](bool succeeded) {
+      is_paused_ = !succeeded;
+      if (is_paused_) world.after(1s, [this] { resume(); });
+    });
   }
 
   std::vector<Fault> faults_;
@@ -359,6 +366,54 @@ TEST(FailsafeCase, ACloneKeepsItsPromise) {
   };
   expect_no_violation(4, run, {});
   expect_bugs_found(4, run, {{PLANTED_BUG(election, demotes_for_clone), "two leaders"}});
+}
+
+TEST(FailsafeCase, AColdStartWaitsForNoLeaseAndNoPromise) {
+  const SeedRun run = [](std::uint64_t seed) {
+    CalmFailsafeSite site(seed, seed % 2 == 0 ? 2 : 0);
+    for (FailsafeHost& host : site.hosts) {
+      host.config.is_absent_here = [](std::int64_t) { return true; };
+      host.starts_at = site.world.now() + site.world.between(0s, 2s);
+      host.process->crash();
+    }
+    restart_store(site.server, 1s);
+    site.advance(5s);
+    site.expect(site.leader() != nullptr, "somebody leads within half a TTL");
+    return site.report;
+  };
+  expect_no_violation(8, run, {});
+}
+
+// Copies of the first `copies` hosts, with the same names and addresses, start beside the
+// originals. The leader must keep its key for as long as it may act.
+SimReport run_with_twins(std::uint64_t seed, std::size_t copies, Duration leader_is_cut_off) {
+  FailsafeSite site(seed, 4, 10s);
+  site.hosts[1].starts_at = site.world.now() + 2s;
+  for (std::size_t i = 0; i < 2; ++i) {
+    FailsafeHost& twin = site.hosts[2 + i] = site.hosts[i];
+    twin.config.is_absent_here = [](std::int64_t) { return true; };
+    twin.starts_at = i < copies ? site.world.now() + 20s : Instant::max();
+  }
+  site.tend_hosts();
+  site.advance(19900ms);
+  // The leader is slower than the twins, but reacts within a tenth of the TTL.
+  site.hosts[0].process->freeze(500ms);
+  site.cut_from_store(site.hosts[0], leader_is_cut_off);
+  site.advance(20s);
+  if (leader_is_cut_off == 0s && site.hosts[0].demotions != 0) site.fail("the leader is deposed");
+  return site.report;
+}
+
+TEST(FailsafeCase, ATwinOfTheLeaderIsNoColdStart) {
+  const SeedRun run = [](std::uint64_t seed) { return run_with_twins(seed, 1, 60s); };
+  expect_no_violation(4, run, {});
+  expect_bugs_found(4, run, {{PLANTED_BUG(election, one_restart_suffices), "without its key"}});
+}
+
+TEST(FailsafeCase, TwinsOfAllHostsAreNoColdStartWhileTheLeaderLives) {
+  const SeedRun run = [](std::uint64_t seed) { return run_with_twins(seed, 2, 0s); };
+  expect_no_violation(4, run, {});
+  expect_bugs_found(4, run, {{PLANTED_BUG(election, trusts_restarts_at_once), "without its key"}});
 }
 
 TEST(FailsafeCase, TheSuccessorWaitsWhileADemotionIsRepeated) {

@@ -40,6 +40,7 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
   open_at_ = now + kPauseAfterLoss;
   writer_.reset();
   read_revision_ = 0;
+  cold_start_.forget();
   // The next session may reach another store, so the snapshot and the watches are discarded.
   context_.reader.want(now, SnapshotReader::Interest::none);
   const Error error{Errc::session_lost, reason.message, reason.reason};
@@ -64,7 +65,7 @@ void CandidateSession::end_former_sessions(Instant now) {
 void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot) {
   const CandidateConfig& config = context_.config;
   if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
-  if (!config.is_gone || !is_connected()) return;
+  if (!is_connected()) return;
   std::vector<const Entry*> earlier = snapshot.running();
   // Skip processes that could have run a child command, because only the lease's expiry proves that
   // the child has ended. A process that supports --pause never runs such a command.
@@ -72,10 +73,22 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
            !entry->settings.may_pause;
   });
-  if (earlier.empty() || !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
+  if (earlier.empty()) return cold_start_.forget();
+  const bool has_roster_ended =
+      config.failsafe && context_.is_due_else_wake(now, cold_start_.observe(now, snapshot));
+  // The end of the roster is news that need not wait for the next regular check.
+  const bool is_news = !std::exchange(had_roster_ended_, has_roster_ended) && has_roster_ended;
+  if (!has_roster_ended && !config.is_gone) return;
+  if (!is_news && !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
   revoke_predecessor_at_ = now + kPauseAfterRefusal;
   for (const Entry* entry : earlier) {
-    if (config.is_gone(entry->runs_on, entry->process.pid)) context_.revoke(now, entry->lease);
+    const bool has_ended_with_roster = has_roster_ended &&
+                                       entry->failsafe.address == config.failsafe->address &&
+                                       snapshot.roster->lists_process(entry->peer());
+    if (has_ended_with_roster ||
+        (config.is_gone && config.is_gone(entry->runs_on, entry->process.pid))) {
+      context_.revoke(now, entry->lease);
+    }
   }
 }
 

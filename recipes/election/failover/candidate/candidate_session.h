@@ -7,6 +7,7 @@
 
 #include "conclave/election/failover/candidate/candidate_context.h"
 #include "conclave/election/failover/candidate/entry_writer.h"
+#include "conclave/election/failover/failsafe/cold_start.h"
 
 namespace conclave::election {
 
@@ -83,6 +84,8 @@ class CandidateSession {
   std::string limited_facts_;
   Instant limited_until_{};
   Instant revoke_predecessor_at_{};  // the earliest time for the next check for dead processes
+  ColdStart cold_start_;
+  bool had_roster_ended_ = false;  // what `cold_start_` said at the last check for dead processes
 };
 
 }  // namespace conclave::election

@@ -34,7 +34,14 @@ void CandidateFailsafe::advance(session::Moment moment) {
   const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
   const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
   released_roster_ = is_due ? roster : 0;
-  context_.wake_at(clearance(moment.now).until);
+  const Clearance present = clearance(moment.now);
+  context_.wake_at(present.until);
+  // With --copies, the candidate keeps replicating meanwhile, and so gives no other sign of a wait.
+  const bool waits = present.kind == Clearance::Kind::promised && context_.config.copies != 0;
+  if (waits && std::exchange(logged_wait_until_, present.until) < moment.now) {
+    context_.actions.emplace_back(Remark{
+        "the last leader may still lead in failsafe mode; waiting until it must have stopped"});
+  }
   advance_as_leader(moment);
 }
 

@@ -59,6 +59,7 @@ class CandidateFailsafe {
 
   std::optional<PromiseKeeper> keeper_;
   std::int64_t released_roster_ = 0;
+  Instant logged_wait_until_{};  // the end of the wait for promises that we have last logged
 
   std::optional<PromiseSeeker> seeker_;
   std::uint64_t promotions_ = 0;

@@ -51,6 +51,10 @@ bool Roster::lists(const Peer& candidate) const {
   return is_it(leader) || std::ranges::any_of(peers, is_it);
 }
 
+bool Roster::lists_process(const Peer& process) const {
+  return leader == process || std::ranges::count(peers, process) != 0;
+}
+
 std::string Roster::encode() const {
   Roster roster = *this;
   session::Fields fields;

@@ -49,6 +49,8 @@ struct Roster {
   std::int64_t id() const;
   // Whether `candidate` is the leader or a peer, even if it has restarted since this was written.
   bool lists(const Peer& candidate) const;
+  // Whether this very process is the leader or a peer.
+  bool lists_process(const Peer& process) const;
 
   std::string encode() const;
   static std::optional<Roster> decode(std::string_view value);
