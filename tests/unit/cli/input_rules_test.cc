@@ -105,13 +105,24 @@ TEST_F(InputRulesTest, AnOperandThatLooksLikeAnActionGetsAHint) {
   EXPECT_THAT(hints({"lock", "list"}),
               ElementsAre("\"list\" is taken as NAME, so this command joins a queue; did you mean "
                           "conclave lock --list?"));
-  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(HasSubstr("elect NAME --list?")));
-  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(HasSubstr("elect NAME --pause?")));
+  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(HasSubstr("elect db --list?")));
+  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(HasSubstr("elect db --pause?")));
+  EXPECT_THAT(hints({"elect", "db", "Step_Down"}), ElementsAre(HasSubstr("elect db --step-down?")));
+  EXPECT_THAT(hints({"elect", "db", "failover"}), ElementsAre(HasSubstr("elect db --step-down?")));
+  EXPECT_THAT(hints({"elect", "db", "forget"}), ElementsAre(HasSubstr("db --forget VALUE?")));
+  EXPECT_THAT(hints({"elect", "db", "handover", "h:1"}),
+              ElementsAre(HasSubstr("elect db --hand-over h:1?")));
+  EXPECT_THAT(hints({"lock", "job", "status"}),
+              ElementsAre("\"status\" is taken as COMMAND, so this command joins a queue; did you "
+                          "mean conclave lock job --list?"));
   EXPECT_THAT(hints({"semaphore", "list"}), ElementsAre(HasSubstr("semaphore NAME --status?")));
   for (const Line& meant : {Line{"lock", "list", "--", "true"},
                             {"lock", "--list", "list"},
                             {"lock", "list", "-q"},
                             {"lock", "pause"},
+                            {"lock", "job", "--", "ls"},
+                            {"lock", "job", "--", "git", "status"},
+                            {"elect", "db", "leader", "--", "./serve"},
                             {"elect", "db", "status", "--stay"},
                             {"get", "list"}}) {
     EXPECT_THAT(hints(meant), IsEmpty()) << testing::PrintToString(meant);

@@ -5,44 +5,103 @@
 #include <cstddef>
 #include <optional>
 #include <string_view>
+#include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
 
 namespace conclave::cli {
 namespace {
 
-// The flag that somebody means who writes `word` as if it were a subcommand.
-std::optional<std::string_view> action_meant(const Arguments& arguments, std::string_view word) {
-  if (word == "list" || word == "ls" || word == "status" || word == "show" || word == "info") {
-    word = arguments.takes(kListFlag) ? "list" : "status";
+// The flags that make a verb do something else than wait for its turn.
+constexpr std::string_view kActionFlags[] = {
+    "list",      "status",    "history",  "leader", "listen", "watch",  "pause",    "resume",
+    "step-down", "hand-over", "go-alone", "forget", "break",  "freeze", "unfreeze", "help"};
+// The words that other tools have for those actions. The first flag that the verb has is meant.
+constexpr std::pair<std::string_view, std::string_view> kActionSynonyms[] = {
+    {"list", "status"},
+    {"status", "list"},
+    {"ls", "list"},
+    {"ls", "status"},
+    {"show", "list"},
+    {"show", "status"},
+    {"info", "list"},
+    {"info", "status"},
+    {"unpause", "resume"},
+    {"failover", "step-down"},
+    {"switchover", "step-down"},
+    {"resign", "step-down"},
+    {"promote", "hand-over"}};
+
+// Makes "StepDown", "step_down" and "step-down" equal.
+std::string bare_letters(std::string_view word) {
+  std::string letters;
+  for (const char letter : word) {
+    if (letter == '-' || letter == '_') continue;
+    letters += letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
   }
-  for (const std::string_view action :
-       {"list", "status", "history", "leader", "listen", "watch", "pause", "resume", "step-down",
-        "freeze", "unfreeze", "help"}) {
-    if (word == action && arguments.takes(BooleanFlag(action))) return action;
+  return letters;
+}
+
+// The flag that somebody means who writes `word` as if it were a subcommand.
+std::optional<FlagId> action_meant(const Verb& verb, std::string_view word) {
+  const std::string letters = bare_letters(word);
+  if (letters == kHelpFlag.name) return kHelpFlag;
+  std::vector<std::string_view> names;
+  for (const std::string_view action : kActionFlags) {
+    if (bare_letters(action) == letters) names.push_back(action);
+  }
+  for (const auto& [synonym, action] : kActionSynonyms) {
+    if (synonym == letters) names.push_back(action);
+  }
+  for (const std::string_view name : names) {
+    const auto flag = std::ranges::find(verb.flags, name, &Flag::name);
+    if (flag != verb.flags.end()) return static_cast<const FlagId&>(*flag);
   }
   return std::nullopt;
 }
 
+// The command line with `action` as a flag. `others` are the words beside the action's.
+std::string line_meant(const Verb& verb, FlagId action, const std::vector<std::string>& others) {
+  std::string line = "conclave " + std::string(verb.name);
+  const bool needs_name = action != kHelpFlag && action != kListFlag;
+  if (action != kHelpFlag && !others.empty()) line += " " + shell_word(others.front());
+  if (needs_name && others.empty()) line += " NAME";
+  line += " " + dashed(action);
+  if (action.kind == ValueKind::boolean) return line;
+  if (others.size() > 1) return line + " " + shell_word(others[1]);
+  return line + (action.kind == ValueKind::number ? " N" : " VALUE");
+}
+
 std::optional<std::string> operand_for_action(const Arguments& arguments) {
   const Verb& verb = *arguments.verb;
-  if (!verb.holds_turn || !arguments.command.empty()) return std::nullopt;
+  if (!verb.holds_turn) return std::nullopt;
   // Somebody who gives any other flag has read the help.
   const auto shows_intent = [&arguments](const Flag& flag) {
     return arguments.is_in_effect(flag) && flag != kTimeoutFlag && flag != kTtlFlag &&
            flag != kLimitFlag;
   };
   if (std::ranges::any_of(verb.flags, shows_intent)) return std::nullopt;
-  const std::vector<std::string>& operands = arguments.operands;
-  for (std::size_t i = operands.size(); i-- > 0;) {
-    const auto action = action_meant(arguments, operands[i]);
+  std::vector<std::string> words = arguments.operands;
+  words.insert(words.end(), arguments.command.begin(), arguments.command.end());
+  for (std::size_t i = words.size(); i-- > 0;) {
+    const std::optional<FlagId> action = action_meant(verb, words[i]);
     if (!action) continue;
-    const bool has_name =
-        *action != kHelpFlag.name && (operands.size() > 1 || *action != kListFlag.name);
-    return go_quoted(operands[i]) + " is taken as " + (i == 0 ? "NAME" : "VALUE") +
-           ", so this command joins a queue; did you mean conclave " + std::string(verb.name) +
-           (has_name ? " NAME" : "") + " --" + std::string(*action) + "?";
+    // If there are more words than the action has use for, they are a real command.
+    const std::size_t words_max = action->kind == ValueKind::boolean ? 2 : 3;
+    if (words.size() > words_max) continue;
+    // `conclave lock list -- true` names its lock on purpose, and `ls` and `info` are programs.
+    if (i == 0 && !arguments.command.empty()) continue;
+    if (i >= arguments.operands.size() &&
+        (i > arguments.operands.size() || words[i] == "ls" || words[i] == "info"))
+      continue;
+    const char* const role = i >= arguments.operands.size() ? "COMMAND" : i == 0 ? "NAME" : "VALUE";
+    std::vector<std::string> others = words;
+    others.erase(others.begin() + static_cast<std::ptrdiff_t>(i));
+    return go_quoted(words[i]) + " is taken as " + role +
+           ", so this command joins a queue; did you mean " +
+           printable(line_meant(verb, *action, others)) + "?";
   }
   return std::nullopt;
 }
