@@ -105,6 +105,58 @@ class OnConclaved(Folders):
         self.lists("4711")
         self.assertEqual(self.events(f"{A} demote"), [])
 
+    def watched(self) -> tuple[str, Process]:
+        """A folder whose monitor names A's server. Its regular checks are too rare to notice anything."""
+        server = self.conclave("watch", "nothing")
+        folder = self.monitored()
+        self.write(f"{A}.answer", f"watch-pid {server.pid}\nok 5\n")
+        return folder, server
+
+    def test_a_crash_counts_as_soon_as_the_watched_process_ends(self) -> None:
+        folder, server = self.watched()
+        self.two(folder, "--check-interval", "1h", "--fall", 100)
+        self.sees(f"{A} asked leader")
+        self.write(f"{A}.answer", "crashed\nerror the server is gone\nfail 5\n")
+        server.send_signal(signal.SIGKILL)
+        self.serves("db", B)
+        self.logs("not healthy: the server is gone")
+
+    def test_the_end_of_the_watched_process_is_no_failure_by_itself(self) -> None:
+        folder, server = self.watched()
+        self.two(folder, "--check-interval", "1h", "--fall", 1)
+        self.sees(f"{A} asked leader")
+        self.write(f"{A}.answer", f"watch-pid {server.pid}\nerror it restarts\nfail 5\n")
+        asked = len(self.events(f"{A} asked"))
+        server.send_signal(signal.SIGKILL)
+        self.sees(f"{A} asked", asked + 1)
+        time.sleep(1)  # for a demotion, or for a flood of questions
+        self.assertLess(len(self.events(f"{A} asked")), asked + 4)
+        self.assertEqual(self.events(f"{A} demote"), [])
+
+    def test_a_check_reports_a_crash_and_is_told_the_protocol(self) -> None:
+        check = f'[ "$CONCLAVE_HOOK_PROTOCOL" = 2 ] && echo crashed {REPORT} && [ ! -e "$CONCLAVE_VALUE.gone" ]'
+        self.two(self.database(check=check), "--fall", 100000)
+        self.assertEqual(self.events(f"{A} demote"), [])
+        self.touch(f"{A}.gone")
+        self.serves("db", B)
+
+    def test_the_copies_are_set_by_each_folder_in_the_given_order(self) -> None:
+        note = 'echo "$CONCLAVE_VALUE copies {} $CONCLAVE_WANTED_COPIES of $CONCLAVE_COPIES" >> events'
+        database = self.monitored(on_detach="true", set_copies=note.format("database"))
+        address = self.hooks("address", on_leader="true", set_copies=note.format("address"))
+        misspelt = self.hooks("other", on_leader="true")
+        self.write("other/set_copies", "")
+        self.campaign(A, "--hooks", database, "--hooks", address, "--hooks", misspelt, "--copies", 2)
+        self.logs("did you mean set-copies?")
+        self.serves("db", A)
+        self.do("elect", "db", "--go-alone")
+        self.assertEqual(self.events(f"{A} copies")[:2], [f"{A} copies database 1 of 2", f"{A} copies address 1 of 2"])
+
+    def test_a_bare_command_with_the_value_of_a_replica_gets_a_hint(self) -> None:
+        self.two(self.monitored())
+        self.conclave("elect", "db", B)
+        self.logs(f"did you mean conclave elect db --hand-over {B}?")
+
     def test_a_position_that_was_not_asked_for_is_not_used(self) -> None:
         self.campaign(A, "--hooks", self.monitored("while echo ok 4711; do sleep 0.01; done"))
         self.logs("before it has read the question")

@@ -19,12 +19,26 @@ class HookMachineTest : public testing::Test {
 
   std::string did() {
     constexpr const char* kKinds[] = {"start ", "ask ", "terminate ", "kill "};
-    constexpr const char* kJobs[] = {"promote", "follow", "demote", "command", "detach", "prepare"};
-    constexpr const char* kReports[] = {
-        "promoted",        "promotion_failed", "out_of_time",       "work_ended",
-        "demotion_failed", "demoted",          "followed",          "following_failed",
-        "paused",          "guarded",          "demotion_given_up", "waiting",
-        "detached",        "detach_failed",    "prepared",          "preparation_failed"};
+    constexpr const char* kJobs[] = {"promote", "follow",  "demote",    "command",
+                                     "detach",  "prepare", "set_copies"};
+    constexpr const char* kReports[] = {"promoted",
+                                        "promotion_failed",
+                                        "out_of_time",
+                                        "work_ended",
+                                        "demotion_failed",
+                                        "demoted",
+                                        "followed",
+                                        "following_failed",
+                                        "paused",
+                                        "guarded",
+                                        "demotion_given_up",
+                                        "waiting",
+                                        "detached",
+                                        "detach_failed",
+                                        "prepared",
+                                        "preparation_failed",
+                                        "copies_set",
+                                        "setting_copies_failed"};
     std::string text;
     for (const HookAction& action : machine_.take_actions()) {
       if (!text.empty()) text += ", ";
@@ -121,6 +135,42 @@ TEST_F(HookMachineTest, PreparationIsAnsweredAndYieldsToADemotion) {
   EXPECT_EQ(order(3s, Kind::prepare), "start prepare");
   EXPECT_EQ(wake(7s), "out_of_time, kill prepare");
   EXPECT_EQ(end(7s, HookJob::prepare), "start demote");
+}
+
+TEST_F(HookMachineTest, CopiesAreSetAfterThePromotionAndOnlyTheLatestOrderIsAnswered) {
+  EXPECT_EQ(order(0s, Kind::set_copies), "");
+  begin();
+  EXPECT_EQ(order(0s, Kind::set_copies), "");
+  EXPECT_EQ(end(1s, HookJob::promote), "promoted, start set_copies");
+  EXPECT_EQ(order(1s, Kind::prepare), "");
+  EXPECT_EQ(order(1s, Kind::set_copies), "");
+  EXPECT_EQ(end(2s, HookJob::set_copies), "start set_copies");
+  EXPECT_EQ(end(2s, HookJob::set_copies, false), "setting_copies_failed, start prepare");
+  EXPECT_EQ(order(2s, Kind::set_copies), "");
+  EXPECT_EQ(end(3s, HookJob::prepare), "prepared, start set_copies");
+  EXPECT_EQ(end(3s, HookJob::set_copies), "copies_set");
+}
+
+TEST_F(HookMachineTest, SettingCopiesFailsAtItsTimeLimit) {
+  promote();
+  machine_.extend(at(0s), at(1h));
+  EXPECT_EQ(order(1s, Kind::set_copies), "start set_copies");
+  EXPECT_EQ(wake(61s), "terminate set_copies");
+  EXPECT_EQ(end(61s, HookJob::set_copies), "setting_copies_failed");
+}
+
+TEST_F(HookMachineTest, SettingCopiesEndsWithItsTerm) {
+  promote();
+  EXPECT_EQ(order(1s, Kind::set_copies), "start set_copies");
+  EXPECT_EQ(order(1s, Kind::set_copies), "");
+  EXPECT_EQ(stop(2s, StopReason::hand_over), "terminate set_copies");
+  EXPECT_EQ(end(2s, HookJob::set_copies), "start demote");
+  EXPECT_EQ(end(3s, HookJob::demote), "demoted");
+  EXPECT_EQ(order(4s, Kind::lead), "start promote");
+  EXPECT_EQ(end(4s, HookJob::promote), "promoted");
+  EXPECT_EQ(order(5s, Kind::set_copies), "start set_copies");
+  EXPECT_EQ(order(5s, Kind::pause), "paused, terminate set_copies");
+  EXPECT_EQ(end(5s, HookJob::set_copies), "");
 }
 
 TEST_F(HookMachineTest, DetachingWaitsForTheFollowHookAndIsRepeated) {

@@ -28,6 +28,23 @@ TEST(HookReportTest, KeepsTextsShortPrintableAndFew) {
   EXPECT_FALSE(report.add_line("errors abound"));
 }
 
+TEST(HookReportTest, TakesTheLinesAboutTheData) {
+  HookReport report;
+  for (const char* line :
+       {"copies 3", "copies 2", "copies 4", "replay-lag 5000000000", "former-history a",
+        "former-history a", "former-history", "former-history b", "watch-pid -1"}) {
+    EXPECT_TRUE(report.add_line(line)) << line;
+  }
+  EXPECT_EQ(report.copies, 2);
+  EXPECT_EQ(report.replay_lag, 5'000'000'000);
+  EXPECT_EQ(report.former_histories, (Texts{"a", "b"}));
+  EXPECT_EQ(report.watched_pid, 0);
+  report.add({});
+  EXPECT_EQ(report.copies, 2);
+  report.add_line("copies many");
+  EXPECT_EQ(report.copies, 1);
+}
+
 TEST(HookReportTest, FileIsReadWhileItGrowsAndAfterItWasEmptied) {
   ReportFile file;
   const std::string path = file.named_in({}).at(0).second;
@@ -64,6 +81,30 @@ TEST(NoteKeeperTest, CauseOfFailedPromotionOutlastsItsDemotion) {
   EXPECT_EQ(keeper.notes().hook_error, "on-leader: no WAL");
   keeper.on_hook_end(HookJob::follow, {});
   EXPECT_EQ(keeper.notes(), election::ServiceNotes());
+}
+
+TEST(NoteKeeperTest, TheCopiesHoldUntilTheRoleChanges) {
+  NoteKeeper keeper(3);
+  keeper.on_check({.is_last_resort = true, .copies = 1}, /*is_healthy=*/true);
+  keeper.on_check({.error = "refused", .warnings = {"a slot"}}, /*is_healthy=*/true);
+  EXPECT_TRUE(keeper.notes().is_last_resort);
+  keeper.on_check({}, /*is_healthy=*/true);
+  EXPECT_EQ(keeper.notes().copies, 1);
+  keeper.on_hook_end(HookJob::follow, {});
+  EXPECT_EQ(keeper.notes(), election::ServiceNotes());
+}
+
+TEST(NoteKeeperTest, NoAcknowledgerDiffersFromNoReport) {
+  NoteKeeper keeper(3);
+  HookReport of_folder;
+  of_folder.add_line("acknowledgers 0");
+  HookReport of_round;
+  of_round.add(of_folder);
+  of_round.add({});
+  keeper.on_check(of_round, /*is_healthy=*/true);
+  EXPECT_TRUE(keeper.notes().counts_acknowledgers);
+  keeper.on_check({}, /*is_healthy=*/true);
+  EXPECT_FALSE(keeper.notes().counts_acknowledgers);
 }
 
 TEST(NoteKeeperTest, OneBadRoundChangesNoNote) {

@@ -54,6 +54,22 @@ class ServiceHealthTest : public testing::Test {
   Instant now_{};
 };
 
+TEST_F(ServiceHealthTest, ACrashCountsAtOnceButNotInAPromotionOrForAnEarlierRole) {
+  health_ = ServiceHealth(1, 5);
+  const auto crash = [this](std::uint64_t serial) {
+    return health_.on_check(now_, serial, /*has_passed=*/false, /*has_crashed=*/true);
+  };
+  ASSERT_EQ(check(true), true);
+  health_.on_order({.kind = Order::Kind::lead});
+  const std::uint64_t in_promotion = health_.expectation().serial;
+  EXPECT_EQ(crash(in_promotion), std::nullopt);
+  health_.on_report(Report::promoted);
+  EXPECT_EQ(crash(in_promotion), std::nullopt);
+  EXPECT_EQ(check(false), std::nullopt);
+  EXPECT_EQ(crash(health_.expectation().serial), false);
+  EXPECT_EQ(check(true), true);
+}
+
 TEST_F(ServiceHealthTest, TheRoleIsWhatTheLastHookHasEstablished) {
   EXPECT_EQ(role(), "none");
   order_to_follow();

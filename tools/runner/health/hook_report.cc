@@ -53,6 +53,8 @@ bool HookReport::add_line(std::string_view line) {
     copies = fewer_copies(copies, std::max(parse_integer<int>(text).value_or(1), 1));
   } else if (word == "crashed") {
     has_crashed = true;
+  } else if (word == "watch-pid") {
+    watched_pid = std::max(parse_integer<pid_t>(text).value_or(0), 0);
   } else if (word == "replay-lag") {
     replay_lag = std::max<std::int64_t>(parse_integer<std::int64_t>(text).value_or(0), 0);
   } else if (word == "former-history") {

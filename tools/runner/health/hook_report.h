@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,9 +26,10 @@ struct HookReport {
   bool cannot_reach_leader = false;
   bool has_progress = false;
   bool is_last_resort = false;
-  std::int64_t acknowledgers = 0;
+  std::optional<std::int64_t> acknowledgers{};
   std::int64_t copies = 0;   // 0: not reported
   bool has_crashed = false;  // counts only in a run that fails
+  pid_t watched_pid = 0;     // the service's main process; 0: not reported
   // The remaining fields are about the position that the same run gives.
   std::string history{};
   bool is_own_history = false;

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "conclave/base/os/stop.h"
@@ -33,6 +34,12 @@ std::string take_unread(const UniqueFd& pipe) {
   const ssize_t size = bytes.empty() ? 0 : ::read(pipe.get(), bytes.data(), bytes.size());
   bytes.resize(static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
   return bytes;
+}
+
+int poll_timeout_ms(Instant deadline) {
+  const Duration left =
+      std::clamp<Duration>(deadline - BootClock::now(), Duration(0), std::chrono::minutes(1));
+  return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count());
 }
 
 }  // namespace
@@ -93,6 +100,7 @@ MonitorAnswer Monitor::ask(std::string_view role, std::string_view leader, Durat
     has_answered_ = true;
     told_.clear();
     pauses_.reset();
+    watch(answer->report.watched_pid);
     return *std::move(answer);
   }
   line_.terminate();
@@ -129,11 +137,9 @@ Result<MonitorAnswer> Monitor::await_answer(Instant deadline, const std::stop_to
   MonitorAnswer answer;
   LineBuffer buffer;
   for (;;) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(
-        std::clamp<Duration>(deadline - BootClock::now(), Duration(0), std::chrono::minutes(1)));
     pollfd sources[3] = {
         {answers_.read_end.get(), POLLIN, 0}, {line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
-    ::poll(sources, 3, static_cast<int>(left.count()));
+    ::poll(sources, 3, poll_timeout_ms(deadline));
     for (const std::string& line : buffer.add(take_unread(answers_.read_end))) {
       if (trimmed(line).empty() || answer.report.add_line(line)) continue;
       if (!answer.take_line(line)) {
@@ -148,6 +154,25 @@ Result<MonitorAnswer> Monitor::await_answer(Instant deadline, const std::stop_to
       return Error{Errc::timed_out, "has not answered in time"};
     }
   }
+}
+
+// Before Linux 5.3 the call fails, and the next regular question notices the end of the process.
+void Monitor::watch(pid_t pid) {
+  if (std::exchange(watched_pid_, pid) == pid) return;
+  watched_ = UniqueFd(pid == 0 ? -1 : static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+}
+
+bool Monitor::await_exit(Instant deadline, const std::stop_token& stop) {
+  const StopEvent stopped(stop);
+  while (!stop.stop_requested() && BootClock::now() < deadline) {
+    pollfd sources[3] = {{watched_.get(), POLLIN, 0},
+                         {state_ == State::running ? line_.fd() : -1, POLLIN, 0},
+                         {stopped.fd(), POLLIN, 0}};
+    ::poll(sources, 3, poll_timeout_ms(deadline));
+    if (sources[0].revents != 0) watched_.reset();
+    if (sources[0].revents != 0 || sources[1].revents != 0) return true;
+  }
+  return false;
 }
 
 void Monitor::stop() {

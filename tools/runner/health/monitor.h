@@ -44,6 +44,9 @@ class Monitor {
   // terminated, and a later call starts a new one.
   MonitorAnswer ask(std::string_view role, std::string_view leader, Duration timeout,
                     const std::stop_token& stop);
+  // Blocks between two questions. Returns true early if the monitor ends, or the process that its
+  // last answer has named in a line `watch-pid`. Each such end is returned only once.
+  bool await_exit(Instant deadline, const std::stop_token& stop);
   // Terminates the monitor, and waits a short time for its end.
   void stop();
 
@@ -63,6 +66,7 @@ class Monitor {
   bool start(Instant deadline, const std::stop_token& stop);
   // Errors: timed_out; io, with what the monitor has done wrong.
   Result<MonitorAnswer> await_answer(Instant deadline, const std::stop_token& stop);
+  void watch(pid_t pid);
 
   enum class State : std::uint8_t { stopped, running, ending };
 
@@ -74,6 +78,8 @@ class Monitor {
   State state_ = State::stopped;
   bool has_answered_ = false;  // ever; until then the file may be some other script of that name
   std::string told_;           // the last fault
+  pid_t watched_pid_ = 0;
+  UniqueFd watched_;  // becomes readable when that process ends
   Instant start_at_{};
   Backoff pauses_{std::chrono::milliseconds(500), std::chrono::minutes(5)};
 };

@@ -8,8 +8,8 @@ void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
   // A round that fails may end before it gets to its warnings.
   const bool has_passed = report.error.empty();
   if (has_passed || !report.warnings.empty()) of_check_ = report;
-  // Only a round that passes can take back what an earlier round has said about the writes.
-  if (has_passed || report.copies != 0) copies_ = report.copies;
+  // A round that could not ask the service leaves standing what an earlier round has found.
+  if (report.copies != 0) copies_ = report.copies;
   is_last_resort_ = report.is_last_resort || (is_last_resort_ && !has_passed);
   rounds_without_leader_ =
       report.cannot_reach_leader ? std::min(rounds_without_leader_ + 1, fall_) : 0;
@@ -25,6 +25,7 @@ void NoteKeeper::on_hook_end(HookJob job, const HookReport& report) {
     refusal_ = report.error;
     return;
   }
+  if (job == HookJob::promote || job == HookJob::follow) copies_ = 0;
   of_hook_ = report;
   if (!report.error.empty()) {
     hook_error_ = std::string(hook_name(job)) + ": " + report.error;
@@ -48,8 +49,9 @@ election::ServiceNotes NoteKeeper::notes() const {
           .cannot_demote = flaws_.cannot_demote,
           .is_loading = is_loading_,
           .is_last_resort = is_last_resort_,
-          .acknowledgers = of_check_.acknowledgers,
-          .copies = copies_};
+          .acknowledgers = of_check_.acknowledgers.value_or(0),
+          .copies = copies_,
+          .counts_acknowledgers = of_check_.acknowledgers.has_value()};
 }
 
 }  // namespace conclave::runner

@@ -5,6 +5,7 @@
 #include "conclave/runner/policies/election.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <cstdlib>
 #include <memory>
@@ -18,6 +19,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
 #include "conclave/election/failover/candidate/candidate_core.h"
@@ -41,6 +43,11 @@ using election::CandidateCore;
 using election::Order;
 using election::StopReason;
 
+// Without a term, the main thread wakes only to continue a guardian that somebody has stopped.
+constexpr std::chrono::milliseconds kIdleInterval(500);
+// A failover that has waited this long for a hook says so, because its log would be silent otherwise.
+constexpr std::chrono::seconds kLoggedHookTimeMin(2);
+
 // Calls that other threads hand to the main thread, which polls fd().
 class MainThreadCalls {
  public:
@@ -62,6 +69,24 @@ class MainThreadCalls {
   std::vector<std::function<void()>> calls_;
   UniqueFd event_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
 };
+
+// Whoever types `conclave elect NAME VALUE` with the value of a candidate that manages a service
+// probably wants that candidate to lead. An election without hooks has no keys for this to read.
+void hint_at_hand_over(Client& client, const std::string& name, const std::string& value) {
+  const std::string prefix = election::Keys(name).records;
+  const Result<GetResult> records = client.get(Get{.key = prefix, .range_end = prefix_end(prefix)});
+  if (!records) return;
+  const bool has_namesake = std::ranges::any_of(records->kvs, [&](const KeyValue& record) {
+    const std::optional<election::Entry> entry = election::Entry::decode(record.value);
+    return entry && entry->process.label == value &&
+           (entry->settings.rank_changes || entry->settings.must_follow);
+  });
+  if (!has_namesake) return;
+  remark(printable("hint: " + name_text(value) +
+                   " is a candidate with hooks, and this command adds another one without; did you "
+                   "mean conclave elect " +
+                   shell_word(name) + " --hand-over " + shell_word(value) + "?"));
+}
 
 // Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the
 // queue. The candidate's machine waits out every fault of the store, and this class asks a
@@ -205,14 +230,17 @@ class ElectionPolicy final : CandidacyPort {
       attend_hooks();
       if (checks_) checks_->expect(candidacy_.health().expectation());
       if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
-      supervisor_.sleep(extend_interval_for(options_.ttl),
-                        {calls_->fd(), hooks_ ? hooks_->fd() : -1});
+      supervisor_.sleep(
+          turn_ || wait_ ? extend_interval_for(options_.ttl) : Duration(kIdleInterval),
+          {calls_->fd(), hooks_ ? hooks_->fd() : -1});
     }
   }
 
  private:
   bool order_hooks(Order order) override {
     if (order.kind == Order::Kind::lead) order.valid_until = term_deadline();
+    if (order.kind == Order::Kind::lead || order.kind == Order::Kind::detach)
+      ordered_at_ = BootClock::now();
     const bool is_sent = hooks_.value().order(order, variables(order));
     if (order.kind == Order::Kind::prepare)
       tell("preparing the hand-over to " + name_text(order.value));
@@ -261,6 +289,9 @@ class ElectionPolicy final : CandidacyPort {
             .deadline_extended = on_main_thread(&ElectionPolicy::on_deadline_extended)};
   }
   void on_waiting(const std::string& key) {
+    if (wait_ && options_.command.empty() && !std::exchange(has_sought_namesake_, true)) {
+      hint_at_hand_over(supervisor_.client(), name_, request_.candidate.value);
+    }
     if (wait_) return wait_->on_waiting(key);
     if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
   }
@@ -337,6 +368,7 @@ class ElectionPolicy final : CandidacyPort {
       const auto* const message = std::get_if<GuardedHooks::Message>(&*next);
       if (message == nullptr) continue;
       candidacy_.on_report(message->report, message->command);
+      after_hook(message->report);
       if (message->report == election::Report::demoted ||
           message->report == election::Report::paused)
         turn_.reset();
@@ -349,6 +381,19 @@ class ElectionPolicy final : CandidacyPort {
       });
     }
     if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) std::_Exit(EXIT_FAILURE);
+  }
+
+  void after_hook(election::Report report) {
+    using enum election::Report;
+    if (checks_ && (report == promoted || report == followed || report == copies_set)) {
+      checks_->expect(candidacy_.health().expectation());
+      checks_->check_now();
+    }
+    const auto taken =
+        std::chrono::floor<std::chrono::milliseconds>(BootClock::now() - ordered_at_);
+    if ((report != promoted && report != detached) || taken < kLoggedHookTimeMin) return;
+    tell((report == promoted ? "the promotion has taken " : "detaching has taken ") +
+         go_duration(taken));
   }
 
   // The environment of the hooks and the COMMAND that follow from `order`.
@@ -457,6 +502,7 @@ class ElectionPolicy final : CandidacyPort {
   std::string what_;
   std::optional<ElectionWait> wait_;  // only without a hook guardian
   bool told_waiting_ = false;
+  bool has_sought_namesake_ = false;
   bool has_rank_ = true;  // the last run of --priority-from has printed a number
   Candidacy candidacy_;
   NoteKeeper note_keeper_;
@@ -466,6 +512,7 @@ class ElectionPolicy final : CandidacyPort {
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   Leader leader_;                         // this candidate in its latest term
   Fence followed_;                        // of the latest order to follow
+  Instant ordered_at_{};                  // of the latest order to lead or to detach
   Instant promised_until_{};
   std::optional<ElectionChecks> checks_;
   std::jthread printer_;

@@ -42,10 +42,11 @@ ElectionChecks::ElectionChecks(const ElectionRequest& request, CandidateProcesse
     : request_(request), listener_(std::move(listener)) {
   using Stop = const std::stop_token&;
   bool has_position_monitor = false;
-  for (ServiceWatch& each : processes.watches) {
-    Watch& watch = watches_.emplace_back(Watch{each});
-    if (!each.monitor) continue;
-    has_position_monitor = has_position_monitor || each.gives_position;
+  // The list is complete before any thread starts, since each thread may walk through it.
+  for (ServiceWatch& each : processes.watches) watches_.push_back({each});
+  for (Watch& watch : watches_) {
+    if (!watch.processes.monitor) continue;
+    has_position_monitor = has_position_monitor || watch.processes.gives_position;
     threads_.emplace_back([this, &watch](Stop stop) { repeat_question(watch, stop); });
   }
   if (request.has_check()) threads_.emplace_back([this](Stop stop) { repeat_check(stop); });
@@ -69,9 +70,18 @@ void ElectionChecks::read_rank_now(std::uint64_t serial) {
   std::unique_lock lock(mutex_);
   rank_serial_ = serial;
   std::stop_source round = rank_round_;
+  for (Watch& watch : watches_) {
+    if (watch.processes.gives_position) watch.pause.request_stop();
+  }
   lock.unlock();
   round.request_stop();
-  rank_is_wanted_.notify_all();
+}
+
+void ElectionChecks::check_now() {
+  const std::lock_guard lock(mutex_);
+  ++check_serial_;
+  check_pause_.request_stop();
+  for (Watch& watch : watches_) watch.pause.request_stop();
 }
 
 Variables ElectionChecks::variables() const {
@@ -83,8 +93,12 @@ void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) 
   Monitor& monitor = watch.processes.monitor.value();
   const bool gives_position = watch.processes.gives_position;
   Instant check_at{};
-  std::unique_lock lock(mutex_);
+  std::uint64_t check_serial = 0;
   while (!stop.stop_requested()) {
+    std::unique_lock lock(mutex_);
+    std::stop_source pause = watch.pause = std::stop_source();
+    const std::stop_callback with_thread(stop, [&pause] { pause.request_stop(); });
+    if (std::exchange(check_serial, check_serial_) != check_serial_) check_at = {};
     const ServiceHealth::Expectation expected = expectation_;
     Round round{.expectation_serial = expected.serial,
                 .rank_serial = rank_serial_,
@@ -100,16 +114,16 @@ void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) 
       check_at = BootClock::now() + request_.check.pace.interval;
     }
     monitor_has_answered_.notify_all();
-    rank_is_wanted_.wait_for(lock, stop, check_at - BootClock::now(),
-                             [&] { return gives_position && rank_serial_ != round.rank_serial; });
+    lock.unlock();
+    if (monitor.await_exit(check_at, pause.get_token())) check_now();
   }
-  lock.unlock();
   monitor.stop();
 }
 
 void ElectionChecks::repeat_check(const std::stop_token& stop) {
-  for (bool is_paced = true; is_paced || sleep_for(request_.check.pace.interval, stop);) {
-    is_paced = false;
+  std::uint64_t check_serial = 0;
+  for (;;) {
+    bool is_paced = false;
     HookReport report;
     std::uint64_t serial = std::numeric_limits<std::uint64_t>::max();
     for (Watch& watch : watches_) {
@@ -119,7 +133,16 @@ void ElectionChecks::repeat_check(const std::stop_token& stop) {
       is_paced = is_paced || watch.processes.monitor;
     }
     if (stop.stop_requested()) return;
-    listener_.on_check(serial, report);
+    std::unique_lock lock(mutex_);
+    const bool is_extra = std::exchange(check_serial, check_serial_) != check_serial_;
+    std::stop_source pause = check_pause_ = std::stop_source();
+    lock.unlock();
+    const bool is_decisive =
+        report.error.empty() ? request_.check.pace.rise == 1 : report.has_crashed;
+    if (!is_extra || is_decisive) listener_.on_check(serial, report);
+    const std::stop_callback with_thread(stop, [&pause] { pause.request_stop(); });
+    if (!is_paced) sleep_for(request_.check.pace.interval, pause.get_token());
+    if (stop.stop_requested()) return;
   }
 }
 

@@ -44,6 +44,9 @@ class ElectionChecks {
   void expect(ServiceHealth::Expectation expectation);
   // Abandons a reading of the position that is under way, and begins the next one at once.
   void read_rank_now(std::uint64_t serial);
+  // Begins an extra round of checks at once. Such a round must not make --rise or --fall count
+  // faster, so the listener hears of it only if it reports a crash, or passes under --rise 1.
+  void check_now();
 
  private:
   // A monitor's answer, and what was so when it was asked.
@@ -56,6 +59,7 @@ class ElectionChecks {
   struct Watch {
     ServiceWatch& processes;
     std::optional<Round> unjudged{};  // the latest round; needs the mutex
+    std::stop_source pause{};         // ends the wait for the next question; needs the mutex
   };
 
   void repeat_question(Watch& watch, const std::stop_token& stop);
@@ -72,12 +76,13 @@ class ElectionChecks {
   const ElectionRequest& request_;
   Listener listener_;
   std::list<Watch> watches_;
-  std::mutex mutex_;  // for the next four
+  std::mutex mutex_;  // for the next six
   ServiceHealth::Expectation expectation_;
   std::uint64_t rank_serial_ = 0;
   std::stop_source rank_round_;  // ends one reading of the position, and the pause after it
   std::optional<Round> unranked_;
-  std::condition_variable_any rank_is_wanted_;
+  std::uint64_t check_serial_ = 0;  // counts the calls of check_now()
+  std::stop_source check_pause_;    // ends the pause after a round that no monitor paces
   std::condition_variable_any monitor_has_answered_;
   std::vector<std::jthread> threads_;
 };
