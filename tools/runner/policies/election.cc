@@ -45,7 +45,7 @@ using election::StopReason;
 
 // Without a term, the main thread wakes only to continue a guardian that somebody has stopped.
 constexpr std::chrono::milliseconds kIdleInterval(500);
-// A failover that has waited this long for a hook says so, because its log would be silent otherwise.
+// A hook that delays a failover for this long is logged, because the log would be silent otherwise.
 constexpr std::chrono::seconds kLoggedHookTimeMin(2);
 
 // Calls that other threads hand to the main thread, which polls fd().
