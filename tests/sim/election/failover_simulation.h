@@ -466,11 +466,7 @@ class FailoverSimulation final : public Simulation {
     operate<election::PauseMachine>(election::PauseConfig{.name = kElectionName},
                                     [this](const Result<PauseChange>& change) {
                                       if (change) checker_.on_paused(*change);
-                                      Duration length = world.between(1ms, 10s);
-                                      // The operator has been told that the pause may still arrive.
-                                      if (!change && change.error().code == Errc::unknown_outcome)
-                                        length += weather_.slow_max;
-                                      world.after(length, [this] { resume(); });
+                                      world.after(world.between(1ms, 10s), [this] { resume(); });
                                     });
   }
 

@@ -118,7 +118,9 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   }
   successor_key_ = successor->kv.key;
   if (successor == &head) {
-    if (snapshot.acting_leader() != nullptr || !config_.own_key.empty()) {
+    // An earlier request for another successor may still be on its way.
+    if (!config_.own_key.empty() ||
+        (snapshot.acting_leader() != nullptr && bar_delayed_writes(now, snapshot))) {
       end(HandOver{.former = head.leader(), .leader = head.leader()});
     }
     return;
