@@ -214,6 +214,8 @@ struct PlantedBugs {
   bool stores_every_replay_lag = false;
   // A candidate without hooks and without a position leads an election that judges positions.
   bool bystander_leads = false;
+  // A healthy leader hands over unasked, because its service has asked to be the last resort.
+  bool moves_last_resort_leader = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -87,15 +87,18 @@ TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
 }
 
 TEST(CopiesSimulation, ALastResortLeadsForItsDataAndIsNotMoved) {
-  LaggingReplica site(1);
-  site.b->notes.is_last_resort = true;
-  FailoverSimulation::power_off(*site.a);
-  site.simulation.await_leader(10s);
-  EXPECT_EQ(site.simulation.leader(), site.b);
-  site.c->stalled_until = {};
-  site.simulation.advance(10s);
-  EXPECT_EQ(site.simulation.leader(), site.b);
-  EXPECT_FALSE(site.simulation.failed());
+  const SeedRun run = [](std::uint64_t seed) {
+    LaggingReplica site(seed);
+    site.b->notes.is_last_resort = true;
+    FailoverSimulation::power_off(*site.a);
+    site.simulation.await_leader(10s);
+    EXPECT_EQ(site.simulation.leader(), site.b);
+    site.c->stalled_until = {};
+    site.simulation.advance(10s);
+    if (site.simulation.leader() != site.b) site.simulation.fail("the leader is moved");
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, moves_last_resort_leader)}});
 }
 
 TEST(CopiesSimulation, ALeaderNeedsNoReportOnlyAfterACleanStopWithAllItsData) {

@@ -89,7 +89,7 @@ TEST(ReplaySimulation, AFailoverPrefersTheFasterReplicaOnlyAmongEquals) {
       site.simulation.advance(3s);
       site.a->takes_writes = false;
       site.simulation.advance(2s);
-      c.read_time = 200ms;  // so b has the turn first
+      site.b->read_time = 200ms;  // b is the last to report, and so the first to campaign
       FailoverSimulation::power_off(*site.a);
       site.simulation.await_leader(10s);
       if (site.simulation.leader() != (are_equal ? &c : site.b))

@@ -437,6 +437,10 @@ void CandidatePlace::yield_to_drain(Instant now) {
   if (snapshot == nullptr || state_ != State::holding ||
       role_.state() != CandidateRole::State::leading)
     return;
+  if (CONCLAVE_PLANTED(moves_last_resort_leader) && role_.notes().is_last_resort &&
+      !snapshot->request && snapshot->queue.size() > 1 && may_send(now)) {
+    request_ = context_.send(now, request_txn(context_.keys, *snapshot, snapshot->queue[1], {}));
+  }
   const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
   if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
   const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
