@@ -48,7 +48,7 @@ class OnConclaved(Candidates):
 
     def test_a_leader_goes_on_alone_until_its_replica_has_caught_up(self) -> None:
         leader, replica = self.site(*SET_COPIES)
-        self.assertEqual(self.output("elect", "db", "--go-alone"), f"db goes on alone; {A} leads")
+        self.assertEqual(self.output("elect", "db", "--go-alone"), f"db goes on alone; {A} leads\n")
         self.assertEqual(self.copies_of(A), 1)
         self.finding("alone", f"has no failover: {A} goes on alone")
         self.stop(replica)
@@ -91,6 +91,15 @@ class OnConclaved(Candidates):
         self.stop(leader)
         self.serves("db", B)
         self.finding("too_few_copies", "only 1 copy is current")
+
+    def test_a_mistyped_command_says_why_it_waits_and_leaves_the_failsafe_mode_on(self) -> None:
+        for value in (A, B):
+            self.stand(value, "--priority-from", "echo 1", "--failsafe", f"127.0.0.1:{self.port()}")
+            self.serves("db", A)
+        self.conclave("elect", "db", B)
+        self.until("the reason", lambda: "not campaigning: it has neither hooks nor a position" in self.recent())
+        self.do("elect", "db", "--step-down")
+        self.until("the mode is on", lambda: self.shown("elect", "db", "--list")["failsafe"])
 
     def test_a_leader_without_acknowledgers_is_a_problem(self) -> None:
         self.site()
