@@ -135,7 +135,7 @@ class OnConclaved(Folders):
 
     def test_a_check_reports_a_crash_and_is_told_the_protocol(self) -> None:
         check = f'[ "$CONCLAVE_HOOK_PROTOCOL" = 2 ] && echo crashed {REPORT} && [ ! -e "$CONCLAVE_VALUE.gone" ]'
-        self.two(self.database(check=check), "--fall", 100000)
+        self.two(self.database(check=check), "--fall", 1000)
         self.assertEqual(self.events(f"{A} demote"), [])
         self.touch(f"{A}.gone")
         self.serves("db", B)

@@ -289,9 +289,7 @@ class ElectionPolicy final : CandidacyPort {
             .deadline_extended = on_main_thread(&ElectionPolicy::on_deadline_extended)};
   }
   void on_waiting(const std::string& key) {
-    if (wait_ && options_.command.empty() && !std::exchange(has_sought_namesake_, true)) {
-      hint_at_hand_over(supervisor_.client(), name_, request_.candidate.value);
-    }
+    seek_namesake();
     if (wait_) return wait_->on_waiting(key);
     if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
   }
@@ -309,7 +307,15 @@ class ElectionPolicy final : CandidacyPort {
   void on_deadline_extended(Instant until) { promised_until_ = until; }
   // Promises may outlast the session.
   Instant term_deadline() const { return std::max(turn_->valid_until(), promised_until_); }
-  void on_remark(const std::string& text) { tell(printable(text)); }
+  void on_remark(const std::string& text) {
+    tell(printable(text));
+    seek_namesake();
+  }
+  // This reads from the store, so it is called only once the candidate has to wait anyway.
+  void seek_namesake() {
+    if (hooks_ || !options_.command.empty() || std::exchange(has_sought_namesake_, true)) return;
+    hint_at_hand_over(supervisor_.client(), name_, request_.candidate.value);
+  }
 
   void on_order(const Order& order, const std::shared_ptr<session::Claim>& turn) {
     if (order.kind == Order::Kind::lead) {
