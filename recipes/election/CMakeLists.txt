@@ -3,7 +3,7 @@ conclave_room(election
           failover/campaign.cc candidate.cc failover/election_status.cc failover/leftovers.cc summary.cc
           failover/failsafe/candidate_failsafe.cc failover/failsafe/cold_start.cc failover/failsafe/link.cc failover/failsafe/message.cc
           failover/failsafe/promise_keeper.cc failover/failsafe/promise_seeker.cc failover/failsafe/roster.cc
-          failover/rules/data_loss.cc failover/rules/drain.cc failover/rules/holders.cc failover/rules/reason.cc failover/rules/succession.cc failover/rules/verdict.cc
+          failover/rules/data_loss.cc failover/rules/drain.cc failover/rules/histories.cc failover/rules/holders.cc failover/rules/reason.cc failover/rules/succession.cc failover/rules/verdict.cc
           failover/rules/alone.cc failover/rules/bystander.cc failover/rules/replay.cc
           failover/candidate/candidate_copies.cc failover/commands/go_alone.cc
           failover/candidate/candidate_core.cc failover/candidate/candidate_machine.cc failover/candidate/candidate_place.cc

@@ -5,6 +5,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
 #include "conclave/election/failover/rules/alone.h"
+#include "conclave/election/failover/rules/histories.h"
 #include "conclave/election/failover/rules/holders.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/election/failover/stored/entries.h"

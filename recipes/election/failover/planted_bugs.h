@@ -179,6 +179,18 @@ struct PlantedBugs {
   bool revokes_predecessor_undemoted = false;
   // Positions from different replication histories are compared.
   bool ignores_histories = false;
+  // Only the latest name that the leader has given to its history counts.
+  bool forgets_earlier_names = false;
+  // The former names that a service reports for its history do not count.
+  bool ignores_former_histories = false;
+  // A follower is out of sync if it got a name for the history that the leader has not reported.
+  bool ignores_followed_history = false;
+  // A leader that restarts with the history that it had at its election is out of sync.
+  bool overlooks_old_numbering = false;
+  // A position from another history raises the position that is stored for the last leader.
+  bool mixes_numberings = false;
+  // A candidate that is behind, and has just recovered, does not wait for a better candidate.
+  bool recovered_leads_at_once = false;
   // A candidate does not wait for a better candidate that is still loading its data.
   bool overtakes_loading = false;
   // The leader deletes its key as soon as one attempt to demote has failed.

@@ -81,6 +81,8 @@ SimReport thaw_stale_replica(std::uint64_t seed, Duration noticed_after, bool fa
   FailoverSimulation simulation(seed, false);
   simulation.set_ttl(10s);
   simulation.start_calm(std::nullopt, 20s);
+  simulation.leader()->has_fixed_position = true;
+  simulation.advance(3s);
   Replica& frozen = simulation.replica_at(1);
   frozen.source = nullptr;
   frozen.read_time = noticed_after == 0s ? 0s : 1h;
@@ -88,7 +90,10 @@ SimReport thaw_stale_replica(std::uint64_t seed, Duration noticed_after, bool fa
   simulation.advance(3s);
   const std::string key = simulation.leader()->promoted_on;
   for (Replica& replica : simulation.replicas()) {
-    if (&replica != &frozen) FailoverSimulation::power_off(replica);
+    if (&replica == &frozen) continue;
+    FailoverSimulation::power_off(replica);
+    // The store never hears of these writes, so the frozen replica is not known to be behind.
+    replica.position += 30;
   }
   frozen.read_time = noticed_after;
   frozen.reading_fails = true;
@@ -116,6 +121,52 @@ TEST(FailoverSimulation, AReplicaThatThawsLeavesOneTtlForABetterOne) {
 TEST(FailoverSimulation, AReplicaThatHasJustFrozenIsNotPromoted) {
   expect_rule_holds([](std::uint64_t seed) { return thaw_stale_replica(seed, 2s, true); },
                     {{PLANTED_BUG(election, promotes_frozen), "stale replica"}});
+}
+
+// A stale replica is unhealthy, or hangs without ever failing a check. The other two machines lose
+// power. The replica recovers before or at the end of the term, and the others are back 4 s after
+// that end.
+SimReport recover_stale_replica(std::uint64_t seed, bool hangs, bool is_early, bool others_return) {
+  FailoverSimulation simulation(seed, false);
+  simulation.set_ttl(10s);
+  simulation.start_calm(std::nullopt, 20s);
+  Replica& stale = simulation.replica_at(1);
+  stale.source = nullptr;
+  stale.follow_time = 1h;
+  stale.healthy = hangs;
+  simulation.advance(5s);
+  for (Replica& replica : simulation.replicas()) {
+    if (&replica != &stale) FailoverSimulation::power_off(replica);
+  }
+  if (hangs) stale.read_time = 1h;
+  const std::string key = simulation.snapshot().queue.front().kv.key;
+  const auto await_end_of_term = [&] {
+    while (simulation.snapshot().is_head(key) && !simulation.failed()) simulation.advance(100ms);
+  };
+  is_early ? simulation.advance(6s) : await_end_of_term();
+  stale.healthy = true;
+  stale.read_time = 0s;
+  if (hangs) stale.process->read_position();
+  await_end_of_term();
+  simulation.advance(4s);
+  for (Replica& replica : simulation.replicas()) {
+    if (others_return) FailoverSimulation::power_on(replica);
+  }
+  if (simulation.await_leader(1min) > 9s) simulation.fail("the election waits");
+  if (others_return && simulation.leader() == &stale) simulation.fail("the stale replica leads");
+  return simulation.report;
+}
+
+TEST(FailoverSimulation, AReplicaThatIsBehindAndHasJustRecoveredLeavesOneTtlForABetterOne) {
+  for (const bool hangs : {false, true}) {
+    for (const bool is_early : {false, true}) {
+      expect_rule_holds(
+          [=](std::uint64_t seed) { return recover_stale_replica(seed, hangs, is_early, true); },
+          {{PLANTED_BUG(election, recovered_leads_at_once), "stale replica"}});
+    }
+    expect_rule_holds(
+        [=](std::uint64_t seed) { return recover_stale_replica(seed, hangs, false, false); }, {});
+  }
 }
 
 TEST(FailoverSimulation, ASilentReplicaWaitsForOthersThatAreJustStarting) {

@@ -53,7 +53,7 @@ struct Replica {
   election::ServiceNotes notes{};
   // The rest is for synchronous_replication.h.
   WriteLog log{};
-  bool is_off = false;  // the service is not running, but remembers whom it replicates
+  bool is_off = false;            // the service is not running, but remembers whom it replicates
   bool is_lowered = false;        // its set-copies hook has made it acknowledge writes alone
   bool is_misconfigured = false;  // an operator has done the same by hand
   bool reports_copies = false;
@@ -76,6 +76,8 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   void quit() override;
   // With its guardian, so that nothing is demoted.
   void kill();
+  // Begins a reading, which replaces one that hangs.
+  void read_position();
   // Whether the guardian would demote the service if only the candidate were killed now.
   bool is_guarded() const { return hooks_.is_demotion_due(); }
 
@@ -95,7 +97,6 @@ class ReplicaProcess final : public RecipeProcess, runner::CandidacyPort {
   bool follow(const election::Order& order);
   bool attach(const election::Order& order);
   void check_and_read();
-  void read_position();
 
   Replica& replica_;
   Surroundings around_;

@@ -395,6 +395,7 @@ void CandidateMachine::set_healthy(Moment moment, bool healthy) {
 
 void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial,
                                 Provenance provenance) {
+  position_.convert_old_numbering(rank, provenance);
   role_.set_rank(rank);
   position_.on_position(moment.now, rank, serial, std::move(provenance));
   failsafe_.set_position(position_.position());

@@ -6,6 +6,7 @@
 
 #include "conclave/election/failover/planted_bugs.h"
 #include "conclave/election/failover/rules/data_loss.h"
+#include "conclave/election/failover/rules/histories.h"
 #include "conclave/election/failover/rules/holders.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/election/failover/rules/verdict.h"
@@ -18,6 +19,8 @@ constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
 // A candidate with a deadline stops waiting for better candidates this long before the deadline.
 constexpr Duration kCampaignTime = std::chrono::seconds(1);
 constexpr int kReadingsInStepMin = 5;
+// A service has hung if an answer to a position query comes this much later than usual.
+constexpr Duration kHangMin = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -38,8 +41,30 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
   if (!facts_.reading.is_missing) facts_.position = config.rank;
 }
 
+const Term* CandidatePosition::last_term_if_own() const {
+  const Term* last = memory_.view().last_promoted();
+  return last != nullptr && last->candidate == context_.candidate ? last : nullptr;
+}
+
+void CandidatePosition::convert_old_numbering(Rank& position, Provenance& provenance) {
+  if (!position) return;
+  const Term* own = last_term_if_own();
+  const bool converts = own != nullptr && !is_just_promoted_ &&
+                        has_old_numbering(*own, facts_, position, provenance.history);
+  latest_ = {position, provenance.history, converts};
+  if (!converts) return;
+  // The service may also have writes of the term, but nothing shows how many.
+  const Renumbering& renumbering = renumbering_of(*own, facts_);
+  latest_.history = renumbering.old_history;
+  position = renumbering.first_position;
+  provenance.history = history_of(*own, facts_);
+  provenance.former_histories.clear();
+}
+
 void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial,
                                     Provenance provenance) {
+  const Duration interval = answered_at_ == Instant{} ? Duration{} : now - answered_at_;
+  if (interval > std::exchange(answer_interval_, interval) + kHangMin) is_well_ = false;
   answered_at_ = now;
   note_pace(position);
   if (position && !facts_.reading.is_missing && position != facts_.position) has_moved_ = true;
@@ -52,12 +77,30 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
   if (position) {
     facts_.position = position;
     replay_.on_reading(now, *position, provenance.replay_lag);
+    if (provenance.history != facts_.provenance.history &&
+        std::ranges::count(provenance.former_histories, facts_.provenance.history) == 0) {
+      facts_.followed_history.clear();
+    }
     facts_.provenance = std::move(provenance);
   }
   if (has_loaded_) note_highest();
   is_lag_checked_ = false;
   answered_serial_ = std::max(answered_serial_, serial);
   if (serial >= needed_serial_) facts_.reading.after_term = to_read_after_;
+  if (is_outdated()) return;
+  if (position && !is_just_promoted_) before_promotion_ = latest_;
+  if (std::exchange(has_just_followed_, false) && position) {
+    note_followed_history(memory_.view().last_promoted());
+  }
+}
+
+// A follow hook that has succeeded, and has changed the service's history, has given the service
+// the leader's history. That holds even under a name that the leader has not reported yet.
+void CandidatePosition::note_followed_history(const Term* last) {
+  if (CONCLAVE_PLANTED(ignores_followed_history)) return;
+  if (last == nullptr || last->id != facts_.synced || history_before_following_.empty()) return;
+  if (facts_.provenance.history != history_before_following_ && is_of_other_history(*last, facts_))
+    facts_.followed_history = last->new_history;
 }
 
 void CandidatePosition::note_pace(Rank position) {
@@ -85,6 +128,7 @@ bool CandidatePosition::keeps_up() const {
 void CandidatePosition::on_following(TermId term, bool succeeded) {
   has_follow_failed_ = !succeeded;
   if (CONCLAVE_PLANTED(failed_follower_is_in_sync)) succeeded = true;
+  has_just_followed_ = succeeded;
   if (succeeded) {
     facts_.synced = term;
     facts_.led.final_term = 0;
@@ -97,6 +141,7 @@ void CandidatePosition::on_following(TermId term, bool succeeded) {
 
 void CandidatePosition::on_promoted() {
   is_just_promoted_ = true;
+  facts_.followed_history.clear();
   facts_.led.final_term = 0;
   highest_.reset();
   if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
@@ -155,6 +200,7 @@ void CandidatePosition::advance(Instant now, const Placement& placement) {
     note_highest();
     note_lag(now, *snapshot, placement);
     note_overdue_reading(now);
+    note_recovery(now);
     // Do not start the wait for a better candidate while failover is paused, as nobody can be
     // elected.
     if (!facts_.settings.never_leads &&
@@ -211,6 +257,15 @@ void CandidatePosition::note_silence() {
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
 }
 
+// Notes when the service has become healthy, or has ended a hang. Only the first recovery during a
+// failover counts, so that a service which keeps failing does not wait for ever.
+void CandidatePosition::note_recovery(Instant now) {
+  const bool is_well = role_.may_lead() && (is_well_ || !facts_.reading.is_missing);
+  if (std::exchange(is_well_, is_well) || !is_well) return;
+  const TermId ended = memory_.view().vacant_after();
+  if (ended == 0 || std::exchange(recovered_after_, ended) != ended) recovered_at_ = now;
+}
+
 // Notices when a failover has waited a whole TTL for a new reading of our position. A position
 // query or a hook can hang even though the health check passes.
 void CandidatePosition::note_overdue_reading(Instant now) {
@@ -229,6 +284,16 @@ void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) 
     first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
                                placement.deadline - std::min(kCampaignTime, left / 2));
   }
+  // What has brought our service back may be bringing better ones back too. So a service that is
+  // known to be behind waits for one TTL from its recovery, as it would from its start.
+  const Memory& view = memory_.view();
+  bool waits_anew = view.vacant_after() != 0 &&
+                    (facts_.position < view.leader_position() || !is_in_sync(view, facts_));
+  if (CONCLAVE_PLANTED(recovered_leads_at_once)) waits_anew = false;
+  if (first_ttl_ends_ && waits_anew) {
+    first_ttl_ends_ = std::max(
+        *first_ttl_ends_, std::min(recovered_at_ + config.ttl, placement.deadline - kCampaignTime));
+  }
   facts_.in_first_ttl = config.rank_changes && !config.first_campaign.only_if_free &&
                         !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
 }
@@ -241,6 +306,12 @@ void CandidatePosition::load(const Entry& record) {
     facts_.position = record.position;
     facts_.provenance = record.provenance;
   }
+  if (facts_.provenance.history == record.provenance.history)
+    facts_.followed_history = record.followed_history;
+  // A reading from before the election was known may need a conversion, so it is repeated.
+  const Term* own = last_term_if_own();
+  if (own != nullptr && has_old_numbering(*own, facts_, facts_.position, facts_.provenance.history))
+    on_hook_ended();
   highest_ = record.highest_position || record.reading.is_outdated ? record.highest_position
                                                                    : record.position;
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
@@ -272,20 +343,53 @@ void CandidatePosition::note_terms() {
   }
   if (last == nullptr) facts_.synced = kBeforeAnyTerm;
   if (last != nullptr) facts_.seen = last->id;
+  if (last != nullptr && (std::exchange(leaders_history_, last->new_history) != last->new_history ||
+                          history_before_following_.empty())) {
+    history_before_following_ = facts_.provenance.history;
+  }
 
   // The rest of this function tracks the position that this candidate reached as leader. It is kept
   // apart from the current position, which decreases if the service loses data.
   const bool has_max_lag = context_.config.max_lag.has_value();
   const Term* own = view.find(memory_.own_term());
   if (own == nullptr || own->has_ended()) {
-    own = has_max_lag && last != nullptr && last->candidate == context_.candidate ? last : nullptr;
+    own = has_max_lag ? last_term_if_own() : nullptr;
   }
   if (own == nullptr || own->id != facts_.led.term) trend_ = Trend::constant;
   if (own == nullptr) return;
-  if (facts_.led.term != own->id)
-    facts_.led = {.term = own->id, .final_term = facts_.led.final_term};
+  if (facts_.led.term != own->id) {
+    // After a promotion that has failed, `own` is an earlier term again, and keeps its numbering.
+    const bool is_renumbered = !own->new_history.empty();
+    facts_.led = {.term = own->id,
+                  .position = is_renumbered ? own->position : Rank(),
+                  .is_renumbered = is_renumbered,
+                  .history = own->new_history,
+                  .final_term = facts_.led.final_term,
+                  .renumbering = own->renumbering};
+  }
   if (!facts_.reading.is_missing && role_.entry().settings.rank_changes && own->promoted)
     note_led_position(*own);
+}
+
+// A promotion, also on --resume, may restart the numbering of positions. So if the first reading
+// after a promotion is lower than before, count on from that reading. A drop below the position at
+// which we were elected could also be data loss. Such a drop is therefore accepted only if the
+// service reports an id for its replication history.
+void CandidatePosition::note_renumbering(const Term& own, bool names_history) {
+  const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
+  // A converted position hides the drop.
+  const bool counts_anew = facts_.position < before || before_promotion_.is_converted;
+  if (CONCLAVE_PLANTED(keeps_position_over_promotion)) return;
+  if (!counts_anew) return;
+  facts_.led = {.term = own.id,
+                .position = facts_.position,
+                .is_renumbered = true,
+                .final_term = facts_.led.final_term,
+                .renumbering = {.first_position = facts_.position}};
+  if (names_history && before_promotion_.history != facts_.provenance.history) {
+    facts_.led.renumbering.old_history = before_promotion_.history;
+    facts_.led.renumbering.old_position = before_promotion_.position;
+  }
 }
 
 void CandidatePosition::note_led_position(const Term& own) {
@@ -293,21 +397,21 @@ void CandidatePosition::note_led_position(const Term& own) {
   // A promotion may discard data, so a leader ignores a position that was read before its promotion
   // finished.
   if (is_outdated() && leads) return;
-  // A promotion, also on --resume, may restart the numbering of positions. So if the first reading
-  // after a promotion is lower than before, count on from that reading. A drop below the position
-  // at which we were elected could also be data loss. Such a drop is therefore accepted only if the
-  // service reports an id for its replication history.
-  const bool names_history = leads && !facts_.provenance.history.empty();
-  const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
-  bool counts_anew = std::exchange(is_just_promoted_, false) && facts_.position < before;
-  if (CONCLAVE_PLANTED(keeps_position_over_promotion)) counts_anew = false;
-  if (counts_anew) {
-    facts_.led.position = facts_.position;
-    facts_.led.is_renumbered = true;
+  const std::string& name = facts_.provenance.history;
+  if (std::exchange(is_just_promoted_, false)) note_renumbering(own, leads && !name.empty());
+  // A new name belongs to the term's history if the service says so, or if it appears in the term
+  // without a drop of the position.
+  const bool is_known = !facts_.led.history.empty() && !is_of_other_history(own, facts_);
+  if (facts_.led.is_renumbered && !name.empty() &&
+      (is_known || (leads && facts_.position >= facts_.led.position))) {
+    rename_history(facts_.led, name);
   }
-  if (names_history && facts_.led.is_renumbered) facts_.led.history = facts_.provenance.history;
-  facts_.led.position =
-      context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
+  bool is_comparable = !is_of_other_history(own, facts_);
+  if (CONCLAVE_PLANTED(mixes_numberings)) is_comparable = true;
+  if (is_comparable) {
+    facts_.led.position =
+        context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
+  }
   const bool is_final =
       memory_.has_demoted_own_term() && is_read_after_own_term() && !is_outdated();
   if (is_final && facts_.copies != 0) facts_.led.final_term = own.id;

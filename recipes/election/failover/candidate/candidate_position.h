@@ -27,6 +27,9 @@ class CandidatePosition {
   CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
                     const CandidateRole& role);
 
+  // Call this with each reading, before anything uses it. If the last leader's service has gone back
+  // to the history of its election, the reading becomes the first position of the term's history.
+  void convert_old_numbering(Rank& position, Provenance& provenance);
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
   void on_promoted();
@@ -73,6 +76,17 @@ class CandidatePosition {
   bool is_restored() const;
 
  private:
+  // A reading as the service has reported it, before any conversion.
+  struct Reported {
+    Rank position{};
+    std::string history{};
+    bool is_converted = false;
+  };
+
+  const Term* last_term_if_own() const;
+  void note_followed_history(const Term* last);
+  void note_renumbering(const Term& own, bool names_history);
+  void note_recovery(Instant now);
   void note_terms();
   void note_led_position(const Term& own);
   void note_need_for_position(Instant now, const Snapshot& snapshot, const Placement& placement,
@@ -103,6 +117,11 @@ class CandidatePosition {
   TermId silent_after_ = 0;
   // The term before the latest failover during which our position queries recovered.
   TermId back_after_ = 0;
+  // Whether the service has been healthy, and has answered without hanging, since `recovered_at_`.
+  bool is_well_ = false;
+  Instant recovered_at_{};
+  TermId recovered_after_ = 0;          // the term before the latest failover in which it recovered
+  Duration answer_interval_{};          // between the last two answers to position queries
   std::optional<Instant> stale_since_;  // when a failover began to wait for our position
   bool is_reading_overdue_ = false;
 
@@ -110,6 +129,13 @@ class CandidatePosition {
   // How many consecutive reads found this follower at or past the position that the leader had at
   // the previous read.
   int readings_in_step_ = 0;
+
+  Reported latest_;            // the latest successful reading
+  Reported before_promotion_;  // the latest one that no running hook had made outdated
+  // The last leader's name for its history, and our service's name when we first saw the leader's.
+  std::string leaders_history_;
+  std::string history_before_following_;
+  bool has_just_followed_ = false;  // true from a successful follow hook until the next reading
 
   bool is_just_promoted_ = false;  // true from a promotion until the position is next read
   Rank highest_;                   // the peak position since the last promotion or change of leader

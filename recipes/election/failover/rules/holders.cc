@@ -6,6 +6,7 @@
 #include "conclave/base/check.h"
 #include "conclave/election/failover/planted_bugs.h"
 #include "conclave/election/failover/rules/alone.h"
+#include "conclave/election/failover/rules/histories.h"
 #include "conclave/election/failover/rules/succession.h"
 
 namespace conclave::election {

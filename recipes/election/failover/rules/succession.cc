@@ -6,6 +6,7 @@
 
 #include "conclave/election/failover/planted_bugs.h"
 #include "conclave/election/failover/rules/bystander.h"
+#include "conclave/election/failover/rules/histories.h"
 #include "conclave/election/failover/rules/replay.h"
 
 namespace conclave::election {
@@ -39,14 +40,6 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
     if (is_last) break;
   }
   return nullptr;
-}
-
-bool is_of_other_history(const Term& term, const Entry& entry) {
-  if (CONCLAVE_PLANTED(ignores_histories)) return false;
-  // A leader publishes a new history id in its own status first, so prefer that to the term's copy.
-  const std::string& leaders = entry.led.term == term.id ? entry.led.history : term.new_history;
-  const std::string& own = entry.provenance.history;
-  return !leaders.empty() && !own.empty() && own != leaders;
 }
 
 bool has_followed_last_term(const Memory& memory, const Entry& entry) {

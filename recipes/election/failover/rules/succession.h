@@ -17,9 +17,6 @@ namespace conclave::election {
 // clients, such as etcdctl. Returns the first such key that is in the way, or null.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
-// Whether the candidate's data is known to have diverged from the leader's. That is so if the
-// leader reset its replication offsets in `term`, and the candidate reports another history id.
-bool is_of_other_history(const Term& term, const Entry& entry);
 // Whether the candidate is the last promoted leader, or has synced with it by running its
 // --on-follower hook. A candidate without that hook has nothing to sync, and always counts.
 bool has_followed_last_term(const Memory& memory, const Entry& entry);

@@ -145,6 +145,8 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("position", position);
   codec.if_set_unbounded("highest", highest_position);
   codec.if_set("history", provenance.history);
+  codec.if_set("former_histories", provenance.former_histories);
+  codec.if_set("followed_history", followed_history);
   codec.if_set("own_history", provenance.is_own);
   codec.if_set_unbounded("replay_lag", provenance.replay_lag);
   provenance.replay_lag = std::max<std::int64_t>(provenance.replay_lag, 0);
@@ -168,6 +170,7 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set_unbounded("mark", led.position);
   codec.if_set("mark_history", led.history);
   codec.if_set("renumbered", led.is_renumbered);
+  led.renumbering.describe(codec);
   codec.if_set_unbounded("final_term", led.final_term);
   codec.if_set("holds", pause.kept_key);
   codec.if_set("has_let_go", pause.is_confirmed);
@@ -473,6 +476,7 @@ Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
     if (record == records.end() || record->second.led.term != term.id) continue;
     const Entry& own = record->second;
     term.new_history = own.led.history;
+    term.renumbering = own.led.renumbering;
     const bool may_fall = (runs && !own.max_lag) || own.led.is_renumbered;
     term.position = may_fall ? own.led.position : std::max(term.position, own.led.position);
   }

@@ -136,6 +136,7 @@ struct Entry {
     std::string history{};       // the service's id for the offsets that count from that reset
     // With --copies, this is set to `term` once `position` has been read after the demotion.
     TermId final_term = 0;
+    Renumbering renumbering{};
   };
   // The state of a leader whose service stays promoted while an operator has paused failover.
   struct PausedTerm {
@@ -169,6 +170,9 @@ struct Entry {
   // lower `position` means that data was lost. Empty unless `position` is lower or is outdated.
   Rank highest_position{};
   Provenance provenance{};  // `replay_lag` is 0 unless the replay is slow; see rules/replay.h
+  // The leader's name for its history when this candidate followed it, if the service came out of
+  // that with another name. It counts for as long as the service keeps that other name.
+  std::string followed_history{};
   Reading reading{};
   Follower follower{};
   LedTerm led{};

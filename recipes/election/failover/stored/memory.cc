@@ -46,6 +46,7 @@ void describe(FieldCodec codec, Term& term) {
   codec.if_set("disputed", term.is_disputed);
   codec.if_set("had_more_holders", term.had_more_holders);
   codec.if_set("new_history", term.new_history);
+  term.renumbering.describe(codec);
 }
 
 std::string term_prefix(std::size_t index) {
@@ -66,6 +67,13 @@ void add_knowledge(Term& term, const Term& known) {
     term.new_history = known.new_history;
     term.position = known.position;
   }
+  // Keep the later name of the history, and the details that release 0.5 drops from the store.
+  if (known.renumbering.had_name(term.new_history)) {
+    term.new_history = known.new_history;
+    term.renumbering = known.renumbering;
+  } else if (term.new_history == known.new_history && !term.renumbering.first_position) {
+    term.renumbering = known.renumbering;
+  }
   if (!known.has_ended()) return;
   if (!term.has_ended()) term.ended_ms = known.ended_ms;
   if (term.why_ended() == TermEnd::none || term.why_ended() == TermEnd::lost)
@@ -73,6 +81,17 @@ void add_knowledge(Term& term, const Term& known) {
 }
 
 }  // namespace
+
+bool Renumbering::had_name(const std::string& name) const {
+  return std::ranges::find(earlier_names, name) != earlier_names.end();
+}
+
+void Renumbering::describe(FieldCodec& codec) {
+  codec.if_set("earlier_names", earlier_names);
+  codec.if_set("old_history", old_history);
+  codec.if_set_unbounded("old_position", old_position);
+  codec.if_set_unbounded("first_position", first_position);
+}
 
 TermEnd Term::why_ended() const {
   return static_cast<TermEnd>(std::ranges::find(kTermEndWords, reason) - kTermEndWords.begin());

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/election/election.h"
+#include "conclave/session/fields.h"
 #include "conclave/store/types.h"
 
 namespace conclave::election {
@@ -43,6 +44,21 @@ enum class TermEnd : std::uint8_t {
   other,  // a reason that a later release has stored; Term::reason keeps the string
 };
 
+// What is known about a promotion that has reset the service's replication offsets, and so has
+// begun a new history. rules/histories.h uses it.
+struct Renumbering {
+  // The names that the leader's service gave to the new history before its latest one.
+  std::vector<std::string> earlier_names{};
+  // At the promotion, the same data had `old_position` in `old_history`, and `first_position` in
+  // the new history.
+  std::string old_history{};
+  std::optional<std::int64_t> old_position{};
+  std::optional<std::int64_t> first_position{};
+
+  bool had_name(const std::string& name) const;
+  void describe(session::FieldCodec& codec);
+};
+
 struct Term : TermRecord {
   TermId id = 0;
   std::string candidate{};  // identifies the leader; empty if it keeps no state in the store
@@ -55,9 +71,10 @@ struct Term : TermRecord {
   // True if an operator has removed one of this term's replicas with --forget. The term may then
   // have acknowledged writes, even though fewer than --copies of its replicas are still known.
   bool had_more_holders = false;
-  // If the service reset its replication offsets in this term, the id that it gave the new sequence
-  // of offsets. Otherwise empty.
+  // If the service reset its replication offsets in this term, the latest name that it gave the new
+  // sequence of offsets. Otherwise empty.
   std::string new_history{};
+  Renumbering renumbering{};
 
   bool has_ended() const { return ended_ms != 0; }
   TermEnd why_ended() const;
