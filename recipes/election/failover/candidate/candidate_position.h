@@ -27,8 +27,8 @@ class CandidatePosition {
   CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
                     const CandidateRole& role);
 
-  // Call this with each reading, before anything uses it. If the last leader's service has gone back
-  // to the history of its election, the reading becomes the first position of the term's history.
+  // Call this with each reading, before anything uses it. If the last leader's service has gone
+  // back to the history of its election, the reading becomes the first position of the term.
   void convert_old_numbering(Rank& position, Provenance& provenance);
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
