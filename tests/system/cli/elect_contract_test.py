@@ -1,4 +1,5 @@
 """What docs/hooks.md promises to those who write hooks, on real processes."""
+import json
 import signal
 import time
 
@@ -151,6 +152,17 @@ class OnConclaved(Folders):
         self.serves("db", A)
         self.do("elect", "db", "--go-alone")
         self.assertEqual(self.events(f"{A} copies")[:2], [f"{A} copies database 1 of 2", f"{A} copies address 1 of 2"])
+
+    def test_resume_without_a_pause_bars_a_delayed_one(self) -> None:
+        self.two(self.monitored())
+
+        def memory() -> dict[str, object]:
+            return dict(json.loads(self.ask("get", "+elect/db/s/memory", "-w", "json").stdout)["kvs"][0])
+
+        before = memory()
+        self.assertIn("was not paused", self.ask("elect", "db", "--resume").stdout)
+        self.assertNotEqual(memory()["mod_revision"], before["mod_revision"])
+        self.assertEqual(memory()["value"], before["value"])
 
     def test_a_bare_command_with_the_value_of_a_replica_gets_a_hint(self) -> None:
         self.two(self.monitored())
