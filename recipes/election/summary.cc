@@ -320,7 +320,11 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
 
 std::string unreplicated_text(const ElectionStatus& status) {
   const std::string leader = status.unreplicated_on.value_or("");
-  if (status.is_alone) return leader + " goes on alone until a replica has caught up";
+  if (status.is_alone) {
+    const bool waits = status.leader_acts && !status.candidates.front().waiting.empty();
+    return leader + " goes on alone until a replica has caught up" +
+           (waits ? "; first " + status.candidates.front().waiting : "");
+  }
   const std::string text = leader + " has acknowledged writes with fewer copies than --copies " +
                            std::to_string(status.copies);
   return text + (status.leader_acts

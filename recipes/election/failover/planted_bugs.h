@@ -228,6 +228,20 @@ struct PlantedBugs {
   bool bystander_leads = false;
   // A healthy leader hands over unasked, because its service has asked to be the last resort.
   bool moves_last_resort_leader = false;
+  // A leader that crashed while it was alone counts its unfinished last write as lost data.
+  bool torn_write_is_data_loss = false;
+  // --go-alone ends when a replica has caught up that cannot acknowledge writes.
+  bool alone_ends_without_acknowledger = false;
+  // Candidates do not notice that a restore has removed the note about unreplicated writes.
+  bool restore_hides_unreplicated_writes = false;
+  // A hand-over is refused although the successor would finish its replay in a moment.
+  bool refuses_short_replay = false;
+  // With --copies, the first candidate waits for a better one that --copies keeps out of the queue.
+  bool awaits_blocked_candidate = false;
+  // With --copies, the first candidate waits a TTL for a replica whose report it does not need.
+  bool awaits_needless_report = false;
+  // With --copies, the wait for positions starts anew when a candidate becomes the first.
+  bool wait_restarts_with_turn = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -151,6 +151,108 @@ TEST(AloneSimulation, ALeaderThatCrashesAloneGoesOnAloneWithoutAnOperator) {
                     {{PLANTED_BUG(election, lone_leader_awaits_replicas), "after the restart"}});
 }
 
+// The leader goes on alone, reports a position inside an unfinished write, and loses power.
+void crash_in_a_write(Site& site) {
+  site.simulation.stop_checking();
+  site.go_alone();
+  site.simulation.advance(3s);
+  site.a->takes_writes = site.a->reports_copies = false;
+  site.a->unfinished_write = 5;
+  site.simulation.advance(3s);
+  FailoverSimulation::power_off(*site.a);
+  site.a->unfinished_write = 0;
+  site.a->reports_copies = true;
+  site.simulation.advance(6s);
+}
+
+TEST(AloneSimulation, ALeaderThatCrashesInTheMiddleOfAWriteLeadsAgain) {
+  const SeedRun run = [](std::uint64_t seed) {
+    Site site(seed, 3);
+    site.power_replicas(false);
+    crash_in_a_write(site);
+    FailoverSimulation::power_on(*site.a);
+    site.simulation.advance(10s);
+    site.expect(site.simulation.accepts_writes(), "nobody leads");
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, torn_write_is_data_loss), "nobody leads"}});
+}
+
+TEST(AloneSimulation, AReplicaThatHasReceivedPartOfTheTornWriteBlocksNobody) {
+  const SeedRun run = [](std::uint64_t seed) {
+    Site site(seed, 3);
+    FailoverSimulation::power_off(site.simulation.replica_at(2));
+    site.b->unfinished_write = 3;
+    crash_in_a_write(site);
+    FailoverSimulation::power_on(*site.a);
+    site.simulation.advance(10s);
+    site.expect(site.simulation.accepts_writes(), "nobody leads");
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, torn_write_is_data_loss), "nobody leads"}});
+}
+
+TEST(AloneSimulation, ALeaderThatHasLostMoreThanATornWriteDoesNotLead) {
+  for (const bool loses_replicated_write : {true, false}) {
+    Site site(1, 2);
+    site.power_replicas(false);
+    site.simulation.advance(3s);
+    const std::size_t replicated = site.b->log.size();
+    crash_in_a_write(site);
+    if (loses_replicated_write) {
+      site.a->log.resize(replicated - 1);
+    } else {
+      site.a->unfinished_write = 2'000'000;
+      FailoverSimulation::power_on(*site.a);
+      site.simulation.advance(10s);
+      FailoverSimulation::power_off(*site.a);
+      site.a->unfinished_write = 0;
+    }
+    FailoverSimulation::power_on(*site.a);
+    site.simulation.advance(20s);
+    EXPECT_EQ(site.simulation.leader(), nullptr);
+    EXPECT_FALSE(site.simulation.failed());
+  }
+}
+
+TEST(AloneSimulation, ItGoesOnWhileOnlyAReplicaThatCannotAcknowledgeHasCaughtUp) {
+  const SeedRun run = [](std::uint64_t seed) {
+    Site site(seed, 2);
+    site.a->notes.counts_acknowledgers = true;
+    site.go_alone();
+    site.reboot_while_writing(*site.b);
+    site.expect(site.a->is_lowered, "it ends too early");
+    site.expect(site.record_of(*site.a).wait_text.ends_with("can acknowledge writes"),
+                "it gives no reason");
+    site.a->notes.acknowledgers = 1;
+    site.simulation.advance(10s);
+    site.expect(site.is_back_to_normal(*site.a), "it does not end");
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, alone_ends_without_acknowledger), "too early"}});
+}
+
+TEST(AloneSimulation, AReplicaRemembersUnreplicatedWritesThroughARestoreWithinTheTerm) {
+  const SeedRun run = [](std::uint64_t seed) {
+    Site site(seed, 2);
+    site.simulation.stop_checking();
+    site.simulation.back_up();
+    site.b->stalled_until = Instant::max();
+    site.go_alone();
+    site.simulation.advance(3s);
+    FailoverSimulation::power_off(*site.a);
+    site.simulation.restore();
+    site.simulation.advance(30s);
+    site.expect(site.record_of(*site.b).reason == election::Reason::may_lack_writes, "no reason");
+    FailoverSimulation::power_on(*site.a);
+    site.simulation.await_leader(15s);
+    site.expect(site.simulation.leader() == site.a, "the former leader does not lead");
+    return site.simulation.report;
+  };
+  expect_rule_holds(run,
+                    {{PLANTED_BUG(election, restore_hides_unreplicated_writes), "write is lost"}});
+}
+
 TEST(AloneSimulation, ASiteOfTwoRebootsBothMachinesWhileWritesGoOn) {
   const SeedRun run = [](std::uint64_t seed) {
     Site site(seed, 2);
@@ -171,8 +273,9 @@ TEST(AloneSimulation, ASiteOfTwoRebootsBothMachinesWhileWritesGoOn) {
 TEST(AloneSimulation, ItEndsAfterAQuarterOfAnHourIfTheReplicaStays) {
   Site site(1, 2);
   site.go_alone();
-  site.simulation.advance(14min);
+  site.simulation.advance(14min + 5s);
   EXPECT_TRUE(site.a->is_lowered);
+  EXPECT_EQ(site.record_of(*site.a).wait_text, "it waits up to 1 min for a replica to go down");
   site.simulation.advance(70s);
   EXPECT_TRUE(site.is_back_to_normal(*site.a));
   EXPECT_FALSE(site.simulation.failed());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 
 #include <gtest/gtest.h>
 
@@ -115,6 +116,99 @@ TEST(CopiesSimulation, ALeaderNeedsNoReportOnlyAfterACleanStopWithAllItsData) {
     site.simulation.advance(15s);
     EXPECT_EQ(site.simulation.leader(), is_clean && keeps_data ? site.a : nullptr);
   }
+}
+
+// The leader a and its replicas have the same data. The TTL is long, so that a wait for it shows.
+struct IdleSite {
+  IdleSite(std::uint64_t seed, int machines) : simulation(seed, is_replay(), machines) {
+    simulation.set_ttl(10s);
+    simulation.use_copies(2);
+    simulation.start_calm(election::kAnyLag, 20s);
+    a = simulation.leader();
+    b = &simulation.replica_at(1);
+    c = &simulation.replica_at(2);
+  }
+
+  void stop_writing() {
+    a->takes_writes = false;
+    simulation.advance(3s);
+  }
+  void expect_prompt_leader(const Replica* wanted) {
+    if (simulation.await_leader(1min) > 4s) simulation.fail("the election waits");
+    if (simulation.leader() != wanted) simulation.fail("a wrong leader");
+  }
+
+  FailoverSimulation simulation;
+  Replica* a;
+  Replica* b;
+  Replica* c;
+};
+
+TEST(CopiesSimulation, NobodyWaitsForABetterCandidateThatMayLackWrites) {
+  const SeedRun run = [](std::uint64_t seed) {
+    IdleSite site(seed, 4);
+    site.stop_writing();
+    FailoverSimulation::power_off(site.simulation.replica_at(3));
+    FailoverSimulation::power_off(*site.c);
+    site.simulation.advance(12s);
+    site.a->is_retired = true;
+    site.a->process->quit();
+    site.simulation.advance(3s);
+    site.a->notes.is_last_resort = true;  // which makes b the better one
+    FailoverSimulation::power_on(*site.a);
+    site.expect_prompt_leader(site.a);
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, awaits_blocked_candidate), "waits"}});
+}
+
+TEST(CopiesSimulation, NobodyWaitsLongForAReportThatIsNotNeeded) {
+  const SeedRun run = [](std::uint64_t seed) {
+    IdleSite site(seed, 3);
+    site.stop_writing();
+    site.c->read_time = 1h;
+    site.a->is_retired = true;
+    site.a->process->quit();
+    site.expect_prompt_leader(site.b);
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, awaits_needless_report), "waits"}});
+}
+
+TEST(CopiesSimulation, TheWaitForTheLastLeadersPositionCountsFromTheEndOfItsTerm) {
+  const SeedRun run = [](std::uint64_t seed) {
+    IdleSite site(seed, 3);
+    FailoverSimulation::power_off(*site.c);
+    site.c->stalled_until = Instant::max();
+    site.simulation.advance(12s);
+    site.a->read_time = 1h;
+    site.a->healthy = false;
+    site.simulation.advance(20s);
+    FailoverSimulation::power_on(*site.c);
+    site.expect_prompt_leader(site.b);
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, wait_restarts_with_turn), "waits"}});
+}
+
+TEST(CopiesSimulation, AWaitForAHangingReadingOrADeadCandidateIsLogged) {
+  IdleSite site(1, 3);
+  site.stop_writing();
+  site.c->read_time = 1h;
+  site.b->read_time = 1h;
+  site.a->healthy = false;
+  site.simulation.advance(9s);
+  EXPECT_NE(site.b->remarks.find("it has yet to detach"), std::string::npos) << site.b->remarks;
+
+  IdleSite other(1, 3);
+  other.stop_writing();
+  other.a->read_time = 1h;  // so the first candidate waits for a's position
+  other.a->healthy = false;
+  other.simulation.advance(5s);
+  const Replica& second = other.simulation.replica_at(1);
+  FailoverSimulation::power_off(other.simulation.replica_at(0));
+  other.simulation.advance(4s);
+  EXPECT_NE(second.remarks.find("is first in the queue"), std::string::npos) << second.remarks;
 }
 
 TEST(CopiesSimulation, ALeaderThatNobodyHasFollowedIsNotNeeded) {

@@ -20,8 +20,12 @@ constexpr std::int64_t kLongLag = 500;
 
 // The leader a, and its replica b, which is ahead of any other in the queue.
 struct ReplayingSite {
-  ReplayingSite(std::uint64_t seed, int machines) : simulation(seed, is_replay(), machines) {
+  ReplayingSite(std::uint64_t seed, int machines, bool has_prepare_hook = false)
+      : simulation(seed, is_replay(), machines) {
     simulation.use_copies(2);
+    for (Replica& replica : simulation.replicas()) {
+      replica.config.service.has_prepare_hook = has_prepare_hook;
+    }
     simulation.start_calm(election::kAnyLag, 8s);
     a = simulation.leader();
     b = &simulation.replica_at(1);
@@ -67,8 +71,38 @@ TEST(ReplaySimulation, TheLeaderServesUntilItsSuccessorHasReplayed) {
   expect_rule_holds(run, {{PLANTED_BUG(election, hands_over_before_replay), "stopped early"}});
 }
 
+TEST(ReplaySimulation, AReplicaThatIsSteadilyALittleBehindTakesOver) {
+  const SeedRun run = [](std::uint64_t seed) {
+    ReplayingSite site(seed, 2);
+    site.b->provenance.replay_lag = 18;
+    site.simulation.advance(5s);
+    site.simulation.step_down();
+    site.simulation.advance(10s);
+    if (site.simulation.leader() != site.b) site.simulation.fail("the hand-over does not happen");
+    return site.simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, refuses_short_replay), "does not happen"}});
+}
+
+TEST(ReplaySimulation, AReplayThatStandsStillIsAcceptedOnlyByTheHook) {
+  for (const bool has_hook : {true, false}) {
+    ReplayingSite site(1, 2, has_hook);
+    site.a->takes_writes = false;
+    site.b->provenance.replay_lag = 20;
+    site.simulation.advance(5s);
+    const Instant began = site.simulation.world.now();
+    const std::string error = site.simulation.try_step_down();
+    if (has_hook) {
+      EXPECT_EQ(error, "");
+      EXPECT_TRUE(site.simulation.world.now() < began + 6s);
+    } else {
+      EXPECT_NE(error.find("can lose acknowledged writes"), std::string::npos) << error;
+    }
+  }
+}
+
 TEST(ReplaySimulation, AHandOverIsRefusedIfTheReplayTakesTooLong) {
-  ReplayingSite site(1, 2);
+  ReplayingSite site(1, 2, /*has_prepare_hook=*/true);
   site.b->provenance.replay_lag = kLongLag;
   site.simulation.advance(3s);
   const std::string term = site.a->promoted_on;

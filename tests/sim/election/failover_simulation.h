@@ -294,6 +294,11 @@ class FailoverSimulation final : public Simulation {
                : apply(Delete{.key = key});
   }
   void wipe() { lose_store(true); }
+  void back_up() { backup = server.store(); }
+  void restore() {
+    checker_.on_restore();
+    restore_store(server, backup.value(), false);
+  }
   // It leads as etcdctl does, once it is the head of the queue.
   void add_foreigner(Duration ttl) {
     EXPECT_TRUE(server.grant(ttl, 7));

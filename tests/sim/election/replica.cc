@@ -33,6 +33,7 @@ ReplicaProcess::ReplicaProcess(ModelServer& server, Weather weather, Replica& re
     });
   };
   listener.finished = [this](const election::Finished&) { executor_.post([this] { kill(); }); };
+  listener.remark = [this](const std::string& text) { replica_.remarks += text + "\n"; };
   listener.read_position = [this](std::uint64_t serial) {
     asked_serial_ = serial;
     read_position();
@@ -69,15 +70,16 @@ void ReplicaProcess::check_and_read() {
 
 void ReplicaProcess::read_position() {
   is_reading_ = true;
-  executor_.run_at(executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
-                   [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
-                    position = replica_.position, provenance = replica_.provenance] {
-                     if (reading != reading_) return;
-                     is_reading_ = false;
-                     replica_.read_at = began;
-                     const bool fails = replica_.reading_fails || replica_.is_off;
-                     core_->set_rank(fails ? election::Rank() : position, serial, provenance);
-                   });
+  executor_.run_at(
+      executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
+      [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
+       position = replica_.position + replica_.unfinished_write, provenance = replica_.provenance] {
+        if (reading != reading_) return;
+        is_reading_ = false;
+        replica_.read_at = began;
+        const bool fails = replica_.reading_fails || replica_.is_off;
+        core_->set_rank(fails ? election::Rank() : position, serial, provenance);
+      });
 }
 
 bool ReplicaProcess::order_hooks(Order order) {
@@ -136,6 +138,7 @@ void ReplicaProcess::start_hook(HookJob job) {
     return;
   }
   if (job == HookJob::set_copies) return set_copies(length);
+  if (job == HookJob::prepare) return end_hook_after(length, job, [] { return true; });
   if (job == HookJob::detach) {
     return end_hook_after(length, job, [this, &faults] {
       if (world_.chance(faults.following_fails, 200)) return false;

@@ -51,6 +51,7 @@ class OnConclaved(Candidates):
         self.assertEqual(self.output("elect", "db", "--go-alone"), f"db goes on alone; {A} leads\n")
         self.assertEqual(self.copies_of(A), 1)
         self.finding("alone", f"has no failover: {A} goes on alone")
+        self.finding("alone", "it waits up to 15 min for a replica to go down")
         self.stop(replica)
         self.assertIn("priority 1000 (last known)", self.output("elect", "db", "--list"))
         self.write(A, 2000)
@@ -65,6 +66,17 @@ class OnConclaved(Candidates):
         self.until("no problem", lambda: not self.shown("status")["attention"])
         self.assertEqual(self.copies_of(A), 2)
         self.assertNotRegex(self.output("get", "--prefix", "+elect/db/"), "stand_in|s/alone")
+
+    def test_a_lone_leader_leads_again_without_its_torn_last_write(self) -> None:
+        leader, replica = self.site(*SET_COPIES)
+        self.stop(replica)
+        self.do("elect", "db", "--go-alone")
+        self.until("the start is stored", lambda: "alone_from" in self.output("get", "--prefix", "+elect/db/"))
+        self.write(A, 8192)
+        self.stop(leader)
+        self.write(A, 8100)
+        self.stand(A, *FLAGS, *SET_COPIES)
+        self.serves("db", A)
 
     def test_a_failed_hook_withdraws_the_request(self) -> None:
         self.site(*SET_COPIES)

@@ -22,6 +22,13 @@ bool is_failing(const Entry& replica) {
   return replica.follow_fails() || (replica.reason == Reason::unhealthy && !replica.follow_runs());
 }
 
+// A replica that has caught up may be one that the leader's service does not wait for. If going on
+// alone ended because of such a replica, every write would hang.
+bool lacks_acknowledgers(const ServiceNotes& notes, std::int64_t copies) {
+  if (CONCLAVE_PLANTED(alone_ends_without_acknowledger)) return false;
+  return notes.counts_acknowledgers && notes.acknowledgers + 1 < copies;
+}
+
 }  // namespace
 
 bool CandidateCopies::leads() const {
@@ -33,11 +40,13 @@ void CandidateCopies::load() {
   if (record == memory_.records().end()) return;
   if (CONCLAVE_PLANTED(restart_forgets_unreplicated_writes)) return;
   facts_ = {.has_unreplicated_writes = has_unreplicated_writes(record->second),
-            .may_be_lowered = record->second.alone.may_be_lowered};
+            .may_be_lowered = record->second.alone.may_be_lowered,
+            .first_position = record->second.alone.first_position};
 }
 
 void CandidateCopies::advance(Instant now) {
   const std::int64_t copies = context_.config.copies;
+  wait_text_.clear();
   if (copies == 0 || !memory_.has_read()) return;
   if (!std::exchange(has_loaded_, true)) load();
   // The service is still promoted during a pause, and after a crash of the previous process.
@@ -46,6 +55,10 @@ void CandidateCopies::advance(Instant now) {
       last != nullptr && last->id == memory_.own_term() && !memory_.is_demoted();
   const bool has_too_few = commits_with_too_few(role_.notes(), copies);
   if (is_promoted && has_too_few) facts_.has_unreplicated_writes = true;
+  if (facts_.has_unreplicated_writes && !facts_.first_position && leads() &&
+      !position_.is_outdated()) {
+    facts_.first_position = position_.position();
+  }
   if (role_.state() != CandidateRole::State::leading) {
     // An order is not answered after its term, and the next promotion may reset the setting.
     ordered_for_.reset();
@@ -63,7 +76,17 @@ void CandidateCopies::advance(Instant now) {
   if (request_ != 0) {
     facts_.has_unreplicated_writes = facts_.may_be_lowered = true;
     if (goal_ && context_.is_due_else_wake(now, goal_->since + kCatchUpTimeMax)) goal_.reset();
-    if (expects_departure(now, *snapshot) || !is_goal_reached(now, *snapshot)) return;
+    if (expects_departure(now, *snapshot)) {
+      const auto left = std::chrono::ceil<std::chrono::minutes>(expects_departure_until_ - now);
+      wait_text_ =
+          "it waits up to " + std::to_string(left.count()) + " min for a replica to go down";
+      return;
+    }
+    if (lacks_acknowledgers(role_.notes(), copies)) {
+      wait_text_ = "it waits for a replica that can acknowledge writes";
+      return;
+    }
+    if (!is_goal_reached(now, *snapshot)) return;
   }
   if (snapshot->alone) return delete_request(now, *snapshot);
   if (!facts_.has_unreplicated_writes || !has_enough) return;
@@ -176,6 +199,7 @@ void CandidateCopies::on_promoted() {
 void CandidateCopies::add_to(Entry& entry) const {
   entry.supports.unreplicated_writes = entry.copies != 0;
   entry.alone = facts_;
+  if (!wait_text_.empty()) entry.wait_text = wait_text_;
   // This makes the followers publish every position, so that we soon see them catch up.
   if (facts_.has_unreplicated_writes) entry.supports.pacing = false;
 }

@@ -18,7 +18,7 @@ namespace conclave::election {
 //   1. An operator stores the request.
 //   2. The leader stores that it has unreplicated writes, which holds the replicas back.
 //   3. The leader orders its service to commit alone.
-//   4. When enough replicas have caught up, the leader deletes the request.
+//   4. When enough replicas have caught up and can acknowledge, the leader deletes the request.
 //   5. The leader orders its service to wait for replicas again.
 //   6. The leader reads its position. When enough replicas have reached it, step 2 is undone.
 //
@@ -74,6 +74,7 @@ class CandidateCopies {
   // the time since which that replica has been failing, if it is.
   std::map<std::string, std::optional<Instant>> staying_;
   Instant expects_departure_until_{};
+  std::string wait_text_;  // what keeps the request in force, other than a replica that is behind
 };
 
 }  // namespace conclave::election

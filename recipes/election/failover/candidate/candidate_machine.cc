@@ -7,7 +7,6 @@
 
 #include "conclave/base/check.h"
 #include "conclave/election/failover/planted_bugs.h"
-#include "conclave/election/failover/rules/replay.h"
 
 namespace conclave::election {
 
@@ -20,6 +19,8 @@ constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
 
 // The first candidate in the queue logs and publishes why it waits only after this long.
 constexpr Duration kLoggedWaitMin = std::chrono::seconds(1);
+// The waits that are part of every failover are logged only if nobody has led for this long.
+constexpr Duration kLoggedVacancyMin = std::chrono::seconds(3);
 
 TermEnd term_end_of(StopReason reason, bool is_preempted) {
   switch (reason) {
@@ -63,6 +64,7 @@ void CandidateMachine::advance(Moment moment) {
   // Check for paused failover before any demotion, because a paused leader must stay promoted even
   // if its service is unhealthy or its session is lost.
   pause_.advance(moment, is_active());
+  note_replay(now);
   if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
   prepare_hand_over(now);
   note_stop();
@@ -81,6 +83,7 @@ void CandidateMachine::advance(Moment moment) {
     context_.wake_at(present.until);
   }
   note_wait(now, present);
+  log_long_vacancy(now, present);
   if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
     failsafe_.on_promotion();
@@ -143,7 +146,8 @@ void CandidateMachine::write_to_store(Instant now) {
   if (CONCLAVE_PLANTED(stores_no_stand_ins)) role.stand_ins.clear();
   session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), role,
                    place_.key_in_queue());
-  copies_.send_order(now, session_.is_written());
+  memory_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
+  copies_.send_order(now, session_.is_written() && !memory_.owes_new_serial());
   memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
@@ -208,7 +212,7 @@ void CandidateMachine::note_objection(Instant now) {
   if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
   std::optional<Verdict> objection = verdict(now);
   if (objection->kind != Verdict::Kind::stay_out) objection.reset();
-  // With --copies, every failover first waits for replication to stop. That wait is not logged.
+  // With --copies, every failover first waits for replication to stop; see log_long_vacancy().
   if (objection && objection != objection_ && objection->reason != Reason::detaching &&
       role_.state() == RoleState::idle && (is_vacant_ || objection->reason == Reason::no_service)) {
     context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
@@ -225,6 +229,25 @@ void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   }
 }
 
+// Logs the two waits that note_objection() and note_wait() leave out, when they last. The first key
+// in the queue may belong to a dead process, which logs nothing until its lease expires.
+void CandidateMachine::log_long_vacancy(Instant now, const Verdict& verdict) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot == nullptr || context_.config.copies == 0) return;
+  std::string text;
+  if (verdict.reason == Reason::detaching) {
+    text = "not campaigning: " + verdict.sentence();
+  } else if (verdict.reason == Reason::not_first && place_.state() == PlaceState::waiting &&
+             !snapshot->queue.empty() && !snapshot->is_head(place_.key())) {
+    text = "not leading yet: " + snapshot->queue.front().label() +
+           " is first in the queue, until it leads, gives way or loses its lease";
+  }
+  const bool lasts = !text.empty() && vacant_since_ &&
+                     context_.is_due_else_wake(now, *vacant_since_ + kLoggedVacancyMin);
+  if (lasts && text != vacancy_text_) context_.actions.emplace_back(Remark{text});
+  vacancy_text_ = lasts ? text : "";
+}
+
 // If the history of terms is stored, a new session must read it before the candidate campaigns.
 bool CandidateMachine::may_campaign() const {
   return is_active() &&
@@ -235,11 +258,11 @@ Entry CandidateMachine::entry() const {
   Entry entry = position_.entry();
   const PlaceState state = place_.state();
   failsafe_.add_to(entry);
+  entry.wait_text = wait_text_;
   copies_.add_to(entry);
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.pause.kept_key = pause_.kept_key();
   entry.pause.is_restored = !entry.pause.kept_key.empty() && position_.is_restored();
-  entry.wait_text = wait_text_;
   entry.pause.is_confirmed = !entry.pause.kept_key.empty() && role_.has_stopped() &&
                              !role_.is_pausing() && !role_.has_guard_order();
   if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
@@ -253,19 +276,30 @@ Entry CandidateMachine::entry() const {
   return entry;
 }
 
-// The service keeps leading while it prepares a hand-over, and while the successor replays its
-// data. So a refusal causes no interruption.
-void CandidateMachine::prepare_hand_over(Instant now) {
+void CandidateMachine::note_replay(Instant now) {
   if (context_.reader.snapshot() == nullptr) return;
   if (role_.state() != RoleState::leading || !place_.is_asked()) return replay_wait_.reset();
   const Snapshot& snapshot = *context_.reader.snapshot();
-  if (awaits_replay(snapshot)) {
-    if (!replay_wait_ || replay_wait_->request != snapshot.request_revision) {
-      replay_wait_ = ReplayWait{snapshot.request_revision, now + kReplayTimeout};
-    }
-    if (context_.is_due_else_wake(now, replay_wait_->until)) {
-      return place_.refuse_request(std::string(kSlowReplayRefusal));
-    }
+  if (replay_wait_ && replay_wait_->request() != snapshot.request_revision) replay_wait_.reset();
+  if (!awaits_replay(snapshot)) return;
+  if (!replay_wait_) replay_wait_.emplace(now, snapshot.request_revision);
+  replay_wait_->observe(now, *snapshot.holder_of(snapshot.pending_request()->to),
+                        context_.config.service.has_prepare_hook && !awaits_preparation());
+}
+
+// Call this only while a hand-over is requested.
+bool CandidateMachine::awaits_successors_replay() const {
+  return replay_wait_ && !replay_wait_->is_over() && awaits_replay(*context_.reader.snapshot());
+}
+
+// The service keeps leading while it prepares a hand-over, and while the successor replays its
+// data. So a refusal causes no interruption.
+void CandidateMachine::prepare_hand_over(Instant now) {
+  if (role_.state() != RoleState::leading || !place_.is_asked()) return;
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  if (awaits_successors_replay() &&
+      context_.is_due_else_wake(now, replay_wait_.value().deadline())) {
+    return place_.refuse_request(std::string(kSlowReplayRefusal));
   }
   if (!awaits_preparation()) return;
   if (role_.preparation().has_failed(snapshot.request_revision)) {
@@ -337,7 +371,7 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (is_unhealthy) return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
   if (role_.state() == RoleState::leading && !leads_without_key() && place_.is_asked() &&
-      !awaits_preparation() && !awaits_replay(*context_.reader.snapshot())) {
+      !awaits_preparation() && !awaits_successors_replay()) {
     return StopReason::hand_over;
   }
   return std::nullopt;

@@ -13,6 +13,7 @@
 #include "conclave/election/failover/candidate/candidate_role.h"
 #include "conclave/election/failover/candidate/candidate_session.h"
 #include "conclave/election/failover/failsafe/candidate_failsafe.h"
+#include "conclave/election/failover/rules/replay.h"
 #include "conclave/election/failover/rules/verdict.h"
 
 namespace conclave::election {
@@ -64,12 +65,15 @@ class CandidateMachine {
   Verdict verdict(Instant now) const;
   void note_objection(Instant now);
   void note_wait(Instant now, const Verdict& verdict);
+  void log_long_vacancy(Instant now, const Verdict& verdict);
   void shorten_outage(Instant now);
   void follow_or_detach(Instant now, const Snapshot& snapshot);
   bool may_campaign() const;
   void write_to_store(Instant now);
   void finish_if_due(Moment moment);
   Entry entry() const;
+  void note_replay(Instant now);
+  bool awaits_successors_replay() const;
   void prepare_hand_over(Instant now);
   bool awaits_preparation() const;
   void note_stop();
@@ -93,16 +97,12 @@ class CandidateMachine {
   // Why this candidate must stay out of the queue, as of the latest snapshot. It is not updated
   // while the service itself cannot lead, for example because it is unhealthy.
   std::optional<Verdict> objection_;
-  bool is_vacant_ = true;    // the latest snapshot had no promoted leader
-  bool is_drained_ = false;  // a rollout wants this candidate's host out of service
-  std::string wait_text_;    // why we are first in the queue but do not lead yet
+  bool is_vacant_ = true;     // the latest snapshot had no promoted leader
+  bool is_drained_ = false;   // a rollout wants this candidate's host out of service
+  std::string wait_text_;     // why we are first in the queue but do not lead yet
+  std::string vacancy_text_;  // what log_long_vacancy() has logged, while that still holds
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
-  // The hand-over request whose successor's replay we wait for, and when that wait ends.
-  struct ReplayWait {
-    std::int64_t request = 0;
-    Instant until{};
-  };
   std::optional<ReplayWait> replay_wait_;
   bool finished_ = false;
 };

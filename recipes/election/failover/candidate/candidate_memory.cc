@@ -104,6 +104,16 @@ bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
 void CandidateMemory::on_session_changed() {
   version_.reset();
   request_ = 0;
+  if (rewrite_ == Rewrite::sent) rewrite_ = Rewrite::due;
+}
+
+void CandidateMemory::note_unreplicated_writes(bool has_some, bool is_entry_stored) {
+  if (CONCLAVE_PLANTED(restore_hides_unreplicated_writes)) return;
+  if (!has_some) {
+    rewrite_ = Rewrite::not_needed;
+  } else if (is_entry_stored && rewrite_ == Rewrite::not_needed) {
+    rewrite_ = Rewrite::due;
+  }
 }
 
 void CandidateMemory::inherit_term(std::int64_t now_ms) {
@@ -184,11 +194,12 @@ void CandidateMemory::write_if_due(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.is_remembered || snapshot == nullptr || version_ != snapshot->version())
     return;
-  if (is_stored_ || request_ != 0) return;
+  const bool rewrites = rewrite_ == Rewrite::due;
+  if ((is_stored_ && !rewrites) || request_ != 0) return;
   if (!differs_since_) differs_since_ = now;
   const auto recent = view_.terms.end() - std::min<std::ptrdiff_t>(2, std::ssize(view_.terms));
   const bool is_own = std::ranges::count(recent, view_.terms.end(), own_term_, &Term::id) != 0;
-  if (!is_own && !went_back_ &&
+  if (!is_own && !went_back_ && !rewrites &&
       !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
     return;
   // If our last write has left the history key unchanged, back off before writing again.
@@ -200,6 +211,7 @@ void CandidateMemory::write_if_due(Instant now) {
   txn.success.emplace_back(view_.put(context_.keys.memory));
   went_back_ ? add_repairs(now, *snapshot, txn) : add_pruning(*snapshot, txn);
   request_ = context_.send(now, std::move(txn));
+  if (rewrites) rewrite_ = Rewrite::sent;
 }
 
 void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
@@ -250,6 +262,9 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
 void CandidateMemory::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_) return;
   request_ = 0;
+  if (rewrite_ == Rewrite::sent) {
+    rewrite_ = answer && answer->succeeded ? Rewrite::done : Rewrite::due;
+  }
   if (answer) backoff_.reset();
   retry_at_ = now + (answer ? kPauseAfterRefusal : backoff_.next());
   if (answer || machine::is_transient(answer.error().code)) return;

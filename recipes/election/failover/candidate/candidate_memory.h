@@ -41,6 +41,11 @@ class CandidateMemory {
   // Records a position that a leader in failsafe mode has sent over UDP during a store outage.
   void on_leader_position(TermId term, std::int64_t position);
 
+  // Once the candidate's entry says that it has unreplicated writes, the memory is written again.
+  // Other candidates notice a restore only by a lower serial, and only then write that entry back.
+  void note_unreplicated_writes(bool has_some, bool is_entry_stored);
+  bool owes_new_serial() const { return rewrite_ == Rewrite::due || rewrite_ == Rewrite::sent; }
+
   const Memory& view() const { return view_; }
   // The last stored Entry of every known candidate, running or not, keyed by candidate id.
   const std::map<std::string, Entry>& records() const { return records_; }
@@ -67,6 +72,9 @@ class CandidateMemory {
     done,
   };
 
+  // The state of the write that note_unreplicated_writes() asks for.
+  enum class Rewrite : std::uint8_t { not_needed, due, sent, done };
+
   void add_reported_position();
   bool is_term_of_clone(const Snapshot& snapshot) const;
   void inherit_term(std::int64_t now_ms);
@@ -82,6 +90,7 @@ class CandidateMemory {
   bool is_stored_ = true;
   // The store lacks terms that this process has seen, so it was restored or wiped.
   bool went_back_ = false;
+  Rewrite rewrite_ = Rewrite::not_needed;
 
   TermId reported_term_ = 0;  // the term whose leader last sent its position over UDP
   Rank reported_position_;

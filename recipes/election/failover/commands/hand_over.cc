@@ -306,11 +306,12 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
   const Signal request = has_request ? snapshot.request.value() : Signal{};
   if (request.refusal == kSlowReplayRefusal) {
     return config_.successor +
-           " has too much to replay; the leader stays, and --force skips the wait";
+           " has too much to replay, so the leader stays; try again later, or choose another "
+           "successor (--force would not wait, but can lose acknowledged writes)";
   }
   if (!request.refusal.empty()) {
     return "before-hand-over has failed on " + leader.label() + ": " + request.refusal +
-           "; the leader stays, and --force skips that hook";
+           "; the leader stays, and --force skips that hook, but can lose acknowledged writes";
   }
   if (request.outcome() == RequestOutcome::cancelled ||
       (!has_request && leader.entry && leader.entry->reason == Reason::demotion_fails)) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "conclave/election/failover/planted_bugs.h"
 
@@ -9,6 +10,8 @@ namespace conclave::election {
 namespace {
 
 constexpr Duration kReplayDelayMax = std::chrono::seconds(1);
+// A leader judges its successor's replay over this time, and accepts a backlog that takes no longer.
+constexpr Duration kSampleInterval = std::chrono::seconds(3);
 
 // `lag` must not be negative. The result cannot overflow.
 std::int64_t applied_position(std::int64_t position, std::int64_t lag) {
@@ -55,6 +58,22 @@ bool awaits_replay(const Snapshot& snapshot) {
   const Entry* successor = snapshot.holder_of(request.to);
   return !request.force && successor != nullptr && successor->follower.has_replay_lagged &&
          successor->follower.replayed_for_request != snapshot.request_revision;
+}
+
+void ReplayWait::observe(Instant now, const Entry& successor, bool is_prepared) {
+  if (CONCLAVE_PLANTED(refuses_short_replay)) return;
+  const std::int64_t lag = successor.provenance.replay_lag;
+  if (lag <= 0 || !successor.position || successor.reading.is_missing) return sample_.reset();
+  if (sample_ && now < sample_->at + kSampleInterval) return;
+  const Sample sample{now, applied_position(*successor.position, lag), lag};
+  const std::optional<Sample> before = std::exchange(sample_, sample);
+  if (!before) return;
+  const std::int64_t progress = lag_of(before->applied, sample.applied);
+  // A lag that has just halved is about to vanish, which is worth the wait.
+  if (lag <= progress && lag > before->lag / 2) is_over_ = true;
+  // A replay that stands still, as when a query holds it up, shows nothing about its speed. Only
+  // the service's hook can tell whether such a backlog is small.
+  if (progress == 0 && is_prepared) is_over_ = true;
 }
 
 }  // namespace conclave::election

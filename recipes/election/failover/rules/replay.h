@@ -56,4 +56,32 @@ Entry ranked_by_replay(Entry entry);
 // confirm that it has applied nearly everything. A hand-over must be pending.
 bool awaits_replay(const Snapshot& snapshot);
 
+// A leader's wait for the replay of its successor, for one hand-over request. A replay that is
+// steadily a little behind never becomes prompt, but is no reason to refuse the hand-over.
+class ReplayWait {
+ public:
+  ReplayWait(Instant now, std::int64_t request)
+      : request_(request), deadline_(now + kReplayTimeout) {}
+
+  // `is_prepared` says that the leader's before-hand-over hook has accepted this successor.
+  void observe(Instant now, const Entry& successor, bool is_prepared);
+
+  std::int64_t request() const { return request_; }
+  Instant deadline() const { return deadline_; }
+  // Whether the hand-over should go ahead, although the successor's replay is not prompt.
+  bool is_over() const { return is_over_; }
+
+ private:
+  struct Sample {
+    Instant at{};
+    std::int64_t applied = 0;
+    std::int64_t lag = 0;
+  };
+
+  std::int64_t request_;
+  Instant deadline_;
+  std::optional<Sample> sample_;
+  bool is_over_ = false;
+};
+
 }  // namespace conclave::election

@@ -5,6 +5,7 @@
 #include "conclave/election/failover/rules/verdict.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/check.h"
@@ -58,12 +59,13 @@ bool has_all_of_last_term(const Memory& memory, const Entry& own) {
 
 // Whether the candidate led the latest term without replicas, and has lost no data since. It must
 // not wait for those replicas, because they may have been down for the whole term.
-bool has_all_of_lone_term(const Situation& at) {
+bool has_all_of_lone_term(const Situation& at, const Holders& holders) {
   if (CONCLAVE_PLANTED(lone_leader_awaits_replicas)) return false;
   const auto record = at.records.find(at.own.candidate);
   return record != at.records.end() && has_unreplicated_writes(record->second) &&
          at.memory.terms.back().candidate == at.own.candidate &&
-         is_last_leader(at.memory, at.own) && at.own.position >= at.memory.leader_position();
+         is_last_leader(at.memory, at.own) &&
+         (at.own.position >= at.memory.leader_position() || holders.lacks_only_torn_write(at.own));
 }
 
 // With --copies, a candidate leads only if it is certain to have every acknowledged write.
@@ -76,7 +78,9 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   if (const Entry* leader = holders.lone_leader_ahead_of(at.own)) {
     return stay_out(Reason::may_lack_writes, leader);
   }
-  if (has_all_of_last_term(at.memory, at.own) || has_all_of_lone_term(at)) return std::nullopt;
+  if (has_all_of_last_term(at.memory, at.own) || has_all_of_lone_term(at, holders)) {
+    return std::nullopt;
+  }
   const std::vector<std::string> doubts = holders.possibly_ahead_of(at.own);
   std::int64_t allowed = at.own.copies - 1;
   if (CONCLAVE_PLANTED(needs_one_report_less)) ++allowed;
@@ -244,11 +248,32 @@ bool owes_position(const Situation& at, const Entry& other) {
   return is_last_leader(at.memory, other) || (other.is_fit() && is_in_sync(at.memory, other));
 }
 
+// Whether --copies has shown that this candidate has every acknowledged write. Call this only for a
+// candidate that need not stay out of the queue.
+bool is_known_complete(const Situation& at) {
+  return at.own.copies != 0 && at.memory.vacant_after() != 0 &&
+         at.memory.last_promoted() != nullptr;
+}
+
+// Whether the positions that we have seen will let `other` into the queue, once it sees them too.
+bool will_meet_copies(const Situation& at, const Entry& other) {
+  if (CONCLAVE_PLANTED(awaits_blocked_candidate)) return true;
+  if (other.copies == 0) return false;
+  // Our stored record may not have our latest position yet.
+  std::map<std::string, Entry> records = at.records;
+  Entry& own = records[at.own.candidate];
+  const Entry stored = std::exchange(own, at.own);
+  own.supports = stored.supports;
+  own.alone = stored.alone;
+  const Holders holders(at.memory, records, other.copies);
+  return holders.lone_leader_ahead_of(other) == nullptr &&
+         std::ssize(holders.possibly_ahead_of(other)) < other.copies;
+}
+
 // Whether `other` is a better candidate that is about to join the queue.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
-  // With --copies, `other` stays out of the queue until enough replicas have published their
-  // positions. We have seen those positions already, so `other` will soon see them too, and join.
-  const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data();
+  const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data() &&
+                              will_meet_copies(at, other);
   return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
@@ -280,14 +305,39 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   return is_ahead ? Reason::recovery_awaited : Reason::none;
 }
 
-Reason reason_to_wait_for(const Situation& at, const Entry& other, bool is_queued) {
+// When the first candidate stops waiting for a position, or for a better candidate. If --copies has
+// shown that it lacks nothing, the time that the election has already been vacant counts too.
+Instant end_of_comparison(const Situation& at) {
+  const Instant latest = at.has_turn_since + (at.own.max_lag ? at.ttl : kEnteringTimeout);
+  if (CONCLAVE_PLANTED(wait_restarts_with_turn)) return latest;
+  if (!is_known_complete(at)) return latest;
+  return std::min(latest, std::max(at.has_turn_since + kEnteringTimeout, at.vacant_since + at.ttl));
+}
+
+// When the wait for the position of `other` ends. With --copies, a replica that has seen the term
+// end but is slow to detach gets only a moment. The others get the full time: the last leader may
+// have writes that waited for no replica, and a silent candidate may know of terms that a restore
+// has removed.
+Instant end_of_wait_for_position(const Situation& at, const Entry& other) {
+  const Instant until = end_of_comparison(at);
+  if (CONCLAVE_PLANTED(awaits_needless_report)) return until;
+  const bool is_needless = is_known_complete(at) && other.reason == Reason::detaching &&
+                           !is_last_leader(at.memory, other);
+  return is_needless ? std::min(until, at.has_turn_since + kEnteringTimeout) : until;
+}
+
+std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& other) {
   // `other` has seen a term that the store has lost in a wipe or restore, and will write it back.
   if (at.own.max_lag && other.seen != 0 && at.memory.find(other.seen) == nullptr) {
-    return Reason::history_awaited;
+    return wait_for(Reason::history_awaited, &other, at.has_turn_since + at.ttl);
   }
-  if (owes_position(at, other)) return Reason::position_awaited;
-  if (!is_queued && is_about_to_enter(at, other)) return Reason::better_entering;
-  return Reason::none;
+  if (owes_position(at, other)) {
+    return wait_for(Reason::position_awaited, &other, end_of_wait_for_position(at, other));
+  }
+  if (at.snapshot->place_of(other.key) == nullptr && is_about_to_enter(at, other)) {
+    return wait_for(Reason::better_entering, &other, end_of_comparison(at));
+  }
+  return std::nullopt;
 }
 
 // If the service has not answered a replication position query for a while, wait for one more
@@ -312,15 +362,14 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   if (given && (given->by_operator || !at.own.max_lag)) return std::nullopt;
   if (std::optional<Verdict> wait = wait_for_sign_of_life(at)) return wait;
 
-  const Instant until = at.has_turn_since + (at.own.max_lag ? at.ttl : kEnteringTimeout);
-  if (at.now >= until) return std::nullopt;
-  if (const Entry* rival = rival_with_outdated_position(at)) {
+  const Instant until = end_of_comparison(at);
+  if (const Entry* rival = at.now < until ? rival_with_outdated_position(at) : nullptr) {
     return wait_for(Reason::position_awaited, rival, until);
   }
   for (const Entry* other : snapshot.running()) {
     if (snapshot.head()->entry && other == &*snapshot.head()->entry) continue;
-    const Reason reason = reason_to_wait_for(at, *other, snapshot.place_of(other->key) != nullptr);
-    if (reason != Reason::none) return wait_for(reason, other, until);
+    std::optional<Verdict> wait = wait_for_candidate(at, *other);
+    if (wait && at.now < wait->until) return wait;
   }
   // Count the wait for other candidates' data from when the leader was lost. Otherwise each
   // candidate that became first in the queue would wait a full TTL again.

@@ -127,6 +127,7 @@ struct Entry {
     // request that it has failed to carry out.
     std::int64_t confirmed_request = 0;
     std::int64_t failed_request = 0;
+    Rank first_position{};  // the leader's position when its unreplicated writes began
   };
   // The candidate's latest term as leader.
   struct LedTerm {
@@ -184,7 +185,7 @@ struct Entry {
   TermId synced = 0;              // the latest term whose leader the candidate has followed
   TermId failed = 0;              // the latest term whose leader the candidate has failed to follow
   std::string runs_on{};          // the encoded MachineIdentity of the candidate's host
-  std::string wait_text{};  // why the first candidate in the queue does not lead yet; for display
+  std::string wait_text{};        // why the first candidate does not lead yet, or is still alone
   std::int64_t copies = 0;
   // With --copies: the candidate ids of the leaders that the service may be replicating from,
   // oldest first. A leader names itself.
