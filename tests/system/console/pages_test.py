@@ -144,6 +144,16 @@ class Pages(Acting):
         self.until("two bars of which the first ends before the second begins",
                    lambda: len(shown := self.browser.run(bars)) == 2 and shown[0]["right"] <= shown[1]["left"] + 0.5)
 
+    def test_an_elections_slow_replay_and_old_position(self) -> None:
+        self.visit("elections")
+        self.conclave("elect", "db", "first", "--stay", "--priority-from", "echo 1000")
+        self.sees("Leader first")
+        second = self.conclave("elect", "db", "second", "--stay", "--priority-from",
+                               'echo replay-lag 250 >> "$CONCLAVE_REPORT"; echo 700')
+        self.sees("250 to replay", "tbody")
+        second.terminate()
+        self.sees("last known", "td[data-title=Position]")
+
     def test_rollouts(self) -> None:
         def shown(*names: str) -> list[object]:
             state = self.item("rollouts", MARKUP)

@@ -25,6 +25,7 @@ interface Contender extends Process {
 interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number })[] }
 interface Candidate extends Contender {
   value: string; takes_part: boolean; priority: string; last_position: string; lag: string; condition: string;
+  position_stale?: boolean;
 }
 interface Term {
   value: string; host: string; fence: string; began_ms: number; ended_ms: number; reason: string; demoted: boolean;

@@ -77,6 +77,7 @@ Json candidate_json(const ElectionStatus& status, const CandidateStatus& candida
   out["priority"] = candidate.priority ? std::to_string(*candidate.priority) : "";
   // "position" is the place in the queue.
   out["last_position"] = candidate.position ? std::to_string(*candidate.position) : "";
+  if (candidate.is_position_stale) out["position_stale"] = true;
   out["lag"] = candidate.lag ? std::to_string(*candidate.lag) : "";
   out["condition"] = label_text(condition_text(status, candidate));
   return out;
