@@ -10,7 +10,7 @@ namespace conclave::election {
 namespace {
 
 constexpr Duration kReplayDelayMax = std::chrono::seconds(1);
-// A leader judges its successor's replay over this time, and accepts a backlog that takes no longer.
+// A leader judges its successor's replay over this time, and accepts a backlog of this length.
 constexpr Duration kSampleInterval = std::chrono::seconds(3);
 
 // `lag` must not be negative. The result cannot overflow.
