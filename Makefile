@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a machine with apt; see scripts/setup.sh.
-.PHONY: help build demo dist wheel package docs test test-all test-rest sim chaos mutants bench check-long check-platforms asan tsan lint tidy format clean
+.PHONY: help build demo dist wheel package docs test test-all test-rest sim chaos mutants bench bench-failover check-long check-platforms asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -20,6 +20,7 @@ help:
 	@echo "make chaos       real databases, gateways and rollouts under random faults (three seeds, ten minutes; needs root)"
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
 	@echo "make bench       build, then measure against etcd (three quarters of an hour on a quiet machine)"
+	@echo "make bench-failover  measure PostgreSQL's failovers beside Patroni's (a quiet machine; needs root)"
 	@echo "make check-long  the tests that take longer; PART=… runs one of those that scripts/check_long.sh lists"
 	@echo "make check-platforms  build and test elsewhere; PART=… runs one of: $(PLATFORMS)"
 	@echo "make asan | tsan the tests under a sanitizer;  make lint | tidy | format   style"
@@ -98,6 +99,10 @@ bench: $(BUILD)/build.ninja
 	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave-bench
 	@$(BUILD)/bin/conclave-bench $(BENCH)
+
+bench-failover: build
+	@scripts/setup.sh bench-failover
+	@$(if $(filter 0,$(shell id -u)),,sudo) bench/failover/run --build $(BUILD) $(BENCH)
 
 asan tsan:
 	@scripts/setup.sh test

@@ -11,6 +11,7 @@
 #   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh wheel    packages for the build and `make wheel`
 #   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd and, with Java and Maven, ZooKeeper
+#   scripts/setup.sh bench-failover   packages for the build, PostgreSQL and Patroni
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`
 #   scripts/setup.sh fuzz     packages for the build and scripts/fuzz.sh
@@ -92,13 +93,17 @@ case "$what" in
     packages+=(nghttp2-client python3-pip)
     wants_current_etcd=true
     ;;
+  bench-failover)
+    packages+=(curl iproute2 util-linux openssl postgresql python3-psycopg2 python3-redis python3-urllib3 python3-venv)
+    peers=()
+    ;;
   peers | long)
     packages=()
     if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip python3-venv gunicorn buildah runc); fi
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, quick, demo, test, chaos, bench, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
+    echo "setup: '$what' is neither build, quick, demo, test, chaos, bench, bench-failover, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
     exit 2
     ;;
 esac
@@ -335,4 +340,5 @@ if [ "$what" = long ]; then get_gateways; get_postgresql; get_redis_versions; ge
 if [ "$what" = chaos ]; then get_envoy; fi
 if $wants_current_etcd; then build_current_etcd; fi
 if [ "$what" = bench ]; then scripts/build_lock_peers.sh "$programs" "$current_etcd"; fi
+if [ "$what" = bench-failover ]; then bench/failover/install_patroni.sh build/patroni; fi
 if [ "$what" = long ]; then scripts/build_xds_go.sh "$programs"; scripts/build_consul_clients.sh "$programs"; fi

@@ -170,7 +170,7 @@ class SecondCluster(Members):
                     "--data-dir", str(self.folder / f"m{number}"), "--initial-cluster", founders,
                     "--initial-advertise-peer-urls", f"http://127.0.0.{number}:{self.peer_port}")
         # m1 listens on the wrong port, and sends its own connections to a proxy that is not there.
-        self.start("env", f"grpc_proxy=http://127.0.0.1:{self.port()}", self.program, "--name", "m1", "--data-dir", "m1",
+        self.start("/usr/bin/env", f"grpc_proxy=http://127.0.0.1:{self.port()}", self.program, "--name", "m1", "--data-dir", "m1",
                    "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--listen-client-urls", f"http://{self.address(1)}")
         for number in (2, 3):
             self.member(number)
