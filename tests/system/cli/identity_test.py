@@ -1,6 +1,8 @@
 """A check that goes to a member's advertised URL must notice when another server answers there."""
 import json
 import shutil
+import signal
+import socket
 import subprocess
 
 from rig import BIN, PEERS, Process, Rig
@@ -169,12 +171,27 @@ class SecondCluster(Members):
             self.do("snapshot", "restore", str(self.folder / "backup.db"), "--name", f"m{number}",
                     "--data-dir", str(self.folder / f"m{number}"), "--initial-cluster", founders,
                     "--initial-advertise-peer-urls", f"http://127.0.0.{number}:{self.peer_port}")
-        # m1 listens on the wrong port, and sends its own connections to a proxy that is not there.
-        self.start("/usr/bin/env", f"grpc_proxy=http://127.0.0.1:{self.port()}", self.program, "--name", "m1", "--data-dir", "m1",
-                   "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--listen-client-urls", f"http://{self.address(1)}")
-        for number in (2, 3):
-            self.member(number)
+        # Nobody listens at a peer URL. m3 reaches m2 through a forwarder, which stops taking connections before m1 starts.
+        hidden_port = self.port()
+        (self.folder / "haproxy.cfg").write_text(
+            f"listen m2\n bind 127.0.0.2:{self.peer_port}\n server m2 127.0.0.2:{hidden_port}\n"
+            " timeout connect 5s\n timeout client 5m\n timeout server 5m\n")
+        forwarder = self.start(PEERS.parent / "sbin" / "haproxy", "-f", "haproxy.cfg")
+
+        def start_hidden(number: int) -> None:
+            self.start(self.program, "--name", f"m{number}", "--data-dir", f"m{number}", "--listen-client-urls",
+                       f"http://{self.address(number)}", "--listen-peer-urls", f"http://127.0.0.{number}:{hidden_port}")
+
+        def is_forwarder_closed() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.2", self.peer_port)) != 0
+
+        start_hidden(2)
+        start_hidden(3)
         self.until("a majority", lambda: self.ask("endpoint", "health", at=self.address(2, 3)).returncode == 0)
+        forwarder.send_signal(signal.SIGUSR1)
+        self.until("the end of forwarding", is_forwarder_closed)
+        start_hidden(1)
         self.until("m1", lambda: self.ask("endpoint", "status").returncode == 0)
         self.assertEqual([name for name in self.problems(self.address(2, 1)) if name.startswith("m1")], ["m1 cut_off"])
 
