@@ -39,6 +39,8 @@ apply_standby_names() {
 stop_going_alone() {
   is_alone || has_alone_line || return 0
   remove_alone_line
-  if is_running && [[ $status == ready ]]; then apply_standby_names || true; fi
+  if is_running; then
+    if [[ $status == ready ]]; then apply_standby_names || true; else kill -HUP "$pid" 2> /dev/null || true; fi
+  fi
   run rm -f "$state/alone"
 }

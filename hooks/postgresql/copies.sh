@@ -2,7 +2,7 @@
 # Compares the N of --copies with what the server's settings really do. Pure.
 
 # Sets `named_replicas` to the number of replicas that synchronous_standby_names ($2) asks for, and `copies` to the number of
-# servers that have every acknowledged commit. $1 lists the values that synchronous_commit has for any session.
+# servers that have every acknowledged commit. $1 is the value of synchronous_commit.
 count_copies() {
   named_replicas=0
   if [[ ${2^^} =~ ^\ *(ANY|FIRST)?\ *([0-9]+)\ *\( ]]; then
@@ -11,12 +11,12 @@ count_copies() {
     named_replicas=1
   fi
   copies=$((named_replicas + 1))
-  case " ${1,,} " in *' off '* | *' local '* | *' false '* | *' no '* | *' 0 '*) copies=1 ;; esac
+  case ${1,,} in off | local | false | no | 0) copies=1 ;; esac
 }
 
 # Prints the lines for the report. The arguments are N and those of count_copies.
 judge_copies() {
-  local copies named_replicas cure="set synchronous_commit = on, also for each role and database"
+  local copies named_replicas cure="set synchronous_commit = on"
   count_copies "$2" "$3"
   ((copies < $1)) || return 0
   if ((named_replicas < $1 - 1)); then cure="set synchronous_standby_names to ANY $(($1 - 1)) (...)"; fi

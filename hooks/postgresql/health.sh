@@ -3,22 +3,30 @@
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/copies.sh"
 
-# The values of synchronous_commit: that of this session, and those for roles and databases. One of the latter may apply to this
-# session and hide the server's own value, so the value in the files is added then.
-COMMIT_LEVELS="concat_ws(' ', current_setting('synchronous_commit'),
-  (SELECT string_agg(substr(item, 20), ' ') || coalesce((SELECT ' ' || setting FROM pg_file_settings
-      WHERE lower(name) = 'synchronous_commit' AND error IS NULL ORDER BY seqno DESC LIMIT 1), '')
-    FROM pg_db_role_setting, unnest(setconfig) item WHERE starts_with(lower(item), 'synchronous_commit=')
-      AND (setrole = 0 OR (SELECT rolcanlogin FROM pg_authid WHERE oid = setrole)) HAVING count(*) > 0))"
+# The server-wide value of synchronous_commit. A setting for a role or a database may apply to this session and hide that value,
+# which is then taken from the files. The view pg_settings is slow, so the monitor asks it only once for each session.
+HIDES_COMMIT_LEVEL="(SELECT source IN ('global', 'database', 'user', 'database user') FROM pg_settings WHERE name = 'synchronous_commit')"
+COMMIT_LEVEL="CASE WHEN $HIDES_COMMIT_LEVEL THEN coalesce((SELECT setting FROM pg_file_settings
+    WHERE lower(name) = 'synchronous_commit' AND error IS NULL ORDER BY seqno DESC LIMIT 1), 'on')
+  ELSE current_setting('synchronous_commit') END"
+
+# Two columns: whether a role's or a database's setting lets this very session commit without a replica, and all roles and
+# databases with such a setting.
+EXEMPTIONS="SELECT concat(bool_or(coalesce(rolname, session_user) = session_user AND coalesce(datname, 'postgres') = 'postgres'), '|',
+    translate(string_agg(coalesce(nullif(concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), ''), 'all roles'), ', '),
+      chr(10) || '|', '  '))
+  FROM pg_db_role_setting LEFT JOIN pg_authid role ON role.oid = setrole LEFT JOIN pg_database base ON base.oid = setdatabase
+  WHERE rolcanlogin IS NOT FALSE
+    AND EXISTS (SELECT FROM unnest(setconfig) item WHERE item ~* '^synchronous_commit=(off|local|false|no|0)\$')"
 
 # Cheap enough for every second. `read_state` parses the row.
 STATE_QUERY="SELECT pg_is_in_recovery(), $POSITION, $REPLAY_LAG, CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
   (SELECT count(*) FROM pg_stat_get_wal_senders()), pid, sender_host || ':' || sender_port,
   greatest(extract(epoch FROM now() - last_msg_receipt_time), 0)::int,
-  $COMMIT_LEVELS, translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')
+  $COMMIT_LEVEL, translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')
   FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver ON status = 'streaming'"
 read_state() {
-  IFS='|' read -r in_recovery position replay_lag is_paused senders receiver upstream silence_s commit_levels standby_names <<< "$1"
+  IFS='|' read -r in_recovery position replay_lag is_paused senders receiver upstream silence_s commit_level standby_names <<< "$1"
 }
 
 # After this long without a message, a standby tests whether the leader can still be reached.
@@ -52,37 +60,71 @@ REPLICA_NAME="CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_ap
   btrim(substring(current_setting('primary_conninfo') FROM 'application_name=(''[^'']*''|[^ ]+)'), chr(39)),
   nullif(current_setting('cluster_name'), ''), 'walreceiver') END"
 
-# What changes slowly. The connection of a dead replica stays for a minute, but a live one replies every 10 s.
-# `read_details` parses the row.
+# The connection of a dead replica stays for a minute, but a live one replies every 10 s.
+LIVE_REPLICAS="pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
+  AND reply_time > now() - interval '15 s'"
+
+# What changes slowly. `read_details` parses the row.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
   (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
-    FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
-      AND reply_time > now() - interval '15 s'),
+    FROM $LIVE_REPLICAS), ($EXEMPTIONS),
   current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
 read_details() {
-  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count \
+  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count is_exempt exempted \
     wal_level has_senders listens replica_name <<< "$1"
   is_replaced=
   if runs_replaced_program; then is_replaced=yes; fi
 }
 
+# While the primary goes on alone, this prints how many replicas could acknowledge a commit under the operator's own setting.
+list_future_acknowledgers() {
+  local row each fields count=0
+  if [[ -n ${commit_level:-} ]] && ask_server "SELECT concat(translate((SELECT setting FROM pg_file_settings
+        WHERE lower(name) = 'synchronous_standby_names' AND name <> '${ALONE_LINE%% *}' ORDER BY seqno DESC LIMIT 1), chr(9) || chr(10), '  '),
+      ' ', (SELECT string_agg(chr(9) || application_name, '') FROM (SELECT DISTINCT client_addr, application_name FROM $LIVE_REPLICAS) live))"; then
+    IFS=$'\t' read -ra fields <<< "$row"
+    # Without such a setting, no commit will wait.
+    [[ ${fields[0]:-} == *[!\ ]* ]] || return 0
+    for each in "${fields[@]:1}"; do
+      if names_replica "${fields[0]}" "$each"; then count=$((count + 1)); fi
+    done
+  fi
+  echo "acknowledgers $count"
+}
+
+# Whether the primary's commits wait in vain. Call read_state and read_details first.
+lacks_acknowledgers() { [[ $in_recovery == f && -n $standby_names ]] && ((synchronous_count < ${CONCLAVE_COPIES:-1} - 1)); }
+
 # Prints the report's lines about --copies. A server that does not answer is judged by its files. The running server may have
 # other settings than its files, so the files can only show that there are too few copies. $1 is an upper limit for the number.
 # shellcheck disable=SC2120  # The monitor gives the argument.
 list_copies() {
-  local wanted=${CONCLAVE_COPIES:-1} levels=${commit_levels:-} names=${standby_names:-} copies named_replicas
-  if [[ -z $levels ]]; then
-    ((wanted > 1)) && levels=$(setting synchronous_commit) && [[ -n $levels ]] || return 0
+  local wanted=${CONCLAVE_COPIES:-1} level=${commit_level:-} names=${standby_names:-} copies named_replicas
+  if [[ -z $level ]]; then
+    ((wanted > 1)) && level=$(setting synchronous_commit) && [[ -n $level ]] || return 0
     names=$(setting synchronous_standby_names)
   fi
-  count_copies "$levels" "$names"
-  if is_alone; then copies=1; elif ((copies < wanted)); then judge_copies "$wanted" "$levels" "$names"; fi
-  if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_levels:-} || $copies -lt $wanted ]]; then
+  count_copies "$level" "$names"
+  if is_alone; then
+    copies=1
+    if [[ $role == leader ]] && ((wanted > 1)); then list_future_acknowledgers; fi
+  elif ((copies < wanted)); then
+    judge_copies "$wanted" "$level" "$names"
+  elif [[ -n ${commit_level:-} && -n $exempted ]] && ((wanted > 1)); then
+    # Such sessions have chosen to risk their last commits. But while replicas are missing, the setting is a way to go on alone.
+    if lacks_acknowledgers; then
+      copies=1
+      echo "warning too few replicas are connected, and commits go on without them, because synchronous_commit is off for $exempted"
+    elif [[ $is_exempt == t ]]; then
+      echo "warning a failover can lose the last commits, because synchronous_commit is off for $exempted"
+    fi
+  fi
+  if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
     echo "copies $((copies < ${1:-copies} ? copies : ${1:-copies}))"
   fi
-  ((wanted > 1)) && [[ -n ${commit_levels:-} ]] || return 0
+  ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone || return 0
   local had_patroni=no
   if [[ -e $data/patroni.dynamic.json ]]; then had_patroni=yes; fi
   [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"

@@ -36,16 +36,33 @@ works_in_data() {
   fi
 }
 
-# Whether the postmaster was killed. After a shutdown in any mode it removes its file, and it outlives the crash of a backend.
+# Notes what might restart the running server, which cannot be found out after its crash. Sets `unattended` to the postmaster's id
+# unless a supervisor such as runit is its parent, and `unit` to its systemd unit. Call is_running first.
+unattended='' unit=''
+note_supervisor() {
+  local text own name letter parent pattern=$'(^|\n)(0:|[0-9]+:name=systemd):([^\n]*)/([^/\n]+[.]service)(\n|$)'
+  unattended='' unit=''
+  peek /proc/self/cgroup
+  own=$text
+  peek "/proc/$pid/cgroup"
+  # A server that the hooks have started themselves is in conclave's unit.
+  if [[ -d /run/systemd/system && $text != "$own" && $text =~ $pattern ]]; then
+    [[ ${BASH_REMATCH[3]} != */user@* ]] || return 0
+    unit=${BASH_REMATCH[4]}
+  fi
+  # pg_ctl sets this variable, and leaves the server to itself.
+  if { [[ -n $unit ]] && read_process "$pid" && ((parent == 1)); } || run grep -qsz ^PG_GRANDPARENT_PID= "/proc/$pid/environ"; then
+    unattended=$pid
+  fi
+}
+
+# Whether the postmaster was killed, and nothing restarts it. After a shutdown in any mode it removes its file, and it outlives the
+# crash of a backend. Call note_supervisor while the server runs.
 has_crashed() {
-  ! is_running && [[ ${pid:-} =~ ^[0-9]+$ ]] && is_dead "$pid" || return 1
-  # The server may have shut down in order since the file was read.
-  local dead=$pid
+  [[ -n $unattended ]] && is_dead "$unattended" || return 1
   pid=
-  ! is_running && [[ $pid == "$dead" && $status != stopping ]] || return 1
-  # The operator may have told systemd to restart the server.
-  [[ -z $cluster || ! -d /run/systemd/system ]] ||
-    [[ $(systemctl show --value -p Restart "postgresql@${cluster/\//-}" 2> /dev/null) == @(no|) ]]
+  ! is_running && [[ $pid == "$unattended" && $status != stopping ]] || return 1
+  [[ -z $unit || $(systemctl show --value -p Restart "$unit" 2> /dev/null) == no ]]
 }
 
 is_dead() {

@@ -24,7 +24,7 @@ near_end() {
   echo "${position:-${control[Latest checkpoint location]:-}}"
 }
 
-# Prints the last record of the WAL file $1. Further arguments are for pg_waldump.
+# Prints the last record of the WAL file $1. Further arguments are for pg_waldump, and may name an earlier file to begin with.
 last_record_in() { LC_ALL=C run "$bin/pg_waldump" "${@:2}" "$1" 2> /dev/null | tail -n 1 || true; }
 
 # Sets `last_start` and `last_end` from $1, if that is a record as pg_waldump prints it.
@@ -32,10 +32,37 @@ parse_record() {
   local length pattern='tot\): *[0-9]+/ *([0-9]+),.* lsn: ([0-9A-F]+)/([0-9A-F]+), prev'
   [[ $1 =~ $pattern ]] || return 1
   length=${BASH_REMATCH[1]} last_start=$((16#${BASH_REMATCH[2]} << 32 | 16#${BASH_REMATCH[3]}))
-  # Each further page of 8 kB begins with a header of 24 bytes, and records are padded to 8 bytes.
-  local further_pages=$(((last_start % 8192 + length - 1) / 8192))
-  last_end=$(((last_start + length + further_pages * 24 + 7) & ~7))
+  # Each further page of 8 kB begins with a header of 24 bytes, or of 40 in a new file. Records are padded to 8 bytes.
+  last_end=$last_start
+  while ((last_end % 8192 + length > 8192)); do
+    length=$((length - (8192 - last_end % 8192))) last_end=$(((last_end | 8191) + 1))
+    last_end=$((last_end + (last_end % segment_size == 0 ? 40 : 24)))
+  done
+  last_end=$(((last_end + length + 7) & ~7))
   if [[ $1 == *'desc: SWITCH'* ]]; then last_end=$(((last_end + segment_size - 1) & -segment_size)); fi
+}
+
+# May lower `position`. A running server often writes its WAL up to the end of a page, in the middle of a record. A crash discards
+# such a torn record, and the election would take the lower position for lost data. So only complete records count.
+# Call read_control first.
+discount_torn_record() {
+  local segment_size=${control[Bytes per WAL segment]} span=16384 from file start last_start last_end
+  ((position % 8192 == 0)) || return 0
+  file=$(wal_file_at $((position - 1))) start=$(((position - 1) & -segment_size))
+  file=${file##*/}
+  [[ $file != '?'* ]] || return 0
+  # No record is longer than 1 GiB.
+  while ((span <= 1 << 30)); do
+    from=$((position > span ? position - span : 0))
+    # pg_waldump would wait 5 s for a file that is missing.
+    [[ $(wal_file_at "$from") == */"${file:0:8}"[0-9A-F]* ]] || from=$start span=$((1 << 30))
+    if parse_record "$(LC_ALL=C run "$bin/pg_waldump" -p "$data/pg_wal" -t "$((16#${file:0:8}))" -s "$(lsn_of "$from")" \
+      -e "$(lsn_of "$position")" 2> /dev/null | tail -n 1)"; then
+      position=$last_end
+      return
+    fi
+    span=$((span * 4))
+  done
 }
 
 # After an orderly shutdown of a primary, the control file points at the last record.
@@ -50,7 +77,7 @@ read_shutdown_record() {
 
 # Sets `timeline`, `last_start` and `last_end` from the last complete record, and `segment_size`. Call read_control first.
 read_last_record() {
-  local files=() pages=() i name start
+  local files=() pages=() i name start newest=''
   segment_size=${control[Bytes per WAL segment]:-}
   [[ $segment_size =~ ^[0-9]+$ ]] || return 1
   if read_shutdown_record; then return; fi
@@ -64,7 +91,10 @@ read_last_record() {
     name=${files[i]##*/}
     ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
     # A whole file takes some tenths of a second to decode, and a failover waits for that.
-    parse_record "$(last_record_in "${files[i]}" --start "$start")" || parse_record "$(last_record_in "${files[i]}")" || continue
+    # The last record may end in a later file, in which no record begins.
+    [[ $newest == */"${name:0:8}"???????????????? ]] || newest=${files[i]}
+    parse_record "$(last_record_in "$newest" --start "$start" "${files[i]}")" ||
+      parse_record "$(last_record_in "$newest" "${files[i]}")" || continue
     timeline=$((16#${name:0:8}))
     return 0
   done

@@ -42,7 +42,7 @@ class Copies(WithCopies):
         def expect(count: int) -> None:
             self.until(f"{count} copies", lambda: f"copies {count}" in self.lines(monitor, "leader", leader))
             self.assertIn(f"copies {count}", self.warnings(leader, leader))
-            self.assertEqual("last-resort" in leader.reports, count < 2)
+            self.assertEqual(any(line.startswith("warning") for line in leader.reports), count < 2)
 
         for target, setting in [("SYSTEM", "synchronous_standby_names = ''"), ("SYSTEM", "synchronous_commit = local"),
                                 ("ROLE app", "synchronous_commit = 'FALSE'"), ("DATABASE template1", "synchronous_commit = off"),
@@ -64,6 +64,63 @@ class Copies(WithCopies):
         leader.append("postgresql.conf", "synchronous_commit = off")
         self.change(leader, "ALTER DATABASE postgres SET synchronous_commit = on")
         expect(1)
+
+    def test_the_setting_of_a_role_counts_only_while_replicas_are_missing(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS)
+        monitor = self.monitor(leader)
+        self.change(leader, "CREATE ROLE batch LOGIN; ALTER ROLE batch SET synchronous_commit = off")
+        self.until("a content report", lambda: self.lines(monitor, "leader", leader)[1:] == ["copies 2", "acknowledgers 1", "ok"])
+        self.assertEqual(self.warnings(leader, leader), "copies 2\nacknowledgers 1")
+        self.change(leader, "ALTER DATABASE postgres SET synchronous_commit = off")
+        self.assertRegex(self.warnings(leader, leader), "^warning .*the database postgres.*\ncopies 2\n")
+        self.change(leader, "ALTER DATABASE postgres RESET ALL")
+        replica.stop()
+        self.until("the end of the stream", lambda: not leader.processes("walsender"))
+        self.assertRegex("\n".join(self.lines(monitor, "leader", leader)), "off for the role batch\ncopies 1\n")
+        self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES="2")
+
+    def test_a_crash_within_a_record_does_not_lower_the_position(self) -> None:
+        leader, replica = self.group(2, "autovacuum = off", "wal_writer_delay = 10ms")
+        leader.signal(signal.SIGSTOP, "background writer")
+        with contextlib.closing(leader.connect()) as session:
+            session.query("BEGIN; INSERT INTO writes SELECT generate_series(1, 1000)")
+            # The last record spans many pages.
+            session.query("SELECT pg_logical_emit_message(true, 'x', repeat('x', 100000))")
+            torn = int(session.query("SELECT pg_current_wal_insert_lsn() - '0/0'")[0]) & -8192
+            self.until("the torn record", lambda: replica.answers("SELECT pg_last_wal_receive_lsn() - '0/0'", str(torn)))
+            positions = {int(self.ask(self.monitor(leader), f"leader {leader.value}")[1]), self.position(leader), self.position(replica)}
+            for server in leader, replica:
+                server.power_off()
+                positions.add(self.position(server))
+        self.succeeds(leader, "on-demote")
+        leader.start()
+        self.assertEqual(positions, {self.position(leader)})
+
+    def test_a_last_record_that_ends_in_the_next_file_counts(self) -> None:
+        [leader] = self.group(1, "autovacuum = off")
+        leader.signal(signal.SIGSTOP, "background writer")
+        end = leader.sql("SELECT pg_logical_emit_message(false, 'x', repeat('x', 17 << 20)) - '0/0'")[0]
+        with contextlib.closing(leader.connect()) as session:
+            leader.signal(signal.SIGSTOP, "walwriter")
+            session.query("INSERT INTO writes VALUES (1)")
+        leader.power_off()
+        # This cuts the commit off.
+        with open(leader.data / f"pg_wal/00000001{0:08X}{int(end) >> 24:08X}", "r+b") as file:
+            file.seek(int(end) % (1 << 24))
+            file.write(bytes(24))
+        self.assertEqual(self.position(leader), int(end))
+
+    def test_a_server_under_a_supervisor_has_not_crashed(self) -> None:
+        [leader] = self.group(1)
+        leader.stop()
+        monitor = self.monitor(leader)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            pool.submit(leader.try_as_owner, PROGRAMS / "postgres", "-D", leader.data)
+            try:
+                self.until("the start", lambda: self.lines(monitor, "leader", leader)[-1] == "ok")
+            finally:
+                leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
+        self.assertEqual(self.lines(monitor, "leader", leader), ["check"])
 
     def test_more_copies_count_only_when_commits_wait_for_them(self) -> None:
         [leader] = self.group(1)
@@ -110,8 +167,6 @@ class Copies(WithCopies):
         self.assertIn(f"watch-pid {leader.processes(f'{PROGRAMS}/postgres')[0]}\n", self.reports)
         leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
         self.until("the crash", lambda: self.lines(monitor, "leader", leader)[-2:] == ["crashed", "fail"])
-        self.refuses(leader, "check", "has crashed", CONCLAVE_ROLE="leader")
-        self.assertIn("crashed", leader.reports)
         self.succeeds(leader, "check", CONCLAVE_ROLE="none")
 
 
@@ -120,7 +175,26 @@ class Alone(WithCopies):
         self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES="1")
         # This rewrites the file.
         self.change(leader, "ALTER SYSTEM SET work_mem = '5MB'")
-        self.assertEqual((self.names(leader), self.warnings(leader, leader)), ("", "copies 1"))
+        self.assertEqual(self.names(leader), "")
+        self.assertRegex(self.warnings(leader, leader), r"^acknowledgers \d\ncopies 1$")
+
+    def test_only_a_replica_that_the_operator_has_named_counts(self) -> None:
+        leader, replica = self.group(2, "synchronous_standby_names = 'ANY 1 (second)'")
+        monitor = self.monitor(leader)
+        self.go_alone(leader)
+        self.assertIn("acknowledgers 0", self.lines(monitor, "leader", leader))
+        replica.environment["PGAPPNAME"] = "Second"
+        self.follow(replica, leader)
+        self.until("the replica", lambda: "acknowledgers 1" in self.lines(monitor, "leader", leader))
+        self.assertIn("acknowledgers 1", self.warnings(leader, leader))
+
+    def test_a_line_that_was_removed_without_a_reload_ends_on_order(self) -> None:
+        [leader] = self.group(1, SYNCHRONOUS)
+        self.go_alone(leader)
+        (leader.data / "postgresql.auto.conf").write_text("")
+        (leader.folder / "data.conclave/alone").unlink()
+        self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES="2")
+        self.assertEqual(self.names(leader), "ANY 1 (walreceiver)")
 
     def test_it_releases_the_commits_that_hang_and_ends_on_order(self) -> None:
         [leader] = self.group(1)
@@ -156,7 +230,6 @@ class Alone(WithCopies):
 
     def test_a_setting_that_does_not_take_effect_fails_the_hook(self) -> None:
         [leader] = self.group(1, SYNCHRONOUS)
-        self.refuses(leader, "set-copies", "ANY 2", CONCLAVE_WANTED_COPIES="3")
         self.refuses(leader, "set-copies", "positive number", CONCLAVE_WANTED_COPIES="x")
         self.assertTrue(leader.pg_ctl("restart", "-o", "-c synchronous-standby-names=x"))
         self.assertIn("synchronous_standby_names is on the server's command line", self.warnings(leader, leader))

@@ -74,7 +74,7 @@ class Plans(unittest.TestCase):
             (1, "off", "", True), (2, "on", "", False), (2, "on", "*", True), (2, "remote_write", "any 1 (a, b)", True),
             (2, "local", "a", False), (2, "off", "a", False), (3, "on", "a, b", False), (3, "on", 'ANY 1 ("2 (x)")', False),
             (3, "on", "FIRST 2(a,b)", True), (3, "on", "2 (a, b)", True), (3, "on", '"15/main"', False),
-            (2, "on remote_apply", "a", True), (2, "on FALSE on", "a", False),
+            (2, "remote_apply", "a", True), (2, "FALSE", "a", False),
         ]:
             with self.subTest(settings):
                 self.assertEqual("last-resort" not in call("postgresql/copies.sh", "judge_copies", *settings), is_enough)
