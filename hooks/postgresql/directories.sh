@@ -42,10 +42,11 @@ save_settings() {
   run find "$data" -mindepth 1 -maxdepth 1 \( -name '*.conf' -o -name conf.d -o -name 'server.*' \) \
     -exec cp -a -t "$state/settings" {} +
   local file
+  read_configuration
   while read -r file; do
     [[ $file == "$data"/* && -e $file && ! -e $state/settings/${file#"$data"/} ]] || continue
     run env -C "$data" cp -a --parents "${file#"$data"/}" "$state/settings"
-  done < <(configuration_lines "$config" | sed -n 's/^# includes //p' | xargs -rd '\n' realpath -ms)
+  done < <(sed -n 's/^# includes //p' <<< "$configuration" | xargs -rd '\n' realpath -ms)
 }
 
 # Makes the directory $1 the data directory.

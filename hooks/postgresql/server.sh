@@ -85,7 +85,7 @@ find_owner() {
     if [[ -e $path ]]; then break; fi
   done
   [[ -e $path ]] || fail "$path is missing; correct PGDATA, or create that directory for the server's user"
-  uid=$(stat -Lc %u "$path")
+  uid=$(LC_ALL=C exec stat -Lc %u "$path")
   while IFS=: read -r owner _ listed gid _ home _ && [[ $listed != "$uid" ]]; do :; done < /etc/passwd
   [[ $listed == "$uid" ]] || IFS=: read -r owner _ _ gid _ home _ < <(getent passwd "$uid") ||
     fail "the owner of $path is not a known user"
@@ -102,7 +102,7 @@ find_owner() {
 run() { "${as_owner[@]}" "$@"; }
 
 # Runs the shell script $1 with the further arguments, up to its first failure. That changes the user once for several programs.
-run_script() { run sh -ec "$1" sh "${@:2}"; }
+run_script() { LC_ALL=C run sh -ec "$1" sh "${@:2}"; }
 
 # Replaces the file $1 with standard input, atomically and durably.
 # shellcheck disable=SC2016  # The script expands its own arguments.
@@ -115,17 +115,27 @@ peek() {
   { IFS= read -r -d '' text < "$1"; } 2> /dev/null || true
 }
 
+# Sets `lines` to the lines of the arguments that are not empty. `read` would take a system call for each byte of such a text.
+split_lines() {
+  local - IFS=$'\n'
+  set -f
+  # shellcheck disable=SC2048,SC2206  # The splitting is wanted.
+  lines=($*)
+}
+
 has_data() { [[ -e $data/PG_VERSION ]]; }
 
 # Fills `control` with the fields of the control file, and sets `system` to the database's identifier.
 declare -A control
 read_control() {
-  local text name value
+  local text lines line value
   control=() system=
   text=$(LC_ALL=C exec "${as_owner[@]}" "$bin/pg_controldata" "$data" 2> /dev/null) || return 1
-  while IFS=: read -r name value; do
-    if [[ -n $name ]]; then control[$name]=${value#"${value%%[! ]*}"}; fi
-  done <<< "$text"
+  split_lines "$text"
+  for line in "${lines[@]}"; do
+    value=${line#*:}
+    control[${line%%:*}]=${value#"${value%%[! ]*}"}
+  done
   system=${control[Database system identifier]}
 }
 

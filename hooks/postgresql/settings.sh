@@ -4,24 +4,36 @@
 # Prints the value that the configuration files give the setting $1. A running server may have another.
 setting() { run "$bin/postgres" -C "$1" -D "$data" -c config_file="$config" 2> /dev/null || true; }
 
-# Prints the lines that are no comments, of the configuration files $@ and of all that they include. This is much quicker than
-# asking `setting` for several settings. The files must lie in one directory. A line `# includes PATH` names each further one.
-configuration_lines() {
-  local line path pattern="^[[:alpha:]_]+[[:space:]=]*('([^']*)'|([^[:space:]#]+))"
-  ((${#FUNCNAME[@]} < 20)) && [[ $# -gt 1 || -e $1 ]] || return 0
-  while read -r line; do
-    echo "$line"
-    [[ ${line,,} == include* && $line =~ $pattern ]] || continue
-    path=${BASH_REMATCH[2]}${BASH_REMATCH[3]}
-    [[ $path == /* ]] || path=${1%/*}/$path
-    echo "# includes $path"
-    if [[ -d $path ]]; then configuration_lines "$path"/*.conf; else configuration_lines "$path"; fi
-  done < <(exec grep -shi '^\s*[a-z]' "$@")
+# Adds the lines that are no comments to `configuration`, of the files $@ and of all that they include. This is much quicker than
+# asking `setting` for several settings. A line `# includes PATH` names each further file.
+add_configuration() {
+  local file lines line path pattern="^[[:alpha:]_]+[[:space:]=]*('([^']*)'|([^[:space:]#]+))"
+  ((${#FUNCNAME[@]} < 20)) || return 0
+  for file; do
+    { [[ -f $file ]] && mapfile -t lines < "$file"; } 2> /dev/null || continue
+    # Nearly all lines are comments, and a loop over them would delay every hook.
+    lines=("${lines[@]/#\#*/}")
+    lines=("${lines[@]/#$'\t\t\t\t\t#'*/}")
+    split_lines "${lines[@]}"
+    for line in "${lines[@]}"; do
+      line=${line#"${line%%[![:space:]]*}"}
+      [[ $line == [a-zA-Z]* ]] || continue
+      configuration+=$'\n'$line
+      [[ ${line,,} == include* && $line =~ $pattern ]] || continue
+      path=${BASH_REMATCH[2]}${BASH_REMATCH[3]}
+      [[ $path == /* ]] || path=${file%/*}/$path
+      configuration+=$'\n'"# includes $path"
+      if [[ -d $path ]]; then add_configuration "$path"/*.conf; else add_configuration "$path"; fi
+    done
+  done
 }
 
 # Sets `configuration` to those lines, without postgresql.auto.conf. As for `peek`, they must not be copied or reported.
 configuration=
-read_configuration() { configuration=$'\n'$(configuration_lines "$config"); }
+read_configuration() {
+  configuration=$'\n'
+  add_configuration "$config"
+}
 
 # Whether any file may set a setting whose name contains $1. If none does, there is no need for `setting`, which is slow.
 may_set() {
@@ -41,10 +53,11 @@ is_on_command_line() {
 
 # Edits postgresql.auto.conf with the sed script $1, and appends the further arguments as lines.
 edit_settings() {
-  local file=$data/postgresql.auto.conf before='' after
-  if [[ -e $file ]]; then before=$(run cat "$file") || return; fi
-  after=$(sed -E "$1" <<< "$before" && printf '%s\n' "${@:2}") || return
-  [[ $after == "$before" ]] || write_file "$file" <<< "$after"
+  local file=$data/postgresql.auto.conf text after='' line
+  peek "$file"
+  if [[ -e $file ]]; then after=$(LC_ALL=C exec "${as_owner[@]}" sed -E "$1" "$file") || return; fi
+  for line in "${@:2}"; do after+=${after:+$'\n'}$line; done
+  [[ $after == "${text%$'\n'}" ]] || write_file "$file" <<< "$after"
 }
 
 # Sets `last_upstream` to the primary_conninfo in postgresql.auto.conf, in quotes, if that file ends with it. Nothing overrides it then.

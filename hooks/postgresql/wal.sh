@@ -76,18 +76,23 @@ read_shutdown_record() {
 }
 
 # Sets `timeline`, `last_start` and `last_end` from the last complete record, and `segment_size`. Call read_control first.
+# shellcheck disable=SC2120  # The argument counts its own retries.
 read_last_record() {
   local files=() pages=() i name start newest=''
   segment_size=${control[Bytes per WAL segment]:-}
   [[ $segment_size =~ ^[0-9]+$ ]] || return 1
   if read_shutdown_record; then return; fi
   # A clone or a rewind may move the directory away meanwhile. The caller reports the failure in its own words.
-  mapfile -t files < <(run find "$data/pg_wal/" -maxdepth 1 -regextype egrep -regex '.*/[0-9A-F]{24}' 2> /dev/null | LC_ALL=C sort -r)
+  for name in "$data"/pg_wal/????????????????????????; do
+    if [[ ${name: -24} != *[!0-9A-F]* && -s $name ]]; then files+=("$name"); fi
+  done
   ((${#files[@]} > 0)) || return 1
   # A file that waits to be reused has a future name, but its first page still carries an old position.
   mapfile -t pages < <(run head -qc 16 "${files[@]}" 2> /dev/null | od -An -v -w16 -tu8)
+  # A file may have been removed meanwhile, and the pages would then belong to other names.
+  ((${#pages[@]} == ${#files[@]})) || { ((${1:-0} < 3)) && read_last_record $((${1:-0} + 1)); return; }
   start=$(near_end)
-  for i in "${!pages[@]}"; do
+  for ((i = ${#pages[@]} - 1; i >= 0; i--)); do
     name=${files[i]##*/}
     ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
     # A whole file takes some tenths of a second to decode, and a failover waits for that.
@@ -99,6 +104,16 @@ read_last_record() {
     return 0
   done
   return 1
+}
+
+# Sets `position`, `replay_lag`, and `received` for discount_switches, without asking the server. Call read_control first.
+read_position_on_disk() {
+  read_last_record || return
+  position=$last_end received=0 replay_lag=0
+  if had_state 'recovery$'; then received=$position; fi
+  # A start replays everything since the last checkpoint.
+  had_state '^shut down$' || replay_lag=$((position - $(bytes_of "${control["Latest checkpoint's REDO location"]}")))
+  ((replay_lag > 0)) || replay_lag=0
 }
 
 # Whether a transaction has ended at or after the position $1 on our timeline. If the WAL cannot tell, the answer is yes.
