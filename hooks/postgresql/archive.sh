@@ -5,7 +5,7 @@
 # One file may take this long. It is less than the default time limit of a hook, so that the cause can be named.
 ARCHIVE_PATIENCE_S=50
 
-is_archiving() { may_set archive_mode && [[ $(setting archive_mode) == on && -n $(setting archive_command)$(setting archive_library) ]]; }
+is_archiving() { may_set archive_mode && [[ $(setting archive_mode) == on && (-n $(setting archive_command) || -n $(setting archive_library)) ]]; }
 
 # Sets `unarchived` to the names of the files that wait for the archiver, the oldest first.
 list_unarchived() {
@@ -62,12 +62,12 @@ was_primary() { [[ -e $state/has-led ]] || had_state '^(in production|shut down|
 # For a server that has just replaced the primary. Unless that has shut down in order, only it knows what it has archived.
 note_archive_doubt() {
   local former file fork
-  is_archiving || return 0
+  may_set archive_mode || return 0
   find_last_history
   read -r former fork < <(run cat "$file" | entries_of | tail -n 1)
   [[ $former =~ ^[0-9]+$ ]] || return 0
   file=${file##*/}
-  ! follows_shutdown "$((16#${file%.history}))" "$fork" || return 0
+  ! follows_shutdown "$((16#${file%.history}))" "$fork" && is_archiving || return 0
   note_archive_gap "the archive may lack the last WAL of timeline $former, unless its primary comes back" "archive-doubt-$former"
 }
 

@@ -49,19 +49,18 @@ probe_disks() {
       echo "full ${directory%.conclave}"
       return
     fi
-    probe_write "$directory" || return 0
+    said=$(exec_write "$directory") || true
+    if means_broken_disk "$said"; then
+      echo "failed ${said%%$'\n'*}"
+      return
+    fi
   done
   echo "ok ${#disks[@]}"
 }
 
-# Prints `failed CAUSE` and fails if the disk of the directory $1 is broken.
-probe_write() {
-  local said
-  said=$(LC_ALL=C exec "${as_owner[@]}" dd of="$1/pgsql_tmp.conclave" conv=notrunc,fdatasync status=none <<< '' 2>&1) || true
-  [[ $said == *'Input/output error'* || $said == *'Read-only file system'* ]] || return 0
-  echo "failed ${said%%$'\n'*}"
-  return 1
-}
+# Replaces the shell with a write to the directory $1, which prints only an error.
+exec_write() { LC_ALL=C exec "${as_owner[@]}" dd of="$1/pgsql_tmp.conclave" conv=notrunc,fdatasync status=none 2>&1 <<< ''; }
+means_broken_disk() { [[ $1 == *'Input/output error'* || $1 == *'Read-only file system'* ]]; }
 
 # Prints a line for the report, or nothing. $1 is the last result of `probe_disks`, $2 the seconds for which the next one
 # is overdue, and $3 the seconds for which the server's position has stood still. Pure.
@@ -80,12 +79,19 @@ judge_disks() {
 # For the monitor, which never waits for a disk. Sets `disk_report` as `judge_disks` prints it.
 prober='' probed_at=-$DISK_INTERVAL_S whole_probe_due=0 probed=ok still_at='' still_since=0
 watch_disks() {
-  local now waited_s=0
+  local now said waited_s=0
   # Unlike SECONDS, this does not jump when the clock is set.
   IFS=. read -r now _ < /proc/uptime
   if [[ ${position:-} != "$still_at" ]]; then still_at=$position still_since=$now; fi
   if [[ -n $prober ]] && read -r -t 0 -u "$prober"; then
-    read -r -u "$prober" probed || probed=ok
+    read -r -u "$prober" said || true
+    if [[ $said == ok* || $said == full* || $said == failed* ]]; then
+      probed=$said
+    elif means_broken_disk "$said"; then
+      probed="failed $said"
+    elif [[ $probed != ok* ]]; then
+      probed=ok
+    fi
     exec {prober}<&-
     prober=
   elif [[ -n $prober ]]; then
@@ -96,7 +102,7 @@ watch_disks() {
     exec {prober}< <(probe_disks < /dev/null)
     probed_at=$now whole_probe_due=$((now + WHOLE_PROBE_INTERVAL_S))
   elif ((now - still_since >= 2)); then
-    exec {prober}< <(if probe_write "$state"; then echo "$probed"; fi)
+    exec {prober}< <(exec_write "$state")
     probed_at=$now
   fi
   disk_report=

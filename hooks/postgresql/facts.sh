@@ -1,16 +1,28 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
 # Gathers the facts for plan.sh, as lines NAME=VALUE. Nothing here changes a server or its data.
 
-# Sets `leader_system`, `leader_timeline`, `leader_position` and `leader_history`.
-identify_leader() {
+# Returns at once, so that the caller can do other work during the login. `identify_leader` reads the answer.
+identity=
+ask_identity() {
   # The first timeline has no history, so the error for that is ignored.
-  local answer script='IDENTIFY_SYSTEM \gset
+  local script='IDENTIFY_SYSTEM \gset
     \echo identity :systemid :timeline :xlogpos
     \set ON_ERROR_STOP off
     TIMELINE_HISTORY :timeline;'
-  answer=$(on_leader psql -XAtqw -v ON_ERROR_STOP=1 -d "$connection_options replication=true" <<< "$script" 2>&1) ||
-    fail "cannot replicate from $CONCLAVE_LEADER as $PGUSER;" \
-      "check listen_addresses and pg_hba.conf there, and the password in ${PGPASSFILE:-$HOME/.pgpass}: ${answer%%$'\n'*}"
+  connection_options=$(list_connection_options)
+  exec {identity}< <(on_leader psql -XAtqw -v ON_ERROR_STOP=1 -d "$connection_options replication=true" <<< "$script" 2>&1 && echo answered)
+}
+
+# Sets `connection_options`, `leader_system`, `leader_timeline`, `leader_position` and `leader_history`.
+identify_leader() {
+  local answer
+  [[ -n $identity ]] || ask_identity
+  IFS= read -r -d '' -u "$identity" answer || true
+  exec {identity}<&-
+  identity=
+  [[ $answer == *answered$'\n' ]] || fail "cannot replicate from $CONCLAVE_LEADER as $PGUSER;" \
+    "check listen_addresses and pg_hba.conf there, and the password in ${PGPASSFILE:-$HOME/.pgpass}: ${answer%%$'\n'*}"
+  answer=${answer%$'\n'answered$'\n'}
   [[ $answer =~ identity\ ([0-9]+)\ ([0-9]+)\ ([0-9A-F]+)/([0-9A-F]+) ]] || fail "$CONCLAVE_LEADER does not identify itself"
   leader_system=${BASH_REMATCH[1]} leader_timeline=$((10#${BASH_REMATCH[2]})) leader_history=
   leader_position=$((16#${BASH_REMATCH[3]} << 32 | 16#${BASH_REMATCH[4]}))

@@ -10,6 +10,7 @@ stream_without_slot() {
   slot=
 }
 
+create_slot() { ask_walsender "CREATE_REPLICATION_SLOT \"$slot\" PHYSICAL RESERVE_WAL"; }
 leader_has_slot() { [[ $(ask_walsender "READ_REPLICATION_SLOT \"$slot\"" 2> /dev/null) == physical* ]]; }
 
 # Sets `slot`, and creates that slot on the leader.
@@ -25,11 +26,13 @@ prepare_slot() {
   fi
   slot=$(setting primary_slot_name)
   [[ $slot =~ ^[a-z0-9_]+$ ]] || return 0
+  # A new leader lacks the slot, and its commits wait for this hook, so the first connection tries the usual case.
+  ! create_slot > /dev/null 2>&1 || return 0
   ask_leader "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
               WHERE slot_name = '$slot' AND slot_type = 'physical' AND wal_status = 'lost'" > /dev/null 2>&1 || true
   ! leader_has_slot || return 0
   # Another server may create it at the same moment.
-  said=$(ask_walsender "CREATE_REPLICATION_SLOT \"$slot\" PHYSICAL RESERVE_WAL" 2>&1) || leader_has_slot ||
+  said=$(create_slot 2>&1) || leader_has_slot ||
     stream_without_slot "the leader cannot create it: ${said%%$'\n'*}"
 }
 

@@ -75,7 +75,7 @@ stop_writes() {
 stop_server() {
   # If the server went away under pg_ctlcluster, systemd would take its start for a failure.
   [[ -z ${unfinished:-} ]] || patiently "$NO_LIMIT" has_exited "$unfinished"
-  stop_writes
+  if is_running; then stop_writes; fi
   kill_server
 }
 

@@ -14,7 +14,7 @@ leader_conninfo() {
 }
 
 start_streaming() {
-  mark_log
+  log_sizes=()
   set_upstream "$(leader_conninfo)"
   stop_going_alone
   prepare_slot
@@ -22,6 +22,8 @@ start_streaming() {
   stop_if_replaced
   start_server
   kill -HUP "$pid"
+  # The leader's commits may be waiting for the reload, so this comes last. A start has marked the log already.
+  ((${#log_sizes[@]} > 0)) || mark_log
 }
 
 # Sets `caught_up` and `progress`, and what `judge_replay` needs. The WAL receiver also shows `streaming` for a moment

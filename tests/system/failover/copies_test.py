@@ -91,7 +91,7 @@ class Copies(WithCopies):
             positions = {int(self.ask(self.monitor(leader), f"leader {leader.value}")[1]), self.position(leader), self.position(replica)}
             for server in leader, replica:
                 server.power_off()
-                positions.add(self.position(server))
+                positions |= {self.position(server), int(self.ask(self.monitor(server), "none")[1])}
         self.succeeds(leader, "on-demote")
         leader.start()
         self.assertEqual(positions, {self.position(leader)})

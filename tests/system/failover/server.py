@@ -29,6 +29,12 @@ def slow_disk(rig: Rig) -> pathlib.Path:
     return flag
 
 
+def kill_and_close(pidfd: int) -> None:
+    with contextlib.suppress(ProcessLookupError):
+        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+    os.close(pidfd)
+
+
 class Refused(Exception):
     """The server has answered with an error."""
 
@@ -213,6 +219,9 @@ class Server:
         """Without a title, the whole machine gets the signal. With one, only those processes of PostgreSQL do."""
         for process in self.processes(title):
             with contextlib.suppress(ProcessLookupError):
+                if number == signal.SIGSTOP:
+                    # If a hook kills its parent, a stopped process no longer counts as this server's, and would stay for ever.
+                    self.rig.addCleanup(kill_and_close, os.pidfd_open(process))
                 os.kill(process, number)
 
     def power_off(self) -> None:
