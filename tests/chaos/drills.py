@@ -17,7 +17,8 @@ from .host import Host
 # Each delayed read lets the replay advance by one page, so a load of some megabytes keeps it busy for about a minute.
 READ_DELAY_S = 0.04
 LEAST_REPLAY_LAG_BYTES = 6_000_000
-COPIES = {"replication": "synchronous", "persistence": "append-only", "odd-host": "no"}
+# These drills turn all replicas' machines off. The cluster has to keep its majority meanwhile, so its members run elsewhere.
+COPIES = {"replication": "synchronous", "persistence": "append-only", "odd-host": "no", "members": "apart"}
 
 
 def drill(kind: Kind, targets: str, *effects: Effect, **needs: str):
@@ -154,7 +155,7 @@ def go_alone_and_crash(site, act):
     await_end_of_going_alone(site)
 
 
-@drill(Kind.SILENT, "databases", Effect.RESTARTS, database="postgresql", replication="synchronous")
+@drill(Kind.SILENT, "databases", Effect.RESTARTS, database="postgresql", replication="synchronous", members="apart")
 def empty_standby_names_and_crash(site, act):
     """The operator goes on alone as PostgreSQL's own manual says, and takes that back when the primary accepts writes again."""
     def alter_system(host: Host, words: str) -> bool:
@@ -207,7 +208,7 @@ def mistype_pause(site, act):
 
 # The moments at which Redis renames its history or forgets its position
 
-@drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", **{"odd-host": "no"})
+@drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", members="apart", **{"odd-host": "no"})
 def restart_before_first_replica(site, act):
     """After a power cut, the master is promoted again and restarted again before any replica has learned its new replication id."""
     master, replicas = site.primary(), site.replicas()
@@ -223,7 +224,7 @@ def restart_before_first_replica(site, act):
     boot(replicas)
 
 
-@drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", **{"odd-host": "no"})
+@drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", members="apart", **{"odd-host": "no"})
 def expire_backlog(site, act):
     """A master without replicas frees its backlog after `repl-backlog-ttl`, and takes a new replication id. Then it is restarted."""
     master, replicas = site.primary(), site.replicas()
@@ -235,7 +236,8 @@ def expire_backlog(site, act):
     boot(replicas)
 
 
-@drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", servers="three", **{"odd-host": "no"})
+@drill(Kind.CLUSTER, "databases", Effect.RESTARTS, database="redis", persistence="append-only", servers="three", members="apart",
+       **{"odd-host": "no"})
 def return_beside_stale_replica(site, act):
     """Two complete servers start from their append-only files, just after a replica that lacks many writes has woken up."""
     stale, good = act.chance.sample(site.replicas(), 2)

@@ -54,7 +54,7 @@ OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks
 # No seed picks these, because their speed is that of the machine, or because they have to build a release.
 ON_REQUEST = {("disk", "real"), ("earlier-release", "programs-and-hooks"), ("earlier-release", "hooks")}
 # These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
-IMPLIES = {("servers", "two"): {**drills.COPIES, "members": "apart", "earlier-release": "none"}}
+IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 GAPS_TTLS = (0.3, 1, 2, 3)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.
