@@ -8,6 +8,7 @@
 #include "conclave/base/check.h"
 
 #include "tests/support/etcd_cluster.h"
+#include "tests/support/http_connection.h"
 
 namespace conclave::test {
 namespace {
@@ -79,6 +80,11 @@ ServerProcess::ServerProcess(const ServerProcess& founder, const std::string& pe
       joins_(true),
       peer_url_(peer_url),
       members_(founder.members_ + ",joiner=" + peer_url) {
+  // etcd serves before it has decided on its cluster's version, and a member that joins then exits.
+  const bool has_version = wait_until([&founder] {
+    return http_get(founder.port_, "/version").body.find("not_decided") == std::string::npos;
+  });
+  CONCLAVE_CHECK(has_version, "the cluster has no version\n" + founder.output());
   start({});
 }
 
