@@ -1,5 +1,6 @@
 """`conclave setup`, with a folder in place of each machine. packaging/secure_site.sh has real machines."""
 import contextlib
+import http.client
 import os
 import pathlib
 import socket
@@ -7,6 +8,13 @@ import ssl
 import subprocess
 
 from rig import BIN, PEERS, Rig
+
+
+def is_ready(metrics_port: int) -> bool:
+    with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection("127.0.0.1", metrics_port, timeout=10)) as member:
+        member.request("GET", "/readyz")
+        return member.getresponse().status == 200
+    return False
 
 
 class Setup(Rig):
@@ -41,6 +49,9 @@ class Setup(Rig):
         self.ports = {name: self.three_ports() for name in names}
         self.run_line("conclave setup cluster " + " ".join(f"'{name}={host}:{port}'" for name, port in self.ports.items()))
         self.members = {name: self.start_member(name, program) for name in names}
+        if len(names) > 1 and program.name == "conclaved":
+            # A member accepts the first change of accounts only once it has met all the others.
+            self.until("all members", lambda: all(is_ready(port + 2) for port in self.ports.values()))
         self.run_line(f"conclave setup client app --for 'lock deploy' --command-timeout 60s {flags}")
         self.assertIn("accepts app", self.install("app", flags="--force"))
         self.assertEqual(self.run_line("conclave lock deploy -- conclave get deploy/x", machine="app"), "")

@@ -110,7 +110,9 @@ for request in map(json.loads, sys.stdin):
         self.assertLess(kept, 1100)
         c.get("1")
         self.until("the next event", lambda: len(recorder.of("disconnected")) > kept)
-        self.assertIn(f"({5000 - kept} earlier events were dropped", recorder.of("disconnected")[-1].getMessage())
+        # If the log's thread starts late, it makes room for one event in the middle, which reports the losses up to then.
+        messages = " ".join(each.getMessage() for each in recorder.of("disconnected"))
+        self.assertEqual(sum(map(int, re.findall(r"\((\d+) earlier events were dropped", messages))), 5000 - kept)
 
     def test_the_exit_waits_for_warnings_but_not_for_events(self) -> None:
         self.succeed(self.start(PYTHON, "-c", """if True:
