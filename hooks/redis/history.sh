@@ -28,10 +28,11 @@
 
 # Makes a master create its backlog, as its first replica would. This fixes the ID, and from then on the offset counts
 # every write and goes into every dump. The request ends at once, and with rdb-only it never counts as a replica.
+# Without `capa eof`, Redis would save a dump to disk even if its replication is diskless.
 create_backlog() {
   local request attempt
   [[ ${ours[repl_backlog_active]} == 0 ]] || return 0
-  "${local_cli[@]}" <<< $'replconf rdb-only 1\nsync' > /dev/null 2>&1 &
+  "${local_cli[@]}" <<< $'replconf capa eof rdb-only 1\nsync' > /dev/null 2>&1 &
   request=$!
   for ((attempt = 0; attempt < 40 && ours[repl_backlog_active] == 0; attempt++)); do
     sleep 0.025

@@ -228,8 +228,6 @@ struct PlantedBugs {
   bool bystander_leads = false;
   // A healthy leader hands over unasked, because its service has asked to be the last resort.
   bool moves_last_resort_leader = false;
-  // A leader that crashed while it was alone counts its unfinished last write as lost data.
-  bool torn_write_is_data_loss = false;
   // --go-alone ends when a replica has caught up that cannot acknowledge writes.
   bool alone_ends_without_acknowledger = false;
   // Candidates do not notice that a restore has removed the note about unreplicated writes.

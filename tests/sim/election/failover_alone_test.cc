@@ -151,68 +151,22 @@ TEST(AloneSimulation, ALeaderThatCrashesAloneGoesOnAloneWithoutAnOperator) {
                     {{PLANTED_BUG(election, lone_leader_awaits_replicas), "after the restart"}});
 }
 
-// The leader goes on alone, reports a position inside an unfinished write, and loses power.
-void crash_in_a_write(Site& site) {
+TEST(AloneSimulation, NobodyLeadsIfTheLoneLeaderComesBackWithLessData) {
+  Site site(1, 2);
   site.simulation.stop_checking();
+  site.power_replicas(false);
   site.go_alone();
   site.simulation.advance(3s);
-  site.a->takes_writes = site.a->reports_copies = false;
-  site.a->unfinished_write = 5;
+  site.a->takes_writes = false;
   site.simulation.advance(3s);
   FailoverSimulation::power_off(*site.a);
-  site.a->unfinished_write = 0;
-  site.a->reports_copies = true;
   site.simulation.advance(6s);
-}
-
-TEST(AloneSimulation, ALeaderThatCrashesInTheMiddleOfAWriteLeadsAgain) {
-  const SeedRun run = [](std::uint64_t seed) {
-    Site site(seed, 3);
-    site.power_replicas(false);
-    crash_in_a_write(site);
-    FailoverSimulation::power_on(*site.a);
-    site.simulation.advance(10s);
-    site.expect(site.simulation.accepts_writes(), "nobody leads");
-    return site.simulation.report;
-  };
-  expect_rule_holds(run, {{PLANTED_BUG(election, torn_write_is_data_loss), "nobody leads"}});
-}
-
-TEST(AloneSimulation, AReplicaThatHasReceivedPartOfTheTornWriteBlocksNobody) {
-  const SeedRun run = [](std::uint64_t seed) {
-    Site site(seed, 3);
-    FailoverSimulation::power_off(site.simulation.replica_at(2));
-    site.b->unfinished_write = 3;
-    crash_in_a_write(site);
-    FailoverSimulation::power_on(*site.a);
-    site.simulation.advance(10s);
-    site.expect(site.simulation.accepts_writes(), "nobody leads");
-    return site.simulation.report;
-  };
-  expect_rule_holds(run, {{PLANTED_BUG(election, torn_write_is_data_loss), "nobody leads"}});
-}
-
-TEST(AloneSimulation, ALeaderThatHasLostMoreThanATornWriteDoesNotLead) {
-  for (const bool loses_replicated_write : {true, false}) {
-    Site site(1, 2);
-    site.power_replicas(false);
-    site.simulation.advance(3s);
-    const std::size_t replicated = site.b->log.size();
-    crash_in_a_write(site);
-    if (loses_replicated_write) {
-      site.a->log.resize(replicated - 1);
-    } else {
-      site.a->unfinished_write = 2'000'000;
-      FailoverSimulation::power_on(*site.a);
-      site.simulation.advance(10s);
-      FailoverSimulation::power_off(*site.a);
-      site.a->unfinished_write = 0;
-    }
-    FailoverSimulation::power_on(*site.a);
-    site.simulation.advance(20s);
-    EXPECT_EQ(site.simulation.leader(), nullptr);
-    EXPECT_FALSE(site.simulation.failed());
-  }
+  ASSERT_GT(site.a->log.size(), site.b->log.size() + 1);
+  site.a->log.pop_back();
+  FailoverSimulation::power_on(*site.a);
+  site.simulation.advance(20s);
+  EXPECT_EQ(site.simulation.leader(), nullptr);
+  EXPECT_FALSE(site.simulation.failed());
 }
 
 TEST(AloneSimulation, ItGoesOnWhileOnlyAReplicaThatCannotAcknowledgeHasCaughtUp) {

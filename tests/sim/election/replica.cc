@@ -70,16 +70,15 @@ void ReplicaProcess::check_and_read() {
 
 void ReplicaProcess::read_position() {
   is_reading_ = true;
-  executor_.run_at(
-      executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
-      [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
-       position = replica_.position + replica_.unfinished_write, provenance = replica_.provenance] {
-        if (reading != reading_) return;
-        is_reading_ = false;
-        replica_.read_at = began;
-        const bool fails = replica_.reading_fails || replica_.is_off;
-        core_->set_rank(fails ? election::Rank() : position, serial, provenance);
-      });
+  executor_.run_at(executor_.now() + world_.between(1ms, 80ms) + replica_.read_time,
+                   [this, reading = ++reading_, serial = asked_serial_, began = world_.now(),
+                    position = replica_.position, provenance = replica_.provenance] {
+                     if (reading != reading_) return;
+                     is_reading_ = false;
+                     replica_.read_at = began;
+                     const bool fails = replica_.reading_fails || replica_.is_off;
+                     core_->set_rank(fails ? election::Rank() : position, serial, provenance);
+                   });
 }
 
 bool ReplicaProcess::order_hooks(Order order) {

@@ -57,8 +57,7 @@ struct Replica {
   bool is_lowered = false;        // its set-copies hook has made it acknowledge writes alone
   bool is_misconfigured = false;  // an operator has done the same by hand
   bool reports_copies = false;
-  std::int64_t unfinished_write = 0;  // its length, which the reported position includes
-  std::string remarks{};              // all that its candidates have logged
+  std::string remarks{};  // all that its candidates have logged
 
   bool commits_alone() const { return is_lowered || is_misconfigured; }
 };

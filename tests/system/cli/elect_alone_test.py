@@ -67,17 +67,6 @@ class OnConclaved(Candidates):
         self.assertEqual(self.copies_of(A), 2)
         self.assertNotRegex(self.output("get", "--prefix", "+elect/db/"), "stand_in|s/alone")
 
-    def test_a_lone_leader_leads_again_without_its_torn_last_write(self) -> None:
-        leader, replica = self.site(*SET_COPIES)
-        self.stop(replica)
-        self.do("elect", "db", "--go-alone")
-        self.until("the start is stored", lambda: "alone_from" in self.output("get", "--prefix", "+elect/db/"))
-        self.write(A, 8192)
-        self.stop(leader)
-        self.write(A, 8100)
-        self.stand(A, *FLAGS, *SET_COPIES)
-        self.serves("db", A)
-
     def test_a_failed_hook_withdraws_the_request(self) -> None:
         self.site(*SET_COPIES)
         self.touch(f"{A}.copies.fails")

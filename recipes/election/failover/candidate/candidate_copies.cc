@@ -40,8 +40,7 @@ void CandidateCopies::load() {
   if (record == memory_.records().end()) return;
   if (CONCLAVE_PLANTED(restart_forgets_unreplicated_writes)) return;
   facts_ = {.has_unreplicated_writes = has_unreplicated_writes(record->second),
-            .may_be_lowered = record->second.alone.may_be_lowered,
-            .first_position = record->second.alone.first_position};
+            .may_be_lowered = record->second.alone.may_be_lowered};
 }
 
 void CandidateCopies::advance(Instant now) {
@@ -55,10 +54,6 @@ void CandidateCopies::advance(Instant now) {
       last != nullptr && last->id == memory_.own_term() && !memory_.is_demoted();
   const bool has_too_few = commits_with_too_few(role_.notes(), copies);
   if (is_promoted && has_too_few) facts_.has_unreplicated_writes = true;
-  if (facts_.has_unreplicated_writes && !facts_.first_position && leads() &&
-      !position_.is_outdated()) {
-    facts_.first_position = position_.position();
-  }
   if (role_.state() != CandidateRole::State::leading) {
     // An order is not answered after its term, and the next promotion may reset the setting.
     ordered_for_.reset();

@@ -12,10 +12,6 @@
 namespace conclave::election {
 namespace {
 
-// The largest drop of a position that is put down to an unfinished write. It is chosen for
-// positions in bytes, and covers the large records of a database's log.
-constexpr std::int64_t kTornWriteMax = std::int64_t{1} << 20;
-
 bool is_holder_of(const std::set<std::string>& leaders, const Entry& entry) {
   // A candidate without --copies, or of an earlier release, does not store which leader it
   // replicates. To be safe, assume that it replicates one of `leaders`.
@@ -101,31 +97,6 @@ bool Holders::has_reported(const Entry& entry) const {
   return false;
 }
 
-// A small real loss looks the same as a torn write. So the drop must lie within the writes that
-// were promised only one copy, and no silent candidate may be known to have any of it.
-bool Holders::lacks_only_torn_write(const Entry& entry) const {
-  if (CONCLAVE_PLANTED(torn_write_is_data_loss)) return false;
-  const Term* last = memory_.last_promoted();
-  const auto record = records_.find(entry.candidate);
-  if (last == nullptr || last->candidate != entry.candidate || record == records_.end()) {
-    return false;
-  }
-  const Rank& first = record->second.alone.first_position;
-  const Rank highest = std::max(entry.highest_position, last->position);
-  if (!first || !highest || !entry.position || entry.position < first) return false;
-  return lag_of(*entry.position, *highest) <= kTornWriteMax &&
-         std::ranges::none_of(records_, [&](const auto& each) {
-           const Entry& other = each.second;
-           const bool is_silent = !has_reported(other) || other.reading.is_missing;
-           return other.candidate != entry.candidate && is_silent && shares_history(other) &&
-                  other.position > entry.position;
-         });
-}
-
-bool Holders::has_lost_writes(const Entry& entry) const {
-  return entry.has_lost_data() && !lacks_only_torn_write(entry);
-}
-
 bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   if (!has_reported(holder)) return true;
   const bool is_comparable = shares_history(holder);
@@ -143,7 +114,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
     }
   }
   // The former leader has every write that it acknowledged, unless it has lost data itself.
-  const bool has_all = own.candidate == deciding_->candidate && !has_lost_writes(own);
+  const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
   // If the data of `holder` has diverged from the last leader's, positions cannot be compared. Then
   // assume that `holder` has writes that `own` lacks if `holder` led or followed in the last term
   // that might have acknowledged a write, unless `own` has all of that term's writes.
@@ -156,7 +127,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
                                 holder.upstreams.back() == deciding_->candidate;
   const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
   if (CONCLAVE_PLANTED(counts_lost_copy)) return is_ahead;
-  return has_lost_writes(holder) && !is_being_rebuilt ? !has_all : is_ahead;
+  return holder.has_lost_data() && !is_being_rebuilt ? !has_all : is_ahead;
 }
 
 std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
@@ -186,10 +157,10 @@ bool Holders::may_have_led_alone(const Term& term) const {
 const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
   for (const Term& term : std::views::reverse(memory_.terms)) {
     if (may_have_led_alone(term)) {
-      if (term.candidate == own.candidate) return has_lost_writes(own) ? &own : nullptr;
+      if (term.candidate == own.candidate) return own.has_lost_data() ? &own : nullptr;
       const Entry& leader = records_.at(term.candidate);
       const bool is_final = has_reported(leader) && !leader.reading.is_missing &&
-                            !has_lost_writes(leader) && term.promoted;
+                            !leader.has_lost_data() && term.promoted;
       if (!is_final || own.position < leader.position) return &leader;
     }
     // Whoever led or followed in this term has all that earlier terms have acknowledged.

@@ -45,9 +45,6 @@ class Holders {
   // Returns a former leader that may have unreplicated writes (alone.h) that `own` lacks, or null.
   // No number of other reports can make up for that leader's. It is `own` if `own` has lost them.
   const Entry* lone_leader_ahead_of(const Entry& own) const;
-  // Whether `entry` is the last leader, has unreplicated writes, and lacks at most what a crash
-  // cuts off: the part of an unfinished write that its reported position had included.
-  bool lacks_only_torn_write(const Entry& entry) const;
 
   // Whether another candidate could take over if the current leader failed now.
   bool has_successor(const Snapshot& snapshot) const;
@@ -59,7 +56,6 @@ class Holders {
   void add_earlier_terms_of_same_leader();
   std::int64_t count_holders_of(const std::set<std::string>& leaders,
                                 const std::set<TermId>& terms) const;
-  bool has_lost_writes(const Entry& entry) const;
   bool may_have_more(const Entry& holder, const Entry& own) const;
   bool may_have_led_alone(const Term& term) const;
   bool is_current(const Entry* running) const;

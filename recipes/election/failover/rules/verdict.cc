@@ -59,13 +59,12 @@ bool has_all_of_last_term(const Memory& memory, const Entry& own) {
 
 // Whether the candidate led the latest term without replicas, and has lost no data since. It must
 // not wait for those replicas, because they may have been down for the whole term.
-bool has_all_of_lone_term(const Situation& at, const Holders& holders) {
+bool has_all_of_lone_term(const Situation& at) {
   if (CONCLAVE_PLANTED(lone_leader_awaits_replicas)) return false;
   const auto record = at.records.find(at.own.candidate);
   return record != at.records.end() && has_unreplicated_writes(record->second) &&
          at.memory.terms.back().candidate == at.own.candidate &&
-         is_last_leader(at.memory, at.own) &&
-         (at.own.position >= at.memory.leader_position() || holders.lacks_only_torn_write(at.own));
+         is_last_leader(at.memory, at.own) && at.own.position >= at.memory.leader_position();
 }
 
 // With --copies, a candidate leads only if it is certain to have every acknowledged write.
@@ -78,7 +77,7 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   if (const Entry* leader = holders.lone_leader_ahead_of(at.own)) {
     return stay_out(Reason::may_lack_writes, leader);
   }
-  if (has_all_of_last_term(at.memory, at.own) || has_all_of_lone_term(at, holders)) {
+  if (has_all_of_last_term(at.memory, at.own) || has_all_of_lone_term(at)) {
     return std::nullopt;
   }
   const std::vector<std::string> doubts = holders.possibly_ahead_of(at.own);

@@ -189,7 +189,6 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("lowered", alone.may_be_lowered);
   codec.if_set_unbounded("alone_for", alone.confirmed_request);
   codec.if_set_unbounded("alone_failed_for", alone.failed_request);
-  codec.if_set_unbounded("alone_from", alone.first_position);
   codec.if_set("stand_in", is_stand_in);
 }
 

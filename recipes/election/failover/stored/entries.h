@@ -127,7 +127,6 @@ struct Entry {
     // request that it has failed to carry out.
     std::int64_t confirmed_request = 0;
     std::int64_t failed_request = 0;
-    Rank first_position{};  // the leader's position when its unreplicated writes began
   };
   // The candidate's latest term as leader.
   struct LedTerm {
