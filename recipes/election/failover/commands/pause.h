@@ -35,9 +35,9 @@ class PauseMachine final : public OperatorMachine<PauseChange> {
   void refuse(Instant now, const Snapshot& snapshot, Error why);
 
   PauseConfig config_;
-  bool has_begun_ = false;  // this command had to change something, or to wait for a change
+  bool has_begun_ = false;      // this command had to change something, or to wait for a change
   bool is_write_open_ = false;  // the store has not confirmed this command's latest write
-  std::string kept_key_;    // the key of the leader that is to be promoted again
+  std::string kept_key_;        // the key of the leader that is to be promoted again
   LeaseId to_revoke_ = 0;
 };
 
