@@ -31,7 +31,9 @@ function candidateRow(election, one) {
     stacked(one.value, one.condition),
     who(one, `lease ${one.lease}`),
     since(leads && one.since_ms ? (election.terms.at(-1)?.began_ms ?? 0) : election.absent.includes(one) ? 0 : one.since_ms),
-    one.last_position ? stacked(one.last_position, one.position_stale ? "last known" : !leads && one.lag && `lag ${one.lag}`) : one.priority,
+    one.last_position
+      ? stacked(one.last_position, one.position_stale ? "last known" : !leads && one.lag && `lag ${one.lag}`)
+      : one.priority,
     one.position > 1 && !election.paused && one.takes_part && head.takes_part && actionButton(election.may, {
       action: { kind: "hand_over", name: election.name, target: name, key: head.key, seen: head.fence },
       verb: "Hand over", title: `Hand ${election.name} over to ${name}?`, done: `${name} leads ${election.name}`,
