@@ -62,7 +62,7 @@ TEST_F(EmptyStartTest, AutoFoundsOnlyIfAllAnswerAndNoneHasAHistory) {
   EXPECT_TRUE(waits(under_auto({}, {}), "no answer from m2, m3"));
   EXPECT_TRUE(waits(under_auto(founding(2), {}), "no answer from m3"));
   ClusterDescription candidate = founding(2);
-  candidate.standing->phase = Phase::without_leader;
+  candidate.standing.value().phase = Phase::without_leader;
   EXPECT_TRUE(waits(under_auto(candidate, empty(3)), "no majority"));
   EXPECT_TRUE(waits(under_auto(of_old_release(founding(2)), empty(3)), "no majority"));
 }
@@ -79,7 +79,7 @@ TEST_F(EmptyStartTest, AutoRecoversWithTheRecordOfTheNewestAnswer) {
   Member added_anew = listed(1, 109);
   added_anew.id = 9;
   newer.membership = Membership({added_anew, listed(2), listed(3)});
-  newer.standing->applied = 11;
+  newer.standing.value().applied = 11;
   const EmptyStart start = under_auto(with_data(2, Phase::with_leader, {3}), newer);
   EXPECT_EQ(start.kind, Kind::recover);
   EXPECT_EQ(start.self, added_anew);
@@ -119,7 +119,7 @@ TEST_F(EmptyStartTest, MembersOfAnOldReleaseRunIfAMajorityAnswers) {
 TEST_F(EmptyStartTest, NewFoundsUnlessAPeerHasDataThatSpeakAgainstIt) {
   EXPECT_EQ(under_new({}, {}).kind, Kind::found);
   ClusterDescription began_without_it = founding(2);
-  began_without_it.standing->phase = Phase::with_leader;
+  began_without_it.standing.value().phase = Phase::with_leader;
   EXPECT_EQ(under_new(began_without_it, {}).kind, Kind::found);
   EXPECT_EQ(under_new(of_old_release(founding(2)), {}).kind, Kind::found);
   ClusterDescription mistyped = founding(2);

@@ -166,7 +166,8 @@ void CandidateCopies::send_order(Instant now, bool is_entry_stored) {
 
 void CandidateCopies::on_answer(Instant now, bool succeeded) {
   if (!ordered_for_) return;
-  const std::int64_t request = *std::exchange(ordered_for_, std::nullopt);
+  const std::int64_t request = *ordered_for_;
+  ordered_for_.reset();
   facts_.confirmed_request = succeeded ? request : 0;
   facts_.failed_request = succeeded ? 0 : request;
   if (!succeeded) {

@@ -84,7 +84,7 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   for (const Entry* entry : earlier) {
     const bool has_ended_with_roster = has_roster_ended &&
                                        entry->failsafe.address == config.failsafe->address &&
-                                       snapshot.roster->lists_process(entry->peer());
+                                       snapshot.roster.value().lists_process(entry->peer());
     if (has_ended_with_roster ||
         (config.is_gone && config.is_gone(entry->runs_on, entry->process.pid))) {
       context_.revoke(now, entry->lease);
