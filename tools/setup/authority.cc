@@ -88,6 +88,16 @@ Error unreadable_key() {
 
 }  // namespace
 
+std::string certificates_of(const std::string& text) {
+  std::string all;
+  for (const auto& one : tls::certificates_in(text)) all += text_of(one.get());
+  return all;
+}
+
+bool holds_private_key(std::string_view text) {
+  return text.find("PRIVATE KEY-----") != std::string_view::npos;
+}
+
 std::string new_key() {
   const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(EVP_EC_gen("P-256"),
                                                                 &EVP_PKEY_free);

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "conclave/base/result.h"
 
@@ -16,6 +17,12 @@ struct KeyPair {
   std::string certificate{};
   std::string key{};
 };
+
+// The certificates in a text, decoded and encoded again, and nothing else of that text. Whatever
+// leaves the CA's directory or a bundle goes through this, because a PEM file may also hold a key.
+std::string certificates_of(const std::string& text);
+// Whether the text has a private key in PEM form, of any kind, encrypted or not.
+bool holds_private_key(std::string_view text);
 
 std::string new_key();
 // The certificate of a new CA. Errors: invalid_argument: the key cannot be read.

@@ -125,7 +125,7 @@ std::string Bundle::encode() const {
   session::Fields fields = session::Fields::of(site.encode());
   fields.set("kind", std::string(kKindNames.at(static_cast<std::size_t>(kind))));
   fields.set("name", name);
-  fields.set("authority", authority);
+  fields.set("authority", certificates_of(authority));
   fields.set("certificate", own.certificate);
   fields.set("key", own.key);
   std::vector<std::string> readable;
@@ -154,8 +154,9 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
   Bundle bundle{static_cast<Kind>(kind - kKindNames.begin()),
                 fields.text("name"),
                 *site,
-                fields.text("authority"),
-                {fields.text("certificate"), fields.text("key")}};
+                certificates_of(fields.text("authority")),
+                {certificates_of(fields.text("certificate")), fields.text("key")}};
+  bundle.had_authority_key = holds_private_key(fields.text("authority"));
   if (Result<void> good = check_name(bundle.name); !good) return good.error();
   if ((bundle.kind == Kind::member && site->find(bundle.name) == nullptr) ||
       !is_issued_by(bundle.authority, bundle.own, bundle.common_name(), bundle.host())) {

@@ -60,6 +60,9 @@ struct Bundle {
   std::string authority{};
   KeyPair own{};
   std::vector<Right> rights{};  // that `install` tries
+  // Release 0.5 copied the user's ca.pem into bundles, with any key in it. decode() keeps only the
+  // certificates of that text, and sets this if it has dropped a private key.
+  bool had_authority_key = false;
 
   std::string common_name() const { return kind == Kind::member ? kMemberName : name; }
   std::string host() const { return kind == Kind::member ? site.find(name)->host : ""; }
