@@ -2,6 +2,7 @@
 
 #include <google/protobuf/unknown_field_set.h>
 
+#include "conclave/api/revocation_report.h"
 #include "conclave/base/bytes.h"
 
 namespace conclave::api {
@@ -9,8 +10,11 @@ namespace {
 
 // Far above the numbers of etcd's own fields.
 constexpr int kServerField = 1000;
-constexpr int kLevelsField = 1001;   // cluster:u32 *( member:u64 level:u32 ), little-endian
-constexpr int kWarningField = 1010;  // repeated
+constexpr int kLevelsField = 1001;          // cluster:u32 *( member:u64 level:u32 ), little-endian
+constexpr int kWarningField = 1010;         // repeated
+constexpr int kEnforcerField = 1020;        // "member" or "proxy"
+constexpr int kRevocationField = 1021;      // repeated
+constexpr int kOwnCertificateField = 1022;  // repeated
 
 void add_field(etcdserverpb::StatusResponse& status, int number, const std::string& bytes) {
   status.GetReflection()->MutableUnknownFields(&status)->AddLengthDelimited(number, bytes);
@@ -72,6 +76,25 @@ void add_warning(const std::string& text, etcdserverpb::StatusResponse& status) 
 
 std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status) {
   return fields_of(status, kWarningField);
+}
+
+void set_revocation_report(const RevocationReport& report, etcdserverpb::StatusResponse& status) {
+  for (const int number : {kEnforcerField, kRevocationField, kOwnCertificateField}) {
+    status.GetReflection()->MutableUnknownFields(&status)->DeleteByNumber(number);
+  }
+  add_field(status, kEnforcerField, report.is_proxy ? "proxy" : "member");
+  for (const std::string& entry : report.entries) add_field(status, kRevocationField, entry);
+  for (const std::string& pem : report.own_certificates) {
+    add_field(status, kOwnCertificateField, pem);
+  }
+}
+
+std::optional<RevocationReport> revocation_report_of(const etcdserverpb::StatusResponse& status) {
+  const std::string enforcer = field_of(status, kEnforcerField);
+  if (enforcer.empty()) return std::nullopt;
+  return RevocationReport{.entries = fields_of(status, kRevocationField),
+                          .own_certificates = fields_of(status, kOwnCertificateField),
+                          .is_proxy = enforcer == "proxy"};
 }
 
 }  // namespace conclave::api

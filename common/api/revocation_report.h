@@ -1,0 +1,26 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/api/rpc.pb.h"
+
+namespace conclave::api {
+
+// What a server says about revoked certificates, in additional fields of the response of Status.
+// server_name.cc has the numbers of all such fields.
+struct RevocationReport {
+  // The entries (tls/revocation.h) that the server enforces, and will still know after a restart.
+  std::vector<std::string> entries{};
+  // The certificates that the server itself shows, in PEM form. Revoking one would cut it off.
+  std::vector<std::string> own_certificates{};
+  bool is_proxy = false;  // the report is about a proxy, and not about the member behind it
+};
+
+// Replaces the report that the response may have already.
+void set_revocation_report(const RevocationReport& report, etcdserverpb::StatusResponse& status);
+// Nothing if the server does not enforce stored revocations: etcd, or a release before 0.6.
+std::optional<RevocationReport> revocation_report_of(const etcdserverpb::StatusResponse& status);
+
+}  // namespace conclave::api
