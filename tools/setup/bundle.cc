@@ -106,6 +106,11 @@ std::string Site::encode() const {
     fields.set("member." + member.name, member.client_url().address());
   if (has_own_authority) fields.set("own_authority", 1);
   if (has_changed) fields.set("changed", 1);
+  std::vector<std::string> former;
+  former.reserve(former_members.size());
+  for (const Member& member : former_members) former.push_back(member.text());
+  fields.set_lines("former", former);
+  fields.set_lines("replaced", {replaced_names.begin(), replaced_names.end()});
   return fields.encode();
 }
 
@@ -118,6 +123,12 @@ Result<Site> Site::decode(std::string_view text) {
   if (!site) return site;
   site->has_own_authority = fields.has("own_authority");
   site->has_changed = fields.has("changed");
+  for (const std::string& line : fields.lines("former")) {
+    const Result<Member> former = Member::parse(line);
+    if (!former) return former.error();
+    site->former_members.push_back(*former);
+  }
+  for (const std::string& name : fields.lines("replaced")) site->replaced_names.insert(name);
   return site;
 }
 
@@ -136,6 +147,7 @@ std::string Bundle::encode() const {
   }
   fields.set_lines("reads", readable);
   fields.set_lines("writes", writable);
+  if (!revocations.entries().empty()) fields.set("revocations", revocations.encode());
   return heading_of(fields.encode()) + "\n" + fields.encode();
 }
 
@@ -157,6 +169,9 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
                 certificates_of(fields.text("authority")),
                 {certificates_of(fields.text("certificate")), fields.text("key")}};
   bundle.had_authority_key = holds_private_key(fields.text("authority"));
+  const auto revocations = tls::RevocationList::decode(fields.text("revocations"));
+  if (!revocations) return invalid("it has a revocation of a later release");
+  bundle.revocations = *revocations;
   if (Result<void> good = check_name(bundle.name); !good) return good.error();
   if ((bundle.kind == Kind::member && site->find(bundle.name) == nullptr) ||
       !is_issued_by(bundle.authority, bundle.own, bundle.common_name(), bundle.host())) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "conclave/base/text/url.h"
 #include "conclave/setup/authority.h"
 #include "conclave/setup/rights.h"
+#include "conclave/tls/revocation.h"
 
 // The files that `conclave setup` passes from machine to machine. Pure. All errors are
 // invalid_argument.
@@ -42,6 +44,9 @@ struct Site {
   std::vector<Member> members{};   // by name
   bool has_own_authority = false;  // so nobody has used the cluster without authentication
   bool has_changed = false;  // a member was replaced, so one without data must join the others
+  // The members that have left, whose keys may have to be revoked. A name may occur repeatedly.
+  std::vector<Member> former_members{};
+  std::set<std::string> replaced_names{};  // those for which a --replaces has been finished
 
   static Result<Site> of(const std::vector<std::string>& members);
   const Member* find(const std::string& name) const;  // null: none
@@ -63,6 +68,7 @@ struct Bundle {
   // Release 0.5 copied the user's ca.pem into bundles, with any key in it. decode() keeps only the
   // certificates of that text, and sets this if it has dropped a private key.
   bool had_authority_key = false;
+  tls::RevocationList revocations{};  // only for a member
 
   std::string common_name() const { return kind == Kind::member ? kMemberName : name; }
   std::string host() const { return kind == Kind::member ? site.find(name)->host : ""; }
