@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/auth/accounts.h"
 #include "conclave/base/bytes.h"
 #include "conclave/etcd_snapshot/export.h"
 #include "conclave/etcd_snapshot/records.h"
@@ -19,6 +20,9 @@ namespace conclave::server {
 namespace {
 
 namespace fs = std::filesystem;
+
+// Returns the bump for a snapshot that has this revision.
+using BumpRule = std::function<std::int64_t(std::int64_t revision)>;
 
 // Joins the reader's commits of a MiB each, since every commit waits for the disk.
 class BatchedCommits final : public etcd_snapshot::NullStorage {
@@ -66,7 +70,7 @@ std::string token_of(const std::string& token, const replica::SnapshotReader& re
 }
 
 Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::string& file,
-                                     NodeOptions options, std::int64_t revision_bump,
+                                     NodeOptions options, const BumpRule& bump_for,
                                      const ReadOptions& reading) {
   if (Result<void> marked = directory.set(Mark::restoring); !marked) return marked.error();
   Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::feed_once, reading);
@@ -76,6 +80,8 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
   BatchedCommits commits(**store);
   replica::SnapshotReader reader(&commits);
   if (Result<void> read = input->feed(reader, "restoring"); !read) return read.error();
+  // A file without a head fails in finish().
+  const std::int64_t revision_bump = reader.head() ? bump_for(reader.head()->revision()) : 0;
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
   const replica::Membership members(initial_members(options));
   const replica::NewBeginning beginning{members.encode(), revision_bump};
@@ -123,6 +129,52 @@ void remove_what_was_made(const DataDirectory& directory, const std::vector<fs::
   }
 }
 
+Result<SnapshotSummary> restore_with(const std::string& file, const NodeOptions& options,
+                                     const BumpRule& bump_for, const ReadOptions& reading) {
+  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
+  const DataDirectory directory(options.data_dir);
+  std::error_code error;
+  std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
+  for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
+  if (Result<void> made = directory.make(); !made) return made.error();
+  // Two restores could both find it empty, and the one that fails would remove the other's files.
+  const auto lock = wal::PosixDisk().lock_directory(options.data_dir);
+  if (!lock) return Error{Errc::refused, lock.error().message};
+  if (!entries_of(options.data_dir, error).empty() || error) {
+    return Error{Errc::refused,
+                 options.data_dir + " is not empty; choose a directory that does not exist"};
+  }
+  const Result<SnapshotSummary> restored =
+      restore_into(directory, file, options, bump_for, reading);
+  if (!restored) remove_what_was_made(directory, missing);
+  return restored;
+}
+
+Result<void> add_cluster_facts(SnapshotSummary& summary, const replica::SnapshotHead& head) {
+  auth::Accounts accounts;
+  if (!head.accounts().empty()) {
+    if (Result<void> read = accounts.restore(head.accounts()); !read) return read;
+  }
+  summary.has_authentication = accounts.enabled();
+  replica::Membership members;
+  if (Result<void> read = members.restore(head.membership()); !read) return read;
+  for (const replica::Member& member : members.all()) {
+    summary.peer_urls.insert(summary.peer_urls.end(), member.peer_urls.begin(),
+                             member.peer_urls.end());
+  }
+  return {};
+}
+
+std::int64_t microseconds_of(std::chrono::system_clock::time_point time) {
+  return std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();
+}
+
+bool can_follow_clock(std::int64_t revision, std::chrono::system_clock::time_point time) {
+  // A machine that has lost its time begins in 1970 or in 2000.
+  constexpr std::chrono::sys_days kEarliest = std::chrono::year(2025) / 1 / 1;
+  return time >= kEarliest && microseconds_of(time) > revision;
+}
+
 }  // namespace
 
 Result<SnapshotSummary> inspect_snapshot(const std::string& file, const ReadOptions& reading) {
@@ -134,7 +186,9 @@ Result<SnapshotSummary> inspect_snapshot(const std::string& file, const ReadOpti
   replica::SnapshotReader reader(&visitor);
   if (Result<void> read = input->feed(reader, "checking"); !read) return read.error();
   Result<SnapshotSummary> summary = input->finish(reader);
-  if (summary) summary->keys = history.key_count();
+  if (!summary) return summary;
+  summary->keys = history.key_count();
+  if (auto added = add_cluster_facts(*summary, reader.head().value()); !added) return added.error();
   return summary;
 }
 
@@ -158,23 +212,41 @@ Result<SnapshotSummary> export_snapshot(const std::string& file,
 
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
                                          std::int64_t revision_bump, const ReadOptions& reading) {
-  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
-  const DataDirectory directory(options.data_dir);
-  std::error_code error;
-  std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
-  for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
-  if (Result<void> made = directory.make(); !made) return made.error();
-  // Two restores could both find it empty, and the one that fails would remove the other's files.
-  const auto lock = wal::PosixDisk().lock_directory(options.data_dir);
-  if (!lock) return Error{Errc::refused, lock.error().message};
-  if (!entries_of(options.data_dir, error).empty() || error) {
-    return Error{Errc::refused,
-                 options.data_dir + " is not empty; choose a directory that does not exist"};
+  return restore_with(
+      file, options, [&](std::int64_t /*revision*/) { return revision_bump; }, reading);
+}
+
+Result<SnapshotSummary> restore_snapshot_at(const std::string& file, const NodeOptions& options,
+                                            std::chrono::system_clock::time_point time,
+                                            const ReadOptions& reading) {
+  // Two restores must be different clusters even if the clock does not decide their bump.
+  NodeOptions dated = options;
+  dated.cluster_token += " at " + std::to_string(microseconds_of(time));
+  std::int64_t saved = 0;
+  const auto bump_for = [&](std::int64_t revision) {
+    saved = revision;
+    return bump_to_time(revision, time);
+  };
+  Result<SnapshotSummary> summary = restore_with(file, dated, bump_for, reading);
+  if (summary && !can_follow_clock(saved, time)) {
+    summary->warnings.emplace_back(
+        "the clock is wrong, or the snapshot's revision is ahead of it, so another restore may "
+        "repeat the fences of this one");
   }
-  const Result<SnapshotSummary> restored =
-      restore_into(directory, file, options, revision_bump, reading);
-  if (!restored) remove_what_was_made(directory, missing);
-  return restored;
+  return summary;
+}
+
+std::int64_t bump_to_time(std::int64_t revision, std::chrono::system_clock::time_point time) {
+  return can_follow_clock(revision, time) ? microseconds_of(time) - revision
+                                          : replica::kRevisionBump;
+}
+
+Result<void> check_restore_time(std::int64_t time_s, std::int64_t now_s) {
+  constexpr std::int64_t kAgeMaxS = 3600;
+  constexpr std::int64_t kSkewMaxS = 300;
+  if (time_s < now_s - kAgeMaxS) return Error{Errc::refused, "is more than an hour old"};
+  if (time_s > now_s + kSkewMaxS) return Error{Errc::refused, "is ahead of this machine's clock"};
+  return {};
 }
 
 }  // namespace conclave::server

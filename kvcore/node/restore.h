@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -26,6 +27,9 @@ struct SnapshotSummary {
   std::uint64_t database_bytes = 0;  // without what etcd has reserved, and without its SHA-256
   std::string etcd_version{};        // of the file's schema, from etcd 3.6 on
   std::vector<std::string> warnings{};  // what the operator should know before using the data
+  // inspect_snapshot() gives the next two only for a snapshot of ours.
+  std::optional<bool> has_authentication{};
+  std::vector<std::string> peer_urls{};  // of the saved cluster's members
 };
 
 // The functions below take a snapshot of ours, one of etcd 3.4 to 3.7, or the file `db` of a
@@ -66,5 +70,24 @@ Result<SnapshotSummary> export_snapshot(const std::string& file,
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
                                          std::int64_t revision_bump = replica::kRevisionBump,
                                          const ReadOptions& reading = {});
+
+// The same, with the bump that bump_to_time() gives. A fixed bump repeats fences if a snapshot is
+// restored twice, and lowers them if an older snapshot follows a newer one. This function does
+// neither, as long as each restore has a later `time`. All members need the same `time`.
+Result<SnapshotSummary> restore_snapshot_at(const std::string& file, const NodeOptions& options,
+                                            std::chrono::system_clock::time_point time,
+                                            const ReadOptions& reading = {});
+
+// Returns the bump that takes `revision` to the number of microseconds between 1970 and `time`. No
+// cluster makes a million revisions a second, so that number is above every revision of every
+// cluster that began in this way before. Such revisions stay exact in JSON until the year 2255.
+//
+// If the clock is obviously wrong, or `revision` is ahead of it, returns replica::kRevisionBump.
+std::int64_t bump_to_time(std::int64_t revision, std::chrono::system_clock::time_point time);
+
+// Checks the time of a restore that an operator has given, in seconds since 1970. An old time is
+// probably that of an earlier restore, and a future one would be ahead of the next restore.
+// Errors: Errc::refused, with the rest of a sentence that begins with the time.
+Result<void> check_restore_time(std::int64_t time_s, std::int64_t now_s);
 
 }  // namespace conclave::server

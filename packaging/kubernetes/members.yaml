@@ -89,6 +89,8 @@ spec:
             - -ec
             - |
               [ -n "$(find . -maxdepth 1 -name restored -mmin -15)" ] || exit 0
+              # A certificate that was revoked after the snapshot stays revoked.
+              [ ! -e data/revocations ] || cp data/revocations restored
               [ ! -e data ] || mv -T data "before-restore-$(date +%s)"
               mv -T restored data
           securityContext:

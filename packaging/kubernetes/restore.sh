@@ -20,14 +20,16 @@ if [ "$(tr , '\n' <<< "$members" | wc -l)" -ne "$replicas" ]; then
   echo "restore.sh: the StatefulSet has $replicas replicas, but conclave-0 lists these members: $members" >&2
   exit 1
 fi
+# The revisions begin at this time, so the fences are also above those of any earlier restore.
+time=$(date +%s)
 for pod in "${pods[@]}"; do
   echo "Preparing $pod"
-  in_pod "$pod" "members='$members'"'
+  in_pod "$pod" "members='$members' time=$time"'
     rm -rf restoring restored
     trap "rm -f snapshot.db" EXIT
     cat > snapshot.db
     conclave snapshot restore snapshot.db --data-dir restoring --name "$CONCLAVE_NAME" --initial-cluster "$members" \
-      --initial-advertise-peer-urls "$CONCLAVE_INITIAL_ADVERTISE_PEER_URLS"' < "$snapshot"
+      --time "$time" --initial-advertise-peer-urls "$CONCLAVE_INITIAL_ADVERTISE_PEER_URLS"' < "$snapshot"
 done
 trap 'echo "restore.sh: the restore is unfinished. Run it again: for 15 minutes, a pod that restarts may take the snapshot." >&2' EXIT
 # The init container of members.yaml looks for a directory of this name.

@@ -29,7 +29,7 @@ cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
 cli_folder(sources status status.cc)
 cli_folder(sources console console.cc)
-cli_folder(sources setup setup.cc)
+cli_folder(sources setup setup.cc setup_restore.cc)
 
 conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc

@@ -1,5 +1,6 @@
 #include "conclave/setup/changes.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -14,6 +15,7 @@
 #include "conclave/base/os/write_all.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/saved_text.h"
+#include "conclave/wal/disk.h"
 
 namespace conclave::setup {
 namespace {
@@ -42,9 +44,31 @@ Result<void> write_fresh(const std::filesystem::path& fresh, const WriteFile& fi
   return {};
 }
 
-Result<void> make(const WriteFile& file, bool is_dry_run) {
+Result<void> sync_directory_of(const std::filesystem::path& path) {
+  return wal::PosixDisk().sync_directory(path.has_parent_path() ? path.parent_path() : ".");
+}
+
+bool is_needed(const WriteFile& file) {
   const Result<std::string> before = read_file(file.path);
-  if (before && *before == file.text) return {};
+  return !before || *before != file.text;
+}
+
+bool is_needed(const MoveFile& /*move*/) {
+  return true;
+}
+
+bool is_needed(const RemovePath& removal) {
+  std::error_code error;
+  return std::filesystem::symlink_status(removal.path, error).type() !=
+         std::filesystem::file_type::not_found;
+}
+
+bool is_needed(const RunProgram& program) {
+  return !program.is_quiet;
+}
+
+Result<void> make(const WriteFile& file, bool is_dry_run) {
+  if (!is_needed(file)) return {};
   tell(is_dry_run, "write " + file.path.string());
   if (is_dry_run) return {};
   std::error_code error;
@@ -62,18 +86,33 @@ Result<void> make(const WriteFile& file, bool is_dry_run) {
   Result<void> done =
       keeps_access ? write_successor(fresh, place->path, file.text) : write_fresh(fresh, file);
   if (done) done = rename_over(fresh, place->path);
-  if (!done) std::filesystem::remove(fresh, error);
+  if (done) return sync_directory_of(place->path);
+  std::filesystem::remove(fresh, error);
   return done;
 }
 
 Result<void> make(const MoveFile& move, bool is_dry_run) {
   tell(is_dry_run, "move " + move.from.string() + " to " + move.to.string());
-  return is_dry_run ? Result<void>() : rename_over(move.from, move.to);
+  if (is_dry_run) return {};
+  Result<void> done = wal::PosixDisk().make_directory(move.to.parent_path());
+  if (done) done = rename_over(move.from, move.to);
+  if (done) done = sync_directory_of(move.to);
+  return done ? sync_directory_of(move.from) : done;
+}
+
+Result<void> make(const RemovePath& removal, bool is_dry_run) {
+  if (!is_needed(removal)) return {};
+  tell(is_dry_run, "remove " + removal.path.string());
+  if (is_dry_run) return {};
+  std::error_code error;
+  std::filesystem::remove_all(removal.path, error);
+  if (error) return failure_of("remove " + removal.path.string(), error.value());
+  return sync_directory_of(removal.path);
 }
 
 Result<void> make(RunProgram program, bool is_dry_run) {
   const std::string line = joined(program.words, " ");
-  tell(is_dry_run, "run " + line);
+  if (is_needed(program)) tell(is_dry_run, "run " + line);
   if (is_dry_run) return {};
   std::vector<char*> words;
   words.reserve(program.words.size() + 1);
@@ -94,6 +133,12 @@ Result<void> make(RunProgram program, bool is_dry_run) {
 
 void tell(bool is_dry_run, const std::string& step) {
   write_all(STDOUT_FILENO, (is_dry_run ? "would " : "") + printable(step) + "\n");
+}
+
+bool changes_anything(const std::vector<Change>& changes) {
+  return std::ranges::any_of(changes, [](const Change& change) {
+    return std::visit([](const auto& one) { return is_needed(one); }, change);
+  });
 }
 
 Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run) {

@@ -24,15 +24,20 @@ struct WriteFile {
   unsigned mode = kPublic;
   std::string group{};  // empty: the writer's
 };
-// Fails if `to` is a directory that is not empty.
+// Makes the directory for `to`. Fails if `to` itself is a directory that is not empty.
 struct MoveFile {
   std::filesystem::path from;
   std::filesystem::path to;
 };
+// Removes a file, or a directory with all that is in it, if there is one.
+struct RemovePath {
+  std::filesystem::path path;
+};
 struct RunProgram {
   std::vector<std::string> words;
+  bool is_quiet = false;  // it runs every time, and is neither told nor counted as a change
 };
-using Change = std::variant<WriteFile, MoveFile, RunProgram>;
+using Change = std::variant<WriteFile, MoveFile, RemovePath, RunProgram>;
 
 // For a step that must not be made.
 inline Error refusal(const std::string& why) {
@@ -41,7 +46,9 @@ inline Error refusal(const std::string& why) {
 
 // Prints one line about a step, such as "write FILE".
 void tell(bool is_dry_run, const std::string& step);
-// Tells each change, and makes it. Errors: io; the earlier changes stay.
+// Whether carry_out() would find anything to do.
+bool changes_anything(const std::vector<Change>& changes);
+// Tells each change, and makes it durably before the next. Errors: io; the earlier changes stay.
 Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run);
 // Without a byte order mark or CRs; empty if there is no such file. Errors: io.
 Result<std::string> text_of_file(const std::filesystem::path& path);

@@ -53,6 +53,19 @@ constexpr char kOtherCauses[] =
     "check that the members reach each other's peer port, that all clocks are right, and that all "
     "bundles are from one directory; journalctl -u conclaved on a member says more";
 
+void print_server_log(std::time_t since) {
+  // A machine without a journal still gets the error that follows.
+  static_cast<void>(
+      carry_out({RunProgram{{"journalctl", "--unit=conclaved", "--since=@" + std::to_string(since),
+                             "--lines=12", "--output=cat", "--no-pager", "--quiet"}}},
+                false));
+}
+
+Error not_started(std::time_t since) {
+  print_server_log(since);
+  return {Errc::io, "the server has not started; the end of its log is shown above"};
+}
+
 }  // namespace
 
 ClientOptions options_of(const Site& site, const std::filesystem::path& directory,
@@ -78,25 +91,39 @@ Error with_cause(Error error, const Site& site) {
   return error;
 }
 
-Result<void> try_member(const Bundle& bundle) {
+Result<void> try_member(const Bundle& bundle, std::time_t began) {
   const Member& own = *bundle.site.find(bundle.name);
-  const bool listens = probe("tcp://" + own.peer_url().address(), kStartTime).has_value();
-  if (!listens)
-    return Error{Errc::io, "the server has not started; journalctl -u conclaved says why"};
+  if (!probe("tcp://" + own.peer_url().address(), kStartTime)) return not_started(began);
   const std::vector<std::string> closed = closed_ports(bundle.site, &Member::peer_url);
-  if (!leaves_majority(bundle.site, closed) && bundle.site.has_changed)
-    return Error{Errc::unavailable, joined(closed, "; ")};
   for (const std::string& line : closed) tell(false, line);
+  if (leaves_majority(bundle.site, closed) &&
+      probe(own.metrics_url().text() + "/health", kStartTime)) {
+    tell(false, "The member " + own.name + " is healthy.");
+    return {};
+  }
+  if (!is_open(own.peer_url())) return not_started(began);
   if (!leaves_majority(bundle.site, closed)) {
     tell(false, "The member " + own.name + " runs, and waits for a majority.");
     return {};
   }
-  if (!probe(own.metrics_url().text() + "/health", kStartTime)) {
-    return Error{Errc::unavailable,
-                 std::string("the server runs, but has not joined the cluster: ") + kOtherCauses};
+  print_server_log(began);
+  // Empty members of a changed cluster found it only when all of them run.
+  if (bundle.site.has_changed && !closed.empty()) {
+    tell(false, "The member " + own.name + " runs, and waits for the other members.");
+    return {};
   }
-  tell(false, "The member " + own.name + " is healthy.");
-  return {};
+  return Error{Errc::unavailable,
+               std::string("the server runs, but has not joined the cluster: ") + kOtherCauses};
+}
+
+Result<bool> try_restored_member(const Url& port, const std::optional<Url>& metrics,
+                                 std::time_t began) {
+  if (!probe("tcp://" + port.address(), kStartTime)) return not_started(began);
+  // The first member waits in vain here, while the other members are to be restored soon.
+  constexpr Duration kElectionTime = std::chrono::seconds(6);
+  if (metrics && probe(metrics->text() + "/health", kElectionTime)) return true;
+  if (!is_open(port)) return not_started(began);
+  return false;
 }
 
 Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <ctime>
 #include <filesystem>
+#include <optional>
 #include <string>
 
 #include "conclave/base/result.h"
@@ -19,8 +21,13 @@ bool is_open(const Url& url);
 Error with_cause(Error error, const Site& site);
 
 // These end `setup install`. They change nothing, and print what they find.
-// It is no error if a new cluster has no majority yet.
-Result<void> try_member(const Bundle& bundle);
+// It is no error if other members have not been started yet. If the server fails, they print what
+// it has logged since the time `began`.
+Result<void> try_member(const Bundle& bundle, std::time_t began);
 Result<void> try_client(const Bundle& bundle, const ClientOptions& options);
+// Ends `setup restore` in the same way. `port` is one that the server opens without a majority.
+// Returns whether the member is healthy, which it cannot tell without `metrics`.
+Result<bool> try_restored_member(const Url& port, const std::optional<Url>& metrics,
+                                 std::time_t began);
 
 }  // namespace conclave::setup

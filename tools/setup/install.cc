@@ -11,10 +11,10 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/split.h"
 #include "conclave/client/api_call.h"
+#include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/own_address.h"
 #include "conclave/session/queue.h"
 #include "conclave/setup/diagnosis.h"
-#include "conclave/setup/install_plan.h"
 
 namespace conclave::setup {
 namespace {
@@ -94,24 +94,44 @@ MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind
   return machine.has_systemctl || kind != Bundle::Kind::member ? unused : unknown;
 }
 
-Result<MachineFacts> gather_facts(const Bundle& bundle, const std::filesystem::path& root) {
+void warn_of_authority_key(const std::string& file) {
+  remark("warning: " + file +
+         " has a private key, which is probably the CA's. Whoever has read it can administer the "
+         "cluster, so replace the CA: see \"Replacing the CA\" in docs/security.md");
+}
+
+}  // namespace
+
+Result<Bundle> read_bundle(const std::string& path) {
+  const Result<std::string> bytes = read_file(path);
+  return bytes ? Bundle::decode(*bytes) : bytes.error();
+}
+
+Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root) {
+  std::error_code unknown;
+  const std::filesystem::path top = std::filesystem::absolute(root, unknown);
+  if (unknown) return invalid("--root names no directory");
+  if (top == "/" && ::geteuid() != 0) return Error{Errc::io, "run this command as root"};
   MachineFacts machine{
-      .root = root, .now = std::time(nullptr), .host_name = HolderInfo::of_this_process("").host};
+      .root = top, .now = std::time(nullptr), .host_name = HolderInfo::of_this_process("").host};
   for (const auto& [path, text] :
        {std::pair(machine.directory() / "ca.pem", &machine.authority),
         {machine.directory() / "client.pem", &machine.client_certificate},
         {machine.client_settings_path(), &machine.client_settings},
-        {root / "etc/default/conclave", &machine.unit_settings},
-        {root / "etc/default/conclaved", &machine.server_settings}}) {
+        {top / "etc/default/conclave", &machine.unit_settings},
+        {machine.revocations_path(), &machine.revocations},
+        {machine.server_settings_path(), &machine.server_settings}}) {
     Result<std::string> read = text_of_file(path);
     if (!read) return read.error();
     *text = *std::move(read);
   }
-  const bool is_member = bundle.kind == Bundle::Kind::member;
-  if (is_member) {
-    machine.has_member_address = !runner::is_foreign_host(bundle.host());
+  if (bundle != nullptr && bundle->had_authority_key) warn_of_authority_key("the bundle's ca.pem");
+  if (holds_private_key(machine.authority)) warn_of_authority_key(machine.directory() / "ca.pem");
+  const bool is_member = bundle == nullptr || bundle->kind == Bundle::Kind::member;
+  if (is_member && bundle != nullptr) {
+    machine.has_member_address = !runner::is_foreign_host(bundle->host());
     machine.member_has_ipv6 = std::ranges::any_of(
-        runner::with_addresses(bundle.host()),
+        runner::with_addresses(bundle->host()),
         [](const std::string& one) { return one.find(':') != std::string::npos; });
   }
   machine.has_server_user =
@@ -121,12 +141,11 @@ Result<MachineFacts> gather_facts(const Bundle& bundle, const std::filesystem::p
   machine.has_systemctl = machine.is_live() && is_on_path("systemctl");
   if (machine.has_systemctl) {
     if (Result<void> found = find_missing_units(machine, is_member); !found) return found.error();
+    machine.is_server_enabled =
+        is_there("/etc/systemd/system/multi-user.target.wants/conclaved.service");
   }
-  machine.store = examine_store(machine, bundle.kind);
   return machine;
 }
-
-}  // namespace
 
 Result<void> install(const InstallOptions& options) {
   const std::string& path = options.bundle_path;
@@ -134,26 +153,30 @@ Result<void> install(const InstallOptions& options) {
   const auto refused = [&](const Error& error) {
     return Error{Errc::refused, path + " is not installed: " + error.message};
   };
-  const Result<std::string> bytes = read_file(path);
-  const Result<Bundle> bundle = bytes ? Bundle::decode(*bytes) : bytes.error();
+  const Result<Bundle> bundle = read_bundle(path);
   if (!bundle) return refused(bundle.error());
-  std::error_code unknown;
-  const std::filesystem::path root = std::filesystem::absolute(options.root, unknown);
-  if (unknown) return invalid("--root names no directory");
-  if (root == "/" && ::geteuid() != 0) return refused({Errc::io, "run this command as root"});
-  const Result<MachineFacts> machine = gather_facts(*bundle, root);
-  if (!machine) return refused(machine.error());
+  Result<MachineFacts> machine = gather_facts(&*bundle, options.root);
+  if (!machine)
+    return machine.error().code == Errc::invalid_argument ? machine.error()
+                                                          : refused(machine.error());
+  const bool is_member = bundle->kind == Bundle::Kind::member;
+  machine->store = examine_store(*machine, bundle->kind);
+  machine->is_server_running =
+      is_member && machine->has_systemctl && is_open(bundle->site.find(bundle->name)->peer_url());
   const Result<std::vector<Change>> changes = plan_install(*bundle, *machine, options.is_forced);
   if (!changes) return refused(changes.error());
+  const bool is_needed = changes_anything(*changes);
+  if (!is_needed) tell(false, "Nothing to do: " + path + " is installed already.");
   if (Result<void> done = carry_out(*changes, is_dry_run); !done || is_dry_run) return done;
   tell(false, "The bundle has a private key, so delete " + path + " when you are done.");
-  if (bundle->kind != Bundle::Kind::member) {
+  if (!is_member) {
     const char* const stem = bundle->kind == Bundle::Kind::client ? "client" : kAdministratorName;
     return try_client(*bundle, options_of(bundle->site, machine->directory(), stem));
   }
-  if (machine->has_systemctl) return try_member(*bundle);
-  tell(false,
-       "Now start conclaved with the variables in " + (root / "etc/default/conclaved").string());
+  if (machine->has_systemctl) return try_member(*bundle, machine->now);
+  if (is_needed)
+    tell(false,
+         "Now start conclaved with the variables in " + machine->server_settings_path().string());
   return {};
 }
 

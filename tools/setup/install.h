@@ -4,6 +4,7 @@
 #include <string>
 
 #include "conclave/base/result.h"
+#include "conclave/setup/install_plan.h"
 
 namespace conclave::setup {
 
@@ -17,5 +18,12 @@ struct InstallOptions {
 // `conclave setup install`: gathers the facts for install_plan.h, carries the plan out, and tries
 // the result.
 Result<void> install(const InstallOptions& options);
+
+// The parts of install() that a restore needs too.
+
+// Errors: io; those of Bundle::decode().
+Result<Bundle> read_bundle(const std::string& path);
+// `bundle` may be null. Also warns if the bundle or the machine has the CA's key. Errors: io.
+Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root);
 
 }  // namespace conclave::setup

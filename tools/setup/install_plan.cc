@@ -6,6 +6,7 @@
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/tls/common_name.h"
+#include "conclave/tls/revocation.h"
 #include "conclave/tls/validity.h"
 
 namespace conclave::setup {
@@ -13,30 +14,9 @@ namespace {
 
 using LocalStore = MachineFacts::Store;
 
-// The server also takes etcd's variables.
-std::string server_setting(const MachineFacts& machine, const std::string& name) {
-  Settings settings = settings_in(machine.server_settings);
-  const std::string own = settings["CONCLAVE_" + name];
-  return own.empty() ? settings["ETCD_" + name] : own;
-}
-
 bool is_configured_as(const Member& member, const MachineFacts& machine) {
-  return server_setting(machine, "NAME") == member.name &&
-         server_setting(machine, "INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
-}
-
-Result<void> check_member(const Member& own, const MachineFacts& machine, bool is_forced) {
-  if (is_configured_as(own, machine) && !machine.authority.empty()) return {};
-  if (!machine.has_member_address && !is_forced) {
-    return refusal(
-        "it is for the machine " + own.host +
-        ", and this one does not have that address; if the address is forwarded here, add --force");
-  }
-  if (machine.store <= LocalStore::unused) return {};
-  return refusal("the store in " + machine.data_directory().string() +
-                 (machine.store == LocalStore::used ? " has been used" : " may have data") +
-                 ". If you do not need it, stop conclaved and move that directory away. To keep "
-                 "its keys, save a snapshot first, and restore it in the new cluster");
+  return machine.server_setting("NAME") == member.name &&
+         machine.server_setting("INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
 }
 
 Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
@@ -70,13 +50,124 @@ Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
   return {};
 }
 
-Settings member_settings(const Site& site, const Member& own, const MachineFacts& machine) {
+void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine,
+                  const std::string& stem, const char* group) {
+  const std::filesystem::path key = machine.directory() / (stem + ".key");
+  changes.emplace_back(machine.is_live() ? WriteFile{key, bundle.own.key, kForGroup, group}
+                                         : WriteFile{key, bundle.own.key, kPrivate});
+  changes.emplace_back(WriteFile{machine.directory() / (stem + ".pem"), bundle.own.certificate});
+}
+
+void add_client(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine) {
+  if (machine.is_live() && !machine.has_client_group)
+    changes.emplace_back(RunProgram{{"groupadd", "--system", kClientGroup}});
+  add_key_pair(changes, bundle, machine, "client", kClientGroup);
+  Settings settings = connection_settings(bundle.site, machine.directory(), "client");
+  // A login would take the place of the certificate's user.
+  settings.insert(
+      {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
+  changes.emplace_back(WriteFile{machine.root / "etc/default/conclave",
+                                 with_settings(machine.unit_settings, settings)});
+  changes.emplace_back(
+      WriteFile{machine.client_settings_path(), with_settings(machine.client_settings, settings)});
+  if (!machine.has_systemctl) return;
+  // These units run without privileges.
+  for (const std::string unit : {"catalog", "console", "dns", "fleetlock", "xds"}) {
+    changes.emplace_back(
+        WriteFile{"/etc/systemd/system/conclave-" + unit + ".service.d/client-key.conf",
+                  std::string("[Service]\nSupplementaryGroups=") + kClientGroup + "\n"});
+  }
+  changes.emplace_back(RunProgram{{"systemctl", "daemon-reload"}, /*is_quiet=*/true});
+}
+
+// With `auto`, a member without data joins the others if they run, and founds the cluster with them
+// if all are empty. A member with data gets `existing`, which servers of release 0.5 know too.
+std::string cluster_state_for(const Site& site, const MachineFacts& machine) {
+  const std::string state = machine.server_setting("INITIAL_CLUSTER_STATE");
+  if (!site.has_changed && state != "existing") return "";
+  return machine.store <= LocalStore::unused || state == "auto" ? "auto" : "existing";
+}
+
+// The CA's file and the units, which every kind of bundle needs.
+Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const MachineFacts& machine) {
+  const tls::Validity validity = tls::validity_of_chain(bundle.own.certificate);
+  if (!validity.contains(machine.now)) {
+    return refusal(
+        "its certificate " + validity.describe(machine.now) +
+        "; the clock is wrong here or where the bundle was made, or the bundle is too old");
+  }
+  const std::filesystem::path authority = machine.directory() / "ca.pem";
+  std::vector<Change> changes;
+  if (machine.authority.empty()) {
+    changes.emplace_back(WriteFile{authority, bundle.authority});
+  } else if (!share_authority(machine.authority, bundle.authority)) {
+    return refusal("it is for another cluster than " + authority.string() +
+                   "; if this machine has left that cluster, move that file away");
+  } else if (!is_issued_by(machine.authority, bundle.own, bundle.common_name(), bundle.host())) {
+    return refusal("its CA is not in " + authority.string() +
+                   " yet; append it there on all machines first");
+  } else if (holds_private_key(machine.authority)) {
+    changes.emplace_back(WriteFile{authority, certificates_of(machine.authority)});
+  }
+  for (const auto& [path, text] : machine.missing_units)
+    changes.emplace_back(WriteFile{path, text});
+  return changes;
+}
+
+// The settings come last, because they say that the store in the data directory is this member's.
+Result<std::vector<Change>> plan_member(const Bundle& bundle, const MachineFacts& machine,
+                                        bool is_forced) {
+  Result<std::vector<Change>> planned = plan_member_files(bundle, machine, is_forced);
+  if (!planned) return planned;
+  std::vector<Change>& changes = *planned;
+  const bool is_configured = is_configured_as(*bundle.site.find(bundle.name), machine);
+  if (machine.store > LocalStore::unused && (!is_configured || machine.authority.empty())) {
+    return refusal("the store in " + machine.data_directory().string() +
+                   (machine.store == LocalStore::used ? " has been used" : " may have data") +
+                   ". If you do not need it, stop conclaved and move that directory away. To keep "
+                   "its keys, save a snapshot, and give it to conclave setup restore");
+  }
+  if (!is_configured && machine.store == LocalStore::unused) {
+    changes.emplace_back(
+        WriteFile{machine.unused_mark(), "conclave setup has found this store unused.\n"});
+    add_systemctl(changes, machine, {"stop", "conclaved"});
+    changes.emplace_back(
+        MoveFile{machine.data_directory(),
+                 machine.data_directory().string() + ".unused-" + std::to_string(machine.now)});
+  }
+  changes.emplace_back(
+      WriteFile{machine.server_settings_path(),
+                with_settings(machine.server_settings, member_settings(bundle, machine))});
+  add_server_start(changes, machine, is_configured && machine.is_server_running);
+  return planned;
+}
+
+}  // namespace
+
+std::string MachineFacts::server_setting(const std::string& name) const {
+  Settings settings = settings_in(server_settings);
+  const std::string own = settings["CONCLAVE_" + name];
+  return own.empty() ? settings["ETCD_" + name] : own;
+}
+
+std::filesystem::path MachineFacts::data_directory() const {
+  const std::filesystem::path named = server_setting("DATA_DIR");
+  if (named.empty()) return root / "var/lib/conclave/data";
+  return named.has_filename() ? named : named.parent_path();
+}
+
+Settings member_settings(const Bundle& bundle, const MachineFacts& machine) {
+  const Site& site = bundle.site;
+  const Member& own = *site.find(bundle.name);
   std::vector<std::string> peers;
   peers.reserve(site.members.size());
   for (const Member& member : site.members)
     peers.push_back(member.name + "=" + member.peer_url().text());
   Settings settings{{"CONCLAVE_INITIAL_CLUSTER", joined(peers, ",")}};
-  if (site.has_changed) settings["CONCLAVE_INITIAL_CLUSTER_STATE"] = "existing";
+  if (const std::string state = cluster_state_for(site, machine); !state.empty())
+    settings["CONCLAVE_INITIAL_CLUSTER_STATE"] = state;
+  if (!bundle.revocations.entries().empty() && machine.server_setting("REVOCATION_FILE").empty())
+    settings["CONCLAVE_REVOCATION_FILE"] = machine.revocations_path();
   // A renewal keeps what the operator has changed.
   if (is_configured_as(own, machine)) return settings;
   Member listener = own;
@@ -102,108 +193,56 @@ Settings member_settings(const Site& site, const Member& own, const MachineFacts
   return settings;
 }
 
-void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine,
-                  const std::string& stem, const char* group) {
-  const std::filesystem::path key = machine.directory() / (stem + ".key");
-  changes.emplace_back(machine.is_live() ? WriteFile{key, bundle.own.key, kForGroup, group}
-                                         : WriteFile{key, bundle.own.key, kPrivate});
-  changes.emplace_back(WriteFile{machine.directory() / (stem + ".pem"), bundle.own.certificate});
-}
-
 void add_systemctl(std::vector<Change>& changes, const MachineFacts& machine,
                    std::vector<std::string> words) {
   words.insert(words.begin(), "systemctl");
   if (machine.has_systemctl) changes.emplace_back(RunProgram{std::move(words)});
 }
 
-// The settings come last, because they say that the store in the data directory is this member's.
-void add_member(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine) {
+void add_server_start(std::vector<Change>& changes, const MachineFacts& machine, bool is_running) {
+  if (!machine.is_server_enabled)
+    add_systemctl(changes, machine, {"enable", "--quiet", "conclaved"});
+  // A member is ready only with a majority.
+  if (!is_running) add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
+}
+
+Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const MachineFacts& machine,
+                                              bool is_forced) {
+  Result<std::vector<Change>> changes = plan_shared_files(bundle, machine);
+  if (!changes) return changes;
   const Member& own = *bundle.site.find(bundle.name);
+  if (!is_configured_as(own, machine) && !machine.has_member_address && !is_forced) {
+    return refusal(
+        "it is for the machine " + own.host +
+        ", and this one does not have that address; if the address is forwarded here, add --force");
+  }
   if (machine.is_live() && !machine.has_server_user) {
-    changes.emplace_back(
+    changes->emplace_back(
         RunProgram{{"useradd", "--system", "--user-group", "--home-dir=/var/lib/conclave",
                     "--shell=/bin/false", kServerUser}});
   }
-  if (!is_configured_as(own, machine) && machine.store == LocalStore::unused) {
-    changes.emplace_back(
-        WriteFile{machine.unused_mark(), "conclave setup has found this store unused.\n"});
-    add_systemctl(changes, machine, {"stop", "conclaved"});
-    changes.emplace_back(
-        MoveFile{machine.data_directory(),
-                 machine.data_directory().string() + ".unused-" + std::to_string(machine.now)});
-  }
-  add_key_pair(changes, bundle, machine, "member", kServerUser);
-  changes.emplace_back(WriteFile{
-      machine.root / "etc/default/conclaved",
-      with_settings(machine.server_settings, member_settings(bundle.site, own, machine))});
-  add_systemctl(changes, machine, {"enable", "--quiet", "conclaved"});
-  // A member is ready only with a majority.
-  add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
-}
-
-void add_client(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine) {
-  if (machine.is_live() && !machine.has_client_group)
-    changes.emplace_back(RunProgram{{"groupadd", "--system", kClientGroup}});
-  add_key_pair(changes, bundle, machine, "client", kClientGroup);
-  Settings settings = connection_settings(bundle.site, machine.directory(), "client");
-  // A login would take the place of the certificate's user.
-  settings.insert(
-      {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
-  changes.emplace_back(WriteFile{machine.root / "etc/default/conclave",
-                                 with_settings(machine.unit_settings, settings)});
-  changes.emplace_back(
-      WriteFile{machine.client_settings_path(), with_settings(machine.client_settings, settings)});
-  if (!machine.has_systemctl) return;
-  // These units run without privileges.
-  for (const std::string unit : {"catalog", "console", "dns", "fleetlock", "xds"}) {
-    changes.emplace_back(
-        WriteFile{"/etc/systemd/system/conclave-" + unit + ".service.d/client-key.conf",
-                  std::string("[Service]\nSupplementaryGroups=") + kClientGroup + "\n"});
-  }
-  add_systemctl(changes, machine, {"daemon-reload"});
-}
-
-}  // namespace
-
-std::filesystem::path MachineFacts::data_directory() const {
-  const std::filesystem::path named = server_setting(*this, "DATA_DIR");
-  if (named.empty()) return root / "var/lib/conclave/data";
-  return named.has_filename() ? named : named.parent_path();
+  add_key_pair(*changes, bundle, machine, "member", kServerUser);
+  // An old bundle must not take back a revocation that a newer one has brought.
+  Result<tls::RevocationList> revocations = tls::RevocationList::decode(machine.revocations);
+  if (!revocations)
+    return refusal(machine.revocations_path().string() + ": " + revocations.error().message);
+  if (revocations->merge(bundle.revocations))
+    changes->emplace_back(WriteFile{machine.revocations_path(), revocations->encode()});
+  return changes;
 }
 
 Result<std::vector<Change>> plan_install(const Bundle& bundle, const MachineFacts& machine,
                                          bool is_forced) {
-  const tls::Validity validity = tls::validity_of_chain(bundle.own.certificate);
-  if (!validity.contains(machine.now)) {
-    return refusal(
-        "its certificate " + validity.describe(machine.now) +
-        "; the clock is wrong here or where the bundle was made, or the bundle is too old");
+  if (bundle.kind == Bundle::Kind::member) return plan_member(bundle, machine, is_forced);
+  Result<std::vector<Change>> changes = plan_shared_files(bundle, machine);
+  if (!changes) return changes;
+  if (bundle.kind == Bundle::Kind::administrator) {
+    add_administrator(*changes, bundle.site, bundle.own, machine.directory());
+    return changes;
   }
-  const std::filesystem::path authority = machine.directory() / "ca.pem";
-  if (!machine.authority.empty() && !share_authority(machine.authority, bundle.authority)) {
-    return refusal("it is for another cluster than " + authority.string() +
-                   "; if this machine has left that cluster, move that file away");
-  }
-  if (bundle.kind == Bundle::Kind::member) {
-    if (Result<void> good = check_member(*bundle.site.find(bundle.name), machine, is_forced); !good)
-      return good.error();
-  } else if (bundle.kind == Bundle::Kind::client && !is_forced) {
-    if (Result<void> good = check_client(bundle, machine); !good)
-      return refusal(good.error().message + "; if you mean that, add --force");
-  }
-  std::vector<Change> changes;
-  if (machine.authority.empty()) {
-    changes.emplace_back(WriteFile{authority, bundle.authority});
-  } else if (!is_issued_by(machine.authority, bundle.own, bundle.common_name(), bundle.host())) {
-    return refusal("its CA is not in " + authority.string() +
-                   " yet; append it there on all machines first");
-  }
-  for (const auto& [path, text] : machine.missing_units)
-    changes.emplace_back(WriteFile{path, text});
-  if (bundle.kind == Bundle::Kind::member) add_member(changes, bundle, machine);
-  if (bundle.kind == Bundle::Kind::client) add_client(changes, bundle, machine);
-  if (bundle.kind == Bundle::Kind::administrator)
-    add_administrator(changes, bundle.site, bundle.own, machine.directory());
+  if (Result<void> good = check_client(bundle, machine); !good && !is_forced)
+    return refusal(good.error().message + "; if you mean that, add --force");
+  add_client(*changes, bundle, machine);
   return changes;
 }
 

@@ -3,6 +3,7 @@
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
+#include <ctime>
 #include <functional>
 #include <optional>
 #include <span>
@@ -38,6 +39,7 @@ constexpr TextFlag kInitialClusterFlag{"initial-cluster"};
 constexpr TextFlag kInitialClusterTokenFlag{"initial-cluster-token"};
 constexpr TextFlag kInitialPeerUrlsFlag{"initial-advertise-peer-urls", ValueKind::addresses};
 constexpr NumberFlag kBumpRevisionFlag{"bump-revision"};
+constexpr NumberFlag kRestoreTimeFlag{"time"};
 constexpr BooleanFlag kMarkCompactedFlag{"mark-compacted"};
 constexpr BooleanFlag kKeepRevisionsFlag{"keep-revisions"};
 constexpr TextFlag kWalDirFlag{"wal-dir", ValueKind::path};
@@ -55,6 +57,8 @@ struct RestoreFlags {
   SnapshotFlags snapshot;
   server::NodeOptions member;
   std::int64_t revision_bump = 0;
+  std::optional<std::chrono::system_clock::time_point> time{};  // takes the place of the bump
+  bool lacks_time = false;  // several members, and no flag says where their revisions begin
 };
 
 struct ExportFlags {
@@ -149,7 +153,22 @@ Result<RestoreFlags> restore_flags(const Arguments& arguments) {
   if (!member) return member.error();
   const Result<std::int64_t> revision_bump = revision_bump_of(arguments);
   if (!revision_bump) return revision_bump.error();
-  return RestoreFlags{snapshot_flags(arguments), *std::move(member), *revision_bump};
+  RestoreFlags flags{snapshot_flags(arguments), *std::move(member), *revision_bump};
+  const bool has_bump = arguments.has(kBumpRevisionFlag) || arguments.get(kKeepRevisionsFlag);
+  if (arguments.has(kRestoreTimeFlag)) {
+    if (has_bump) {
+      return wrong_flag(kRestoreTimeFlag, "does not go with --bump-revision or --keep-revisions");
+    }
+    const std::int64_t time_s = arguments.get(kRestoreTimeFlag);
+    if (Result<void> good = server::check_restore_time(time_s, std::time(nullptr)); !good)
+      return wrong_flag(kRestoreTimeFlag, good.error().message + "; use the output of date +%s");
+    flags.time = std::chrono::system_clock::from_time_t(time_s);
+  } else if (!has_bump) {
+    // Several members would each read another time from the clock, and not form one cluster.
+    flags.lacks_time = flags.member.initial_cluster.size() > 1;
+    if (!flags.lacks_time) flags.time = std::chrono::system_clock::now();
+  }
+  return flags;
 }
 
 Result<ExportFlags> export_flags(const Arguments& arguments) {
@@ -234,7 +253,16 @@ int run_snapshot_restore(const Arguments& arguments) {
   const Result<RestoreFlags> flags = restore_flags(arguments);
   if (!flags) return fail(flags.error());
   return print(work_on_snapshot(flags->snapshot, [&](const std::string& file, const auto& reading) {
-    return server::restore_snapshot(file, flags->member, flags->revision_bump, reading);
+    if (flags->time) return server::restore_snapshot_at(file, flags->member, *flags->time, reading);
+    Result<SnapshotSummary> summary =
+        server::restore_snapshot(file, flags->member, flags->revision_bump, reading);
+    if (summary && flags->lacks_time) {
+      summary->warnings.push_back(
+          "if this cluster has been restored before, its fences may repeat or fall; to prevent "
+          "that, restore every member with --time " +
+          std::to_string(std::time(nullptr)));
+    }
+    return summary;
   }));
 }
 
@@ -272,6 +300,10 @@ constexpr std::string_view kRestoreDetails =
     "The new cluster's revisions begin far above those of the old cluster, and it has no "
     "history. So new holders get higher fences than any old holder had, and watchers learn that "
     "they have missed changes.\n"
+    "\n"
+    "For several members, run date +%s once, and give every member that number as --time. The "
+    "revisions then begin at that time in microseconds, so they are also above those of earlier "
+    "restores. A single server reads the time from its clock.\n"
     "\n"
     "--keep-revisions keeps the revisions and the history. Use it only if the old cluster "
     "accepted no write after the snapshot, or if none of its clients will use the new cluster.";
@@ -313,9 +345,11 @@ constexpr Flag kRestoreFlags[] = {
       .help = "text from which the cluster's id is made; use a different one for each cluster"}},
     {kInitialPeerUrlsFlag,
      {.fallback = "http://localhost:2380", .help = "peer URLs of this member"}},
+    {kRestoreTimeFlag, {.help = "present time in seconds since 1970; the same for all members"}},
     {kBumpRevisionFlag,
      {.fallback = "1000000000000",
-      .help = "how far above the saved revision the new cluster begins; the same for all members"}},
+      .help = "how far above the saved revision a cluster begins without --time; the same for all "
+              "members"}},
     {kMarkCompactedFlag, {.help = "has no effect; accepted so that scripts for etcdutl work"}},
     {kKeepRevisionsFlag, {.help = "the same as --bump-revision 0"}},
     {kWalDirFlag, {.help = "directory for the log (default: the data directory)"}},

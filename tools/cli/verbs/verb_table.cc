@@ -32,6 +32,7 @@ std::span<const Verb> lease_verbs();
 std::span<const Verb> compaction_verbs();
 std::span<const Verb> mirror_verbs();
 std::span<const Verb> setup_verbs();
+std::span<const Verb> setup_restore_verbs();
 std::span<const Verb> endpoint_verbs();
 std::span<const Verb> member_verbs();
 std::span<const Verb> snapshot_save_verbs();
@@ -60,8 +61,8 @@ std::span<const Verb> all_verbs() {
     add("Seeing what is going on", {status_verbs(), console_verbs()});
     add("Keys and leases",
         {kv_and_txn_verbs(), watch_verbs(), lease_verbs(), compaction_verbs(), mirror_verbs()});
-    add("The cluster", {setup_verbs(), endpoint_verbs(), member_verbs(), snapshot_save_verbs(),
-                        snapshot_file_verbs(), alarm_verbs()});
+    add("The cluster", {setup_verbs(), setup_restore_verbs(), endpoint_verbs(), member_verbs(),
+                        snapshot_save_verbs(), snapshot_file_verbs(), alarm_verbs()});
     add("Users and rights", {account_verbs()});
     add("Other languages", {pipe_verbs()});
     add("This program", {completion_verbs(), version_verbs()});

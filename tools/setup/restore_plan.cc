@@ -1,0 +1,239 @@
+#include "conclave/setup/restore_plan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
+#include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
+
+namespace conclave::setup {
+namespace {
+
+constexpr char kFormerDataPrefix[] = "before-restore-";
+constexpr char kNewIdHint[] = "run the command without --id to get a new id for all members";
+
+std::string setting_or(const MachineFacts& machine, const std::string& name,
+                       const std::string& fallback) {
+  const std::string value = machine.server_setting(name);
+  return value.empty() ? fallback : value;
+}
+
+// The fallbacks are those of the package's standalone server.
+Result<server::NodeOptions> configured_member(const MachineFacts& machine) {
+  const std::string file = machine.server_settings_path();
+  server::NodeOptions member;
+  member.name = setting_or(machine, "NAME", machine.host_name);
+  member.wal_dir = machine.server_setting("WAL_DIR");
+  const auto own =
+      parse_urls(setting_or(machine, "INITIAL_ADVERTISE_PEER_URLS", "http://localhost:2380"));
+  if (!own) return refusal(file + ": " + own.error().message);
+  member.peer_urls = url_texts(*own);
+  Result<std::vector<NamedUrls>> all = parse_named_urls(machine.server_setting("INITIAL_CLUSTER"));
+  if (!all) return refusal(file + ": " + all.error().message);
+  std::ranges::sort(*all, {}, &NamedUrls::name);
+  bool is_listed = all->empty();
+  for (const NamedUrls& each : *all) {
+    member.initial_cluster.push_back({each.name, url_texts(each.urls)});
+    if (each.name != member.name || !are_same_addresses(url_texts(each.urls), member.peer_urls))
+      continue;
+    is_listed = true;
+    member.peer_urls = url_texts(each.urls);  // the ids are computed from this spelling
+  }
+  if (!is_listed) return refusal("CONCLAVE_INITIAL_CLUSTER in " + file + " lacks this member");
+  return member;
+}
+
+bool is_below(const std::filesystem::path& path, const std::filesystem::path& root) {
+  const std::filesystem::path way =
+      path.lexically_normal().lexically_relative(root.lexically_normal());
+  return !way.empty() && *way.begin() != "..";
+}
+
+// `revocations` stays, so that a certificate that was revoked after the snapshot is still refused.
+bool stays_in_place(const std::string& name) {
+  return name == "unpacked" || name == "restoring" || name == "revocations" ||
+         name == "lost+found" || name.starts_with(kFormerDataPrefix);
+}
+
+// An interrupted restore has moved a part of the former data, and the rest must follow that part.
+std::string folder_for_former_data(const RestoreFacts& facts) {
+  int last = 0;
+  for (const auto& [name, inside] : facts.entries) {
+    if (!name.starts_with(kFormerDataPrefix)) continue;
+    last =
+        std::max(last, parse_integer<int>(name.substr(sizeof kFormerDataPrefix - 1)).value_or(0));
+  }
+  const auto found = facts.entries.find(kFormerDataPrefix + std::to_string(last));
+  const auto is_in_data = [&](const std::string& name) { return facts.entries.contains(name); };
+  const bool has_room =
+      found != facts.entries.end() && std::ranges::none_of(found->second, is_in_data);
+  return kFormerDataPrefix + std::to_string(has_room ? last : last + 1);
+}
+
+// An id must be used for one restore only, because a second one would give the same fences again.
+Result<void> check_unused(const std::string& id, std::time_t time, const RestoreTarget& target,
+                          const RestoreFacts& facts) {
+  // No server has run on the data of an unfinished restore.
+  if (facts.marked_id == id) return {};
+  for (const std::string& earlier : {facts.marked_id, facts.recorded_id}) {
+    if (time > time_of_restore(earlier).value_or(0)) continue;
+    return refusal("this member has had the restore " + earlier + ", and the id must be later; " +
+                   kNewIdHint);
+  }
+  const Result<void> recent = server::check_restore_time(time, target.machine.now);
+  if (recent) return {};
+  return refusal("the id " + recent.error().message + "; check the clocks, or " + kNewIdHint);
+}
+
+// Names all risks at once, since --force accepts all of them.
+Result<void> check_risks(const RestoreTarget& target, const RestoreFacts& facts) {
+  std::vector<std::string> risks;
+  if (!facts.running_outsiders.empty()) {
+    risks.push_back("former members still run at " + joined(facts.running_outsiders, ", ") +
+                    ", so two clusters could give out the same locks unless you stop them");
+  }
+  const std::optional<bool>& has_authentication = facts.snapshot.has_authentication;
+  if (!target.machine.server_setting("TRUSTED_CA_FILE").empty() && has_authentication != true) {
+    risks.push_back(
+        std::string(has_authentication ? "authentication is off in the snapshot"
+                                       : "authentication may be off in etcd's snapshot") +
+        ", which gives every certificate full access until you run conclave setup client");
+  }
+  if (risks.empty()) return {};
+  return refusal(joined(risks, "; also, ") + ". If you accept that, add --force");
+}
+
+}  // namespace
+
+std::string RestoreTarget::members() const {
+  if (member.initial_cluster.empty()) return member.name + "=" + joined(member.peer_urls, ",");
+  std::vector<std::string> all;
+  for (const auto& one : member.initial_cluster) {
+    for (const std::string& url : one.peer_urls) all.push_back(one.name + "=" + url);
+  }
+  return joined(all, ",");
+}
+
+Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
+                                     bool is_forced) {
+  RestoreTarget target{.machine = machine};
+  std::string& settings = target.machine.server_settings;
+  if (bundle != nullptr) {
+    if (bundle->kind != Bundle::Kind::member) return refusal("the bundle is not a member's");
+    Result<std::vector<Change>> files = plan_member_files(*bundle, machine, is_forced);
+    if (!files) return refusal("the bundle does not fit: " + files.error().message);
+    target.files = *std::move(files);
+    settings = with_settings(settings, member_settings(*bundle, machine));
+  } else if (settings.empty()) {
+    return refusal("there is no " + machine.server_settings_path().string() +
+                   "; also name this member's bundle");
+  }
+  Result<server::NodeOptions> member = configured_member(target.machine);
+  if (!member) return member.error();
+  target.member = *std::move(member);
+  target.member.data_dir = target.unpacked();
+  if (!machine.is_live() && !is_below(target.unpacked(), machine.root))
+    return refusal("the data directory " + target.machine.data_directory().string() +
+                   " is outside --root");
+  // A flag left from an attempt to go on alone would make each member a cluster of its own.
+  Settings changed{{"CONCLAVE_FORCE_NEW_CLUSTER", ""}, {"ETCD_FORCE_NEW_CLUSTER", ""}};
+  // If the restored data are lost later, the members must not found an empty cluster by themselves.
+  if (!target.member.initial_cluster.empty())
+    changed["CONCLAVE_INITIAL_CLUSTER_STATE"] = "existing";
+  settings = with_settings(settings, changed);
+  target.member.cluster_token = "conclave-cluster";
+  return target;
+}
+
+std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
+                                  const server::SnapshotSummary& snapshot) {
+  std::set<std::string> urls(snapshot.peer_urls.begin(), snapshot.peer_urls.end());
+  if (const Result<server::NodeOptions> before = configured_member(former)) {
+    for (const auto& one : before->initial_cluster)
+      urls.insert(one.peer_urls.begin(), one.peer_urls.end());
+    // The restore stops this machine's own server.
+    for (const std::string& own : before->peer_urls) urls.erase(own);
+  }
+  for (const auto& one : target.member.initial_cluster) {
+    for (const std::string& url : one.peer_urls) urls.erase(url);
+  }
+  std::vector<Url> left_out;
+  for (const std::string& text : urls) {
+    // Every standalone server has this peer URL, so it says nothing about the machine.
+    if (text == "http://localhost:2380") continue;
+    if (const Result<Url> url = parse_url(text)) left_out.push_back(*url);
+  }
+  return left_out;
+}
+
+std::string restore_id(std::time_t time, const server::SnapshotSummary& snapshot,
+                       const RestoreTarget& target) {
+  const std::string agreed = std::to_string(time) + " " + std::to_string(snapshot.revision) + " " +
+                             hex(snapshot.checksum) + " " + target.members();
+  return std::to_string(time) + "-" + hex(crc32c(agreed));
+}
+
+std::optional<std::time_t> time_of_restore(const std::string& id) {
+  const std::size_t dash = id.find('-');
+  if (dash == std::string::npos) return std::nullopt;
+  return parse_integer<std::time_t>(id.substr(0, dash));
+}
+
+std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& target,
+                                  const RestoreFacts& facts) {
+  const MachineFacts& machine = target.machine;
+  const std::filesystem::path data = machine.data_directory();
+  const std::filesystem::path former = data / folder_for_former_data(facts);
+  std::vector<Change> changes = target.files;
+  for (const auto& [name, inside] : facts.entries) {
+    if (!stays_in_place(name)) changes.emplace_back(MoveFile{data / name, former / name});
+  }
+  for (const char* name : {"log", "store", "member"})
+    changes.emplace_back(MoveFile{target.unpacked() / name, data / name});
+  changes.emplace_back(RemovePath{target.unpacked()});
+  if (machine.is_live()) {
+    RunProgram chown{{"chown", "-RH", std::string(kServerUser) + ":", data}};
+    if (!target.member.wal_dir.empty()) chown.words.push_back(target.member.wal_dir);
+    changes.emplace_back(std::move(chown));
+  }
+  changes.emplace_back(WriteFile{machine.server_settings_path(), machine.server_settings});
+  changes.emplace_back(WriteFile{target.record(), id + "\n"});
+  changes.emplace_back(RemovePath{target.mark()});
+  add_server_start(changes, machine, /*is_running=*/false);
+  return changes;
+}
+
+Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& target,
+                                 const RestoreFacts& facts, bool is_forced) {
+  const MachineFacts& machine = target.machine;
+  const std::optional<std::time_t> time = time_of_restore(id);
+  if (!time || id != restore_id(*time, facts.snapshot, target)) {
+    return refusal(
+        "the id is mistyped, or was made for another snapshot or for other members than " +
+        target.members() + "; give all members the same file, and their present bundles");
+  }
+  RestorePlan plan;
+  if (facts.recorded_id == id && !facts.entries.contains("restoring")) {
+    if (!facts.entries.contains("member")) {
+      return refusal(
+          "this member has had that restore, and has lost its data since; replace the member, or " +
+          std::string(kNewIdHint));
+    }
+    plan.is_finished = true;
+    add_server_start(plan.exchange, machine, facts.is_server_running);
+    return plan;
+  }
+  if (Result<void> good = check_unused(id, *time, target, facts); !good) return good.error();
+  if (Result<void> good = check_risks(target, facts); !good && !is_forced) return good.error();
+  if (facts.is_server_running && !machine.has_systemctl)
+    return refusal("conclaved is running, and systemd does not manage it; stop it first");
+  plan.stop.emplace_back(WriteFile{target.mark(), id + "\n"});
+  add_systemctl(plan.stop, machine, {"stop", "conclaved"});
+  plan.exchange = plan_exchange(id, target, facts);
+  return plan;
+}
+
+}  // namespace conclave::setup
