@@ -144,7 +144,6 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& m
   if (!target.member.initial_cluster.empty())
     changed["CONCLAVE_INITIAL_CLUSTER_STATE"] = "existing";
   settings = with_settings(settings, changed);
-  target.member.cluster_token = "conclave-cluster";
   return target;
 }
 
