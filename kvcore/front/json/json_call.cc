@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "conclave/api/errors.h"
 #include "conclave/front/json/json_message.h"
 #include "conclave/front/json/json_request.h"
 
@@ -15,11 +16,25 @@ constexpr std::size_t kJsonPartBytes = 64 << 10;
 // Base64 makes a message a third longer, and JSON may write one character as six.
 constexpr std::size_t kTextPerByte = 2;
 
-// etcd 3.4 has `error` and `code`, 3.6 and later `code` and `message`.
+// Advice for a person whose request lacks a login; empty for any other error.
+std::string login_hint(const GrpcStatus& status) {
+  if (status.message != api::text_of(api::Refusal::user_name_empty).text &&
+      status.message != api::text_of(api::Refusal::no_password_user).text) {
+    return {};
+  }
+  return "A client certificate does not log in a JSON request. If authentication is on, post name "
+         "and password to /v3/auth/authenticate, and send the token in the header Authorization. "
+         "Users that conclave setup has made have no password. To add a user that has one: "
+         "conclave user add NAME && conclave user grant-role NAME ROLE";
+}
+
+// etcd 3.4 has `error` and `code`, 3.6 and later `code` and `message`. Clients compare those texts
+// as a whole, so advice has a field of its own.
 std::string json_of_status(const GrpcStatus& status) {
   const std::string text = quoted_json(status.message);
+  const std::string hint = login_hint(status);
   return R"({"error":)" + text + R"(,"code":)" + std::to_string(static_cast<int>(status.code)) +
-         R"(,"message":)" + text + "}";
+         R"(,"message":)" + text + (hint.empty() ? "" : R"(,"hint":)" + quoted_json(hint)) + "}";
 }
 
 GrpcStatus too_long_text(std::size_t bytes_max) {
