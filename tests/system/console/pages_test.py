@@ -326,6 +326,7 @@ class Visits(Acting):
         self.type("input[name=user]", "ann")
         self.type("input[name=password]", "wrong" + ENTER)
         self.sees("password is wrong")
+        self.sees("conclave user add NAME")
         self.type("input[name=password]", "hidden" + ENTER)
         self.sees("seen")
         self.assertNotIn("secret", self.browser.text())

@@ -83,6 +83,9 @@ void limit_browsing(const Arguments& arguments, ConsoleFlags& flags) {
   if (has_certificate) {
     flags.notices.push_back("visitors who need no login use the certificate of --cert, and see " +
                             shown);
+    flags.notices.emplace_back(
+        "if authentication is on, the certificate lets no visitor in: each needs a user with a "
+        "password. To add one: conclave user add NAME && conclave user grant-role NAME ROLE");
   }
 }
 
@@ -168,8 +171,9 @@ constexpr std::string_view kConsoleDetails =
     "meanwhile.\n"
     "\n"
     "If the cluster has authentication enabled, visitors log in as its users and have those "
-    "users' rights. Otherwise visitors need no login, but can act only if --listen is a "
-    "loopback address or you give --allow-actions.\n"
+    "users' rights. Each visitor needs a password, even if the console has a certificate. Without "
+    "authentication, visitors need no login, but can act only if --listen is a loopback address "
+    "or you give --allow-actions.\n"
     "\n"
     "If the console connects with a client certificate (--cert), visitors without a login see "
     "only Conclave's own keys and the prefixes in --show-keys.\n"

@@ -99,5 +99,7 @@ export function loginPage() {
     h("label.field", null, "User", h("input", { name: "user", required: true, autofocus: true, autocomplete: "username" })),
     h("label.field", null, "Password", h("input", { name: "password", type: "password", autocomplete: "current-password" })),
     loginError && h("p.alert.bad", { role: "alert" }, icon("warn"), h("span", null, loginError)),
-    h("button.primary", { type: "submit" }, "Log in")));
+    h("button.primary", { type: "submit" }, "Log in"),
+    h("p.remark", null, "No password? A certificate does not log you in here. An administrator can add a user with ",
+      h("code", null, "conclave user add NAME"), " and ", h("code", null, "conclave user grant-role NAME ROLE"), ".")));
 }
