@@ -7,6 +7,7 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/display.h"
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/requests.h"
@@ -114,7 +115,37 @@ int run_user_add(const Arguments& arguments) {
   request.set_name(flags.user);
   request.set_password(*password);
   if (flags.has_no_password) request.mutable_options()->set_no_password(true);
+  if (flags.has_no_password && flags.password && !flags.password->empty())
+    say("warning: --no-password discards the given password; only a certificate can log in");
   return change<api::UserAddCall>(arguments, request, "User " + flags.user + " created\n");
+}
+
+// Whether the cluster refuses a login with the password that it has just accepted. No call of the
+// API tells whether a user was made without a password, so only a login can show it.
+//
+// The login has a client of its own, because the caller may have changed the caller's own password.
+bool refuses_new_password(ClientOptions options, const AuthUserChangePasswordRequest& changed) {
+  options.user.clear();
+  options.password.clear();
+  options.fallback_password.clear();
+  options.password_file.clear();
+  options.on_request_failed = nullptr;
+  auto client = Client::connect(std::move(options));
+  if (!client) return false;
+  AuthenticateRequest login;
+  login.set_name(changed.name());
+  login.set_password(changed.password());
+  const auto reply = call<api::AuthenticateCall>(*client, login);
+  return !reply && reply.error().reason == ErrorReason::login_refused;
+}
+
+std::string refused_password_warning(const std::string& user) {
+  const std::string word = shell_word(printable(user));
+  return "warning: " + word +
+         " still cannot log in with a password. A user that was made by conclave setup or with "
+         "--no-password can only log in with a certificate. For a login with a password, add "
+         "another user: conclave user add NAME && conclave user grant-role NAME " +
+         (user == "root" ? "root" : "ROLE (conclave user get " + word + " lists the roles)");
 }
 
 int run_user_passwd(const Arguments& arguments) {
@@ -122,7 +153,18 @@ int run_user_passwd(const Arguments& arguments) {
   if (!password) return fail(password.error());
   auto request = named<AuthUserChangePasswordRequest>(arguments);
   request.set_password(*password);
-  return change<api::UserChangePasswordCall>(arguments, request, "Password updated\n");
+  const auto options = print_options(arguments);
+  if (!options) return fail(options.error());
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const auto reply = call<api::UserChangePasswordCall>(*client, request);
+  if (!reply) return fail(reply.error());
+  Result<std::string> text = std::string("Password updated\n");
+  if (options->format != Format::simple) text = encoded(*options, *reply);
+  const int status = print(text);
+  if (refuses_new_password(client->options(), request))
+    say(refused_password_warning(request.name()));
+  return status;
 }
 
 int run_user_delete(const Arguments& arguments) {
@@ -317,7 +359,10 @@ constexpr Verb kRows[] = {
      .operands = "NAME",
      .operand_kinds = {ValueKind::account},
      .summary = "change the password of a user",
-     .details = "The user has to log in again everywhere.",
+     .details = "The user has to log in again everywhere.\n"
+                "\n"
+                "A user that was made by conclave setup or with --no-password cannot get a "
+                "password. If authentication is enabled, the command warns about such a user.",
      .example = "  conclave --user root user passwd ann",
      .flags = kPasswdFlags,
      .run = run_user_passwd},
