@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <ctime>
 #include <memory>
+#include <optional>
+#include <utility>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -10,8 +12,9 @@
 #include <openssl/x509v3.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/pem.h"
-#include "conclave/base/text/split.h"
 #include "conclave/base/text/url.h"
 #include "conclave/tls/chain.h"
 #include "conclave/tls/common_name.h"
@@ -21,6 +24,7 @@ namespace conclave::setup {
 namespace {
 
 using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
+using Crl = std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)>;
 
 constexpr std::time_t kDay_s = std::time_t{24} * 60 * 60;
 constexpr std::int64_t kAuthorityDays = 3650;
@@ -28,16 +32,16 @@ constexpr std::int64_t kAuthorityDays = 3650;
 constexpr std::time_t kBackdating_s = std::time_t{60} * 60;
 
 template <class Write>
-std::string pem_of(Write write) {
+std::string written_by(Write write) {
   const std::unique_ptr<BIO, decltype(&BIO_free)> memory(BIO_new(BIO_s_mem()), &BIO_free);
-  CONCLAVE_CHECK(memory && write(memory.get()) == 1, "OpenSSL writes no PEM");
+  CONCLAVE_CHECK(memory && write(memory.get()) == 1, "OpenSSL writes nothing");
   char* bytes = nullptr;
   const auto size = static_cast<std::size_t>(BIO_get_mem_data(memory.get(), &bytes));
   return {bytes, size};
 }
 
 std::string text_of(X509* certificate) {
-  return pem_of([&](BIO* out) { return PEM_write_bio_X509(out, certificate); });
+  return written_by([&](BIO* out) { return PEM_write_bio_X509(out, certificate); });
 }
 
 void extend(X509* certificate, X509* issuer, int kind, const std::string& value) {
@@ -49,14 +53,15 @@ void extend(X509* certificate, X509* issuer, int kind, const std::string& value)
   X509_EXTENSION_free(extension);
 }
 
-Certificate unsigned_certificate(EVP_PKEY* key, const std::string& name, std::time_t not_after) {
+Certificate unsigned_certificate(EVP_PKEY* key, const std::string& name, std::time_t not_before,
+                                 std::time_t not_after) {
   Certificate made(X509_new(), &X509_free);
   std::uint64_t serial = 0;
   CONCLAVE_CHECK(made && RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof(serial)) == 1,
                  "OpenSSL makes no certificate");
   X509_set_version(made.get(), X509_VERSION_3);
   ASN1_INTEGER_set_uint64(X509_get_serialNumber(made.get()), serial | 1U);
-  ASN1_TIME_set(X509_getm_notBefore(made.get()), std::time(nullptr) - kBackdating_s);
+  ASN1_TIME_set(X509_getm_notBefore(made.get()), not_before);
   ASN1_TIME_set(X509_getm_notAfter(made.get()), not_after);
   X509_set_pubkey(made.get(), key);
   X509_NAME_add_entry_by_NID(X509_get_subject_name(made.get()), NID_commonName, MBSTRING_UTF8,
@@ -73,10 +78,10 @@ Result<std::string> sign(X509* certificate, X509* issuer, EVP_PKEY* key) {
   return text_of(certificate);
 }
 
-std::string alternative_names(const std::string& hosts) {
+std::string alternative_names(const std::vector<std::string>& hosts) {
   std::string names;
-  for (const std::string_view host : split_at(hosts, ',')) {
-    const bool is_address = is_bindable_host(std::string(host)) && host != "localhost";
+  for (const std::string& host : hosts) {
+    const bool is_address = is_bindable_host(host) && host != "localhost";
     names.append(names.empty() ? "" : ",").append(is_address ? "IP:" : "DNS:").append(host);
   }
   return names;
@@ -84,6 +89,29 @@ std::string alternative_names(const std::string& hosts) {
 
 Error unreadable_key() {
   return {Errc::invalid_argument, "its key is damaged, or has a password"};
+}
+
+std::time_t start_of_validity(const std::string& name, const std::vector<std::string>& hosts,
+                              const tls::RevocationList& revocations, std::time_t now) {
+  tls::CertificateFacts facts{.name = name, .not_before = now - kBackdating_s};
+  for (const std::string& host : hosts) facts.hosts.push_back(normalized_host(host));
+  while (const std::optional<std::time_t> cutoff = tls::cutoff_of(revocations.covering(facts)))
+    facts.not_before = *cutoff;
+  return facts.not_before;
+}
+
+bool lists_exactly(const std::string& crl, const tls::Chain& certificates) {
+  const auto* bytes = reinterpret_cast<const unsigned char*>(crl.data());
+  const Crl list(d2i_X509_CRL(nullptr, &bytes, static_cast<long>(crl.size())), &X509_CRL_free);
+  ERR_clear_error();
+  if (!list) return false;
+  const int count = std::max(sk_X509_REVOKED_num(X509_CRL_get_REVOKED(list.get())), 0);
+  return std::cmp_equal(count, certificates.size()) &&
+         std::ranges::all_of(certificates, [&](const auto& one) {
+           X509_REVOKED* entry = nullptr;
+           return X509_CRL_get0_by_serial(list.get(), &entry, X509_get0_serialNumber(one.get())) !=
+                  0;
+         });
 }
 
 }  // namespace
@@ -102,7 +130,7 @@ std::string new_key() {
   const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(EVP_EC_gen("P-256"),
                                                                 &EVP_PKEY_free);
   CONCLAVE_CHECK(key != nullptr, "OpenSSL makes no key");
-  return pem_of([&](BIO* out) {
+  return written_by([&](BIO* out) {
     return PEM_write_bio_PKCS8PrivateKey(out, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   });
 }
@@ -110,15 +138,15 @@ std::string new_key() {
 Result<std::string> self_signed_authority(const std::string& key) {
   const auto own = first_private_key(key);
   if (!own) return unreadable_key();
-  const Certificate made =
-      unsigned_certificate(own.get(), "conclave-ca", std::time(nullptr) + kAuthorityDays * kDay_s);
+  const std::time_t now = std::time(nullptr);
+  const Certificate made = unsigned_certificate(own.get(), "conclave-ca", now - kBackdating_s,
+                                                now + kAuthorityDays * kDay_s);
   extend(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE");
   extend(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");
   return sign(made.get(), made.get(), own.get());
 }
 
-Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const std::string& hosts,
-                      std::int64_t days) {
+Result<std::string> signing_certificate(const KeyPair& authority) {
   const auto signing_key = first_private_key(authority.key);
   if (!signing_key) return unreadable_key();
   const tls::Chain listed = tls::certificates_in(authority.certificate);
@@ -134,19 +162,57 @@ Result<KeyPair> issue(const KeyPair& authority, const std::string& name, const s
   const tls::Validity validity = tls::validity_of(*issuer);
   if (!validity.contains(now))
     return Error{Errc::invalid_argument, "its certificate " + validity.describe(now)};
+  return text_of(issuer);
+}
 
+Result<KeyPair> issue(const KeyPair& authority, const std::string& name,
+                      const std::vector<std::string>& hosts, std::int64_t days,
+                      const tls::RevocationList& revocations) {
+  const Result<std::string> signer = signing_certificate(authority);
+  if (!signer) return signer.error();
+  const tls::Chain parsed = tls::certificates_in(*signer);
+  X509* const issuer = parsed.front().get();
+  const std::time_t now = std::time(nullptr);
   const std::string key = new_key();
-  const Certificate made = unsigned_certificate(first_private_key(key).get(), name,
-                                                std::min(now + days * kDay_s, validity.not_after));
+  const Certificate made = unsigned_certificate(
+      first_private_key(key).get(), name, start_of_validity(name, hosts, revocations, now),
+      std::min(now + days * kDay_s, tls::validity_of(*issuer).not_after));
   extend(made.get(), issuer, NID_basic_constraints, "critical,CA:FALSE");
   extend(made.get(), issuer, NID_key_usage, "critical,digitalSignature");
   extend(made.get(), issuer, NID_authority_key_identifier, "keyid,issuer");
   extend(made.get(), issuer, NID_ext_key_usage,
          hosts.empty() ? "clientAuth" : "serverAuth,clientAuth");
   if (!hosts.empty()) extend(made.get(), issuer, NID_subject_alt_name, alternative_names(hosts));
-  const Result<std::string> text = sign(made.get(), issuer, signing_key.get());
+  const Result<std::string> text = sign(made.get(), issuer, first_private_key(authority.key).get());
   if (!text) return text.error();
   return KeyPair{*text, key};
+}
+
+Result<std::string> crl_of(const KeyPair& authority, const std::vector<std::string>& certificates,
+                           const std::string& former) {
+  const tls::Chain revoked = tls::certificates_in(joined(certificates, ""));
+  if (lists_exactly(former, revoked)) return former;
+  const Result<std::string> signer = signing_certificate(authority);
+  if (!signer) return signer.error();
+  const tls::Chain parsed = tls::certificates_in(*signer);
+  const Crl list(X509_CRL_new(), &X509_CRL_free);
+  const std::unique_ptr<ASN1_TIME, decltype(&ASN1_TIME_free)> now(
+      ASN1_TIME_set(nullptr, std::time(nullptr)), &ASN1_TIME_free);
+  CONCLAVE_CHECK(list && now, "OpenSSL makes no CRL");
+  X509_CRL_set_version(list.get(), X509_CRL_VERSION_2);
+  X509_CRL_set_issuer_name(list.get(), X509_get_subject_name(parsed.front().get()));
+  X509_CRL_set1_lastUpdate(list.get(), now.get());
+  X509_CRL_set1_nextUpdate(list.get(), X509_get0_notAfter(parsed.front().get()));
+  for (const auto& one : revoked) {
+    X509_REVOKED* const entry = X509_REVOKED_new();
+    CONCLAVE_CHECK(entry != nullptr, "OpenSSL makes no entry of a CRL");
+    X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(one.get()));
+    X509_REVOKED_set_revocationDate(entry, now.get());
+    X509_CRL_add0_revoked(list.get(), entry);
+  }
+  if (X509_CRL_sign(list.get(), first_private_key(authority.key).get(), nullptr) <= 0)
+    return Error{Errc::invalid_argument, "its key cannot sign"};
+  return written_by([&](BIO* out) { return i2d_X509_CRL_bio(out, list.get()); });
 }
 
 bool is_issued_by(const std::string& authority, const KeyPair& pair, const std::string& name,

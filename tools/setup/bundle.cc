@@ -106,6 +106,7 @@ std::string Site::encode() const {
     fields.set("member." + member.name, member.client_url().address());
   if (has_own_authority) fields.set("own_authority", 1);
   if (has_changed) fields.set("changed", 1);
+  if (awaits_restore) fields.set("for_restore", 1);
   std::vector<std::string> former;
   former.reserve(former_members.size());
   for (const Member& member : former_members) former.push_back(member.text());
@@ -123,6 +124,7 @@ Result<Site> Site::decode(std::string_view text) {
   if (!site) return site;
   site->has_own_authority = fields.has("own_authority");
   site->has_changed = fields.has("changed");
+  site->awaits_restore = fields.has("for_restore");
   for (const std::string& line : fields.lines("former")) {
     const Result<Member> former = Member::parse(line);
     if (!former) return former.error();

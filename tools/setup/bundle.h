@@ -47,6 +47,9 @@ struct Site {
   // The members that have left, whose keys may have to be revoked. A name may occur repeatedly.
   std::vector<Member> former_members{};
   std::set<std::string> replaced_names{};  // those for which a --replaces has been finished
+  // From `setup cluster --for-restore` until the cluster has answered. Members without data must
+  // not found an empty cluster meanwhile.
+  bool awaits_restore = false;
 
   static Result<Site> of(const std::vector<std::string>& members);
   const Member* find(const std::string& name) const;  // null: none

@@ -18,10 +18,13 @@ struct IssuingOptions {
   bool enables_authentication = false;  // also if the CA is the user's
   // Its endpoints and its login count only if the directory has no cluster of its own.
   ClientOptions connection{};
+  // Keeps a certificate unless it is missing, wrong, revoked or near its end.
+  bool is_only_if_needed = false;
 };
 
-// `members` are NAME=ADDRESS. Without any, this renews the certificates.
-Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std::string>& members);
+// `members` are NAME=ADDRESS. Without any, this renews the certificates. With `is_for_restore`, they take the place of the members of a cluster that is gone.
+Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std::string>& members,
+                            bool is_for_restore);
 // For members that share their files: one certificate for all `hosts` and 127.0.0.1. A host may
 // begin with "*.". The directory records no members, so the other steps need endpoints.
 Result<void> set_up_certificate(const IssuingOptions& options,
@@ -30,8 +33,5 @@ Result<void> set_up_certificate(const IssuingOptions& options,
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
                            const std::optional<std::vector<Right>>& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);
-// With an empty `former_name`, this adds a member.
-Result<void> set_up_member(const IssuingOptions& options, const std::string& former_name,
-                           const std::string& new_member);
 
 }  // namespace conclave::setup

@@ -33,8 +33,7 @@ Right add_right(std::vector<Right>& rights, const Right& more) {
   return rights.emplace_back(more);
 }
 
-Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
-                                        const std::vector<Right>& rights) {
+Result<std::vector<Right>> rights_of(Client& client, const std::string& role) {
   using authpb::Permission;
   etcdserverpb::AuthRoleGetRequest question;
   question.set_role(role);
@@ -45,7 +44,16 @@ Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
     add_right(all, {one.permtype() != Permission::WRITE, one.permtype() != Permission::READ,
                     one.key(), one.range_end()});
   }
-  const std::vector<Right> before = all;
+  return all;
+}
+
+Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
+                                        const std::vector<Right>& rights) {
+  using authpb::Permission;
+  const Result<std::vector<Right>> stored = rights_of(client, role);
+  if (!stored) return stored.error();
+  const std::vector<Right>& before = *stored;
+  std::vector<Right> all = before;
   for (const Right& wanted : rights) {
     const Right right = add_right(all, wanted);
     if (std::ranges::count(before, right) > 0) continue;
@@ -66,6 +74,7 @@ Result<void> ensure_user_with_role(Client& client, const std::string& user,
                                    const std::string& role) {
   const auto granted = roles_of(client, user);
   if (!granted) return granted.error();
+  if (*granted && std::ranges::count(**granted, role) > 0) return {};
   if (!*granted) {
     etcdserverpb::AuthUserAddRequest new_user;
     new_user.set_name(user);

@@ -8,6 +8,11 @@
 
 namespace conclave::setup {
 
+// The role that has the rights of this machine's user.
+inline std::string role_of_machine(const std::string& name) {
+  return "machine-" + name;
+}
+
 struct Right {
   bool reads = false;
   bool writes = false;
@@ -25,6 +30,7 @@ Right add_right(std::vector<Right>& rights, const Right& more);
 
 // These block, can be repeated, and have the store's errors.
 
+Result<std::vector<Right>> rights_of(Client& client, const std::string& role);
 // Takes nothing away. Returns all rights that the role has afterwards.
 Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
                                         const std::vector<Right>& rights);

@@ -6,6 +6,8 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/setup/install.h"
 #include "conclave/setup/issuing.h"
+#include "conclave/setup/members.h"
+#include "conclave/setup/revoking.h"
 
 namespace conclave::cli {
 namespace {
@@ -16,10 +18,12 @@ constexpr NumberFlag kDaysFlag{"days"};
 constexpr BooleanFlag kEnableAuthFlag{"enable-auth"};
 constexpr TextFlag kReplacesFlag{"replaces", ValueKind::word};
 constexpr BooleanFlag kSetupForceFlag{"force"};
+constexpr BooleanFlag kIfNeededFlag{"if-needed"};
+constexpr BooleanFlag kForRestoreFlag{"for-restore"};
 constexpr TextFlag kRootFlag{"root", ValueKind::path};
 
 Result<void> issue_cluster(const setup::IssuingOptions& options, const Arguments& arguments) {
-  return setup::set_up_cluster(options, arguments.operands);
+  return setup::set_up_cluster(options, arguments.operands, arguments.get(kForRestoreFlag));
 }
 
 Result<void> issue_certificate(const setup::IssuingOptions& options, const Arguments& arguments) {
@@ -43,6 +47,15 @@ Result<void> issue_administrator(const setup::IssuingOptions& options,
   return setup::set_up_administrator(options);
 }
 
+Result<void> take_member_out(const setup::IssuingOptions& options, const Arguments& arguments) {
+  return setup::remove_member(options, arguments.operands.front());
+}
+
+Result<void> revoke_certificates(const setup::IssuingOptions& options, const Arguments& arguments) {
+  if (arguments.operands.empty()) return setup::confirm_revocations(options);
+  return setup::revoke_machine(options, arguments.operands.front(), arguments.get(kSetupForceFlag));
+}
+
 template <auto kIssue>
 int run_setup(const Arguments& arguments) {
   Result<ClientOptions> connection = client_options(arguments);
@@ -51,7 +64,8 @@ int run_setup(const Arguments& arguments) {
   const setup::IssuingOptions options{.directory = arguments.get(kDirFlag),
                                       .days = arguments.get(kDaysFlag),
                                       .is_dry_run = arguments.get(kDryRunFlag),
-                                      .connection = *connection};
+                                      .connection = *connection,
+                                      .is_only_if_needed = arguments.get(kIfNeededFlag)};
   const Result<void> done = kIssue(options, arguments);
   return done ? 0 : fail(done.error());
 }
@@ -70,7 +84,17 @@ constexpr Flag kSetupDryRunRow{kDryRunFlag, {.help = "only say what would change
 constexpr Flag kIssuerFlags[] = {
     {kDirFlag, {.help = "directory of the CA and the bundles (default: ~/conclave-ca)"}},
     {kDaysFlag, {.fallback = "730", .help = "how long new certificates are valid"}},
+    {kIfNeededFlag,
+     {.help = "renew a certificate only if it is missing, wrong, revoked or near its end, and "
+              "never replace or revoke a name for a second time"}},
     kSetupDryRunRow};
+constexpr auto kSetupClusterFlags = concatenated(
+    {{kForRestoreFlag,
+      {.help = "the cluster is gone, and will be restored on the members that you name"}}},
+    kIssuerFlags);
+constexpr auto kSetupRevokeFlags = concatenated(
+    {{kSetupForceFlag, {.help = "revoke a name that neither the directory nor the cluster knows"}}},
+    kIssuerFlags);
 constexpr auto kSetupClientFlags = concatenated(
     {kForRow,
      {kEnableAuthFlag, {.help = "turn authentication on, also if you have made the CA yourself"}}},
@@ -93,10 +117,11 @@ constexpr Verb kSetupVerbs[] = {
      .details = "Run this on your workstation, with one, three or five members. ADDRESS is an IP "
                 "address or a host name. A member uses the ports 2379 to 2381, or three from the "
                 "port that you append. Without operands, this renews the certificates of the "
-                "members and the administrator.",
+                "members and the administrator, and takes the list of members from the cluster if "
+                "it answers.",
      .example = "  conclave setup cluster a=10.0.0.1 b=10.0.0.2 c=10.0.0.3\n"
                 "  conclave setup cluster",
-     .flags = kIssuerFlags,
+     .flags = kSetupClusterFlags,
      .run = run_setup<issue_cluster>},
     {.name = "setup client",
      .operands = "NAME",
@@ -124,6 +149,26 @@ constexpr Verb kSetupVerbs[] = {
      .example = "  conclave setup member d=10.0.0.4 --replaces c",
      .flags = kSetupMemberFlags,
      .run = run_setup<issue_member>},
+    {.name = "setup remove",
+     .operands = "NAME",
+     .operand_kinds = {ValueKind::word},
+     .summary = "remove a member from the cluster and from the bundles",
+     .example = "  conclave setup remove c",
+     .flags = kIssuerFlags,
+     .run = run_setup<take_member_out>},
+    {.name = "setup revoke",
+     .operands = "[NAME]",
+     .operand_kinds = {ValueKind::word},
+     .summary = "revoke all certificates of a machine, and take its rights away",
+     .details = "NAME is a client, a member that is stopped or removed, or root for the "
+                "administrator. Write NAME=ADDRESS for a former member whose address the directory "
+                "does not know. The command fails unless every member confirms that it refuses the "
+                "certificates. Without NAME, it gives the cluster any earlier revocation that it "
+                "lacks, and checks the members again.",
+     .example = "  conclave setup revoke db-1\n"
+                "  conclave setup revoke",
+     .flags = kSetupRevokeFlags,
+     .run = run_setup<revoke_certificates>},
     {.name = "setup admin",
      .summary = "make a bundle with all rights, for the machine that takes backups",
      .example = "  conclave setup admin",
