@@ -15,6 +15,12 @@ AS_SERVICE = "exec setpriv --reuid conclave --regid conclave --clear-groups"
 ETCD_SETTINGS = """eval "$(sed -e /CORS/d -e 's/^CONCLAVE_/export ETCD_/' /etc/default/conclaved)"
 export ETCD_ADVERTISE_CLIENT_URLS=$ETCD_LISTEN_CLIENT_URLS ETCD_LOG_LEVEL=error ETCD_LOGGER=zap
 """
+# For etcd, and for releases without `setup restore`.
+RESTORE_BY_HAND = """(. /etc/default/conclaved; {} /var/backups/restore.db --name $CONCLAVE_NAME --data-dir $CONCLAVE_DATA_DIR \\
+  --initial-cluster $CONCLAVE_INITIAL_CLUSTER --initial-advertise-peer-urls $CONCLAVE_INITIAL_ADVERTISE_PEER_URLS)
+chown -R conclave: /var/lib/conclave/data
+systemctl start --no-block conclaved
+"""
 
 
 def on_all(hosts: Iterable[Host], work: Callable[[Host], object]) -> None:
@@ -92,21 +98,28 @@ class Cluster:
 
     def replace_data(self, line: str) -> None:
         """Stops all members, takes their data away, and lets `line` start each of them again."""
-        def replace(member: Host) -> None:
-            shutil.copy(self.workstation.folder / "var/backups/latest.db", member.folder / "var/backups/restore.db")
-            member.do("rm -rf /var/lib/conclave/before-restore\n" + line)
-
-        with self.maintenance:
-            on_all(self.members, lambda member: member.stop("conclaved"))
-            on_all(self.members, replace)
+        on_all(self.members, lambda member: member.stop("conclaved"))
+        on_all(self.members, lambda member: member.do("rm -r /var/lib/conclave/data\n" + line))
 
     def wipe(self) -> None:
-        self.replace_data("rm -r /var/lib/conclave/data; systemctl start conclaved")
+        with self.maintenance:
+            # Members that were restored would refuse to found an empty cluster.
+            self.replace_data("sed -i /^CONCLAVE_INITIAL_CLUSTER_STATE=existing/d /etc/default/conclaved; systemctl start conclaved")
         self.enable_authentication()
 
     def restore(self) -> None:
-        line = self.step("snapshot restore")
-        if self.etcd:
-            line = line.replace("conclave snapshot restore", f"etcdutl snapshot restore {self.restore_flags} "
-                                f"--initial-cluster-token restored-{time.monotonic_ns()}")
-        self.replace_data(line)
+        with self.maintenance:
+            for member in self.members:
+                shutil.copy(self.workstation.folder / "var/backups/latest.db", member.folder / "var/backups/restore.db")
+            if self.etcd:
+                self.replace_data(RESTORE_BY_HAND.format(f"etcdutl snapshot restore {self.restore_flags} "
+                                                         f"--initial-cluster-token restored-{time.monotonic_ns()}"))
+            elif not self.manual.offers("conclave setup restore"):
+                self.replace_data(RESTORE_BY_HAND.format("conclave snapshot restore"))
+            else:
+                check = self.manual.command("recovery.md", "restore.db --dry-run") + " --force"  # after a wipe, it may lack users
+                is_good, printed = self.members[0].run(check)
+                if not is_good:
+                    raise SetUpError(f"{check}: {printed}")
+                line = printed[printed.rindex("conclave setup restore"):]
+                on_all(self.members, lambda member: member.do(f"rm -rf /var/lib/conclave/data/before-restore-*\n{line}"))

@@ -9,6 +9,7 @@ import pty
 import re
 import signal
 import subprocess
+import time
 import urllib.error
 import urllib.request
 from typing import Any
@@ -196,10 +197,12 @@ class WithCurrentEtcd(Servers):
         self.assertIn("another process is writing this file", self.recent())
         server.terminate()
         server.wait()
+        before_us = time.time_ns() // 1000
         self.do(*restore)
         self.serve(BIN / "conclaved", "new", self.public)
         got = self.json("get", "k")
-        self.assertEqual((got["header"]["revision"], got["kvs"][0]["mod_revision"]), (10**12 + 2, 2))
+        self.assertIn(got["header"]["revision"], range(before_us, time.time_ns() // 1000))
+        self.assertEqual(got["kvs"][0]["mod_revision"], 2)
 
 
 class WithDebiansEtcd(WithCurrentEtcd):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/production.md on five pretend machines, with its real addresses, paths, certificates and users.
+"""Follows docs/production.md, and the restore in docs/recovery.md, on five pretend machines, with its real addresses, paths, certificates and users.
 
     production_test.py TREE PROGRAMS
 
@@ -56,6 +56,13 @@ def machines_of(block: Block) -> list[str]:
     return [name for mark in marks if mark for name in mark[1].split()]
 
 
+def with_printed_id(command: str) -> str:
+    """The command that prints an id leaves it where all machines find it."""
+    if "--id" not in command:
+        return f"{command} > ../../printed && cat ../../printed"
+    return re.sub(r"--id \S+", "--id $(sed -n 's/^  conclave .* --id //p' ../../printed)", command)
+
+
 def follow(blocks: list[Block], runs: dict[str, PageRun]) -> None:
     for block in blocks:
         text = "\n".join(block.lines)
@@ -66,7 +73,9 @@ def follow(blocks: list[Block], runs: dict[str, PageRun]) -> None:
                 runs[name].run(Step(block.line, "cp ../../10.0.0.1/var/backups/conclave/*.db /var/backups/restore.db"),
                                repeats=False)
             for step in console_steps(block) if repeats else [Step(block.line, text)]:
-                runs[name].run(step, repeats)
+                if "setup restore" in step.command:
+                    step.command = with_printed_id(step.command)
+                runs[name].run(step, repeats and "setup restore" not in step.command)
 
 
 def main() -> int:
@@ -76,17 +85,18 @@ def main() -> int:
             return 77
         return subprocess.run([*ISOLATED, sys.executable, "-B", *sys.argv]).returncode
     tree, programs = (os.path.realpath(path) for path in sys.argv[1:3])
-    page = parse_page("docs/production.md", pathlib.Path(tree, "docs/production.md").read_text(encoding="utf-8"))
-    blocks = [block for block in page.blocks if machines_of(block)]
-    findings = [] if len(blocks) == len(page.blocks) else ["every block must name its machines"]
+    pages = [parse_page(name, pathlib.Path(tree, name).read_text(encoding="utf-8"))
+             for name in ("docs/production.md", "docs/recovery.md")]
+    findings = [] if all(map(machines_of, pages[0].blocks)) else ["every block must name its machines"]
     with tempfile.TemporaryDirectory(prefix="manual-", ignore_cleanup_errors=True) as work:
+        runs = {name: PageRun(Machine(pathlib.Path(work), name, tree, programs), PATIENCE_S) for name in ADDRESSES}
         try:
-            follow(blocks, {name: PageRun(Machine(pathlib.Path(work), name, tree, programs), PATIENCE_S)
-                            for name in ADDRESSES})
+            for page in pages:
+                follow(page.blocks, runs)
         except Failure as failure:
             logs = "".join(log.read_text() for log in sorted(pathlib.Path(work).glob("*/var/lib/conclaved.log")))
             findings.append(f"{page.name}:{failure}{logs}")
-    return report(findings, f"followed {len(blocks)} blocks")
+    return report(findings, f"followed {sum(bool(machines_of(block)) for page in pages for block in page.blocks)} blocks")
 
 
 if __name__ == "__main__":
