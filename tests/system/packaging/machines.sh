@@ -86,3 +86,12 @@ power_off() {
   kill -KILL "$(< "/run/$1/pid")"
   wait "$(< "/run/$1/nspawn")" || true
 }
+
+# example PAGE WORDS
+example() {
+  (cd "$tree" && python3 -Bc 'import pathlib, sys, tests.chaos.manual as m; print(m.Manual(pathlib.Path("docs")).block(*sys.argv[1:]))' "$@")
+}
+
+# These two are for a site whose workstation is the machine 100.
+conclave() { on 100 ". ~/conclave-ca/admin.env; conclave $*"; }
+install_bundle() { on 100 "cat ~/conclave-ca/$2.bundle" | on "$1" 'umask 77; cat > bundle; conclave setup install bundle; rm bundle'; }

@@ -5,12 +5,6 @@
 . "${0%/*}/machines.sh"
 declare -A names=([1]=a [2]=b [3]=c [4]=d [7]=db-1 [8]=db-2 [9]=db-3 [100]=workstation)
 
-# example PAGE WORDS
-example() {
-  (cd "$tree" && python3 -Bc 'import pathlib, sys, tests.chaos.manual as m; print(m.Manual(pathlib.Path("docs")).block(*sys.argv[1:]))' "$@")
-}
-conclave() { on 100 ". ~/conclave-ca/admin.env; conclave $*"; }
-install_bundle() { on 100 "cat ~/conclave-ca/$2.bundle" | on "$1" 'umask 77; cat > bundle; conclave setup install bundle; rm bundle'; }
 is_whole() { [ "$(conclave discover db-replica -w addr | wc -l)" = 2 ] && conclave status --expect-elections db; }
 
 for machine in 100 1 2 3 4 7 8 9; do

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/setup/restore_plan.h"
+
 namespace conclave::setup {
 namespace {
 
@@ -54,6 +56,29 @@ TEST_F(InstallPlanTest, MovesAnUnusedStoreBeforeItWritesTheSettings) {
   const std::vector<Change> renewal = *plan(Bundle::Kind::member, "a");
   EXPECT_EQ(std::ranges::count_if(renewal, is_move), 0);
   EXPECT_EQ(std::get<WriteFile>(renewal.back()).text, machine.server_settings);
+}
+
+TEST_F(InstallPlanTest, LeavesARunningServerAlone) {
+  machine.has_systemctl = machine.has_server_user = true;
+  const auto is_program = [](const Change& one) { return std::holds_alternative<RunProgram>(one); };
+  const std::vector<Change> first = *plan(Bundle::Kind::member, "a");
+  EXPECT_EQ(std::ranges::count_if(first, is_program), 2);
+
+  machine.server_settings = std::get<WriteFile>(first.at(first.size() - 3)).text;
+  machine.is_server_enabled = machine.is_server_running = true;
+  EXPECT_EQ(std::ranges::count_if(*plan(Bundle::Kind::member, "a"), is_program), 0);
+}
+
+TEST(RestoreTimeTest, RefusesAnIdThatIsOldOrAhead) {
+  const RestoreTarget target{.machine = {.now = 1'800'000'000}};
+  const auto plan_at = [&](std::time_t offset_s, bool is_unfinished = false) {
+    const std::string id = restore_id(target.machine.now + offset_s, {}, target);
+    return plan_restore(id, target, {.marked_id = is_unfinished ? id : ""}, true).has_value();
+  };
+  EXPECT_TRUE(plan_at(-3000));
+  EXPECT_FALSE(plan_at(-4000));
+  EXPECT_TRUE(plan_at(-4000, /*is_unfinished=*/true));
+  EXPECT_FALSE(plan_at(400));
 }
 
 TEST_F(InstallPlanTest, RefusesAnotherMachinesBundle) {

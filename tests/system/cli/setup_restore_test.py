@@ -1,0 +1,240 @@
+"""`conclave setup restore`, with a folder in place of each machine. packaging/bad_day.sh has real machines."""
+import fcntl
+import itertools
+import json
+import os
+import pathlib
+import select
+import shutil
+import subprocess
+import time
+
+import setup_test
+from rig import BIN, Process, Rig, get
+
+
+class Restore(Rig):
+    run_line = setup_test.Setup.run_line
+    three_ports = setup_test.Setup.three_ports
+    install = setup_test.Setup.install
+    start_member = setup_test.Setup.start_member
+    make_site = setup_test.Setup.make_site
+    files = setup_test.Setup.files
+
+    def admin(self, words: str, status: int = 0) -> str:
+        return self.run_line(f". conclave-ca/admin.env; conclave --command-timeout 60s {words}", status)
+
+    def save(self, name: str) -> None:
+        self.admin(f"put saved {name}")
+        self.admin(f"snapshot save {name}")
+
+    def saved(self) -> str:
+        return self.admin("get saved --print-value-only").strip()
+
+    def fence(self) -> int:
+        return int(self.run_line("conclave --command-timeout 60s lock deploy -- printenv CONCLAVE_FENCE", machine="app").split()[-1])
+
+    def serve(self, name: str) -> Process:
+        self.members[name] = self.start("/bin/sh", "-ac", f". {name}/etc/default/conclaved; exec {BIN}/conclaved")
+        return self.members[name]
+
+    def stop(self, names: str) -> None:
+        for name in names:
+            self.members[name].kill()
+            self.members[name].wait()
+
+    def new_id(self, operands: str, name: str = "a") -> str:
+        return self.run_line(f"conclave setup restore {operands} --root {name} --dry-run").split()[-1]
+
+    def restore(self, operands: str, name: str, restore_id: str, status: int = 0) -> str:
+        return self.run_line(f"conclave setup restore {operands} --root {name} --id {restore_id}", status)
+
+    def test_fences_rise_through_any_series_of_restores(self) -> None:
+        self.make_site("abc")
+        self.save("older")
+        fences = [self.fence()]
+        for file, is_on_new_machines in ("older", False), ("older", True), ("newer", False), ("older", True):
+            self.save("newer")
+            self.stop("abc")
+            if is_on_new_machines:
+                self.run_line("rm -r a b c; sleep 1")
+            operands = {name: f"{file} conclave-ca/{name}.bundle" if is_on_new_machines else file for name in "abc"}
+            restore_id = self.new_id(operands["a"])
+            for name in "abc":
+                self.restore(operands[name], name, restore_id)
+                self.serve(name)
+            self.assertEqual(self.saved(), file)
+            fences.append(self.fence())
+            self.assertIn("permission denied", self.run_line("conclave put saved x", 1, "app"))
+        self.assertEqual(fences, sorted(set(fences)))
+        self.assertLess(fences[-1], 2**53)
+
+    def test_a_member_that_goes_on_alone_stays_below_the_next_restore(self) -> None:
+        self.make_site("abc")
+        self.save("backup")
+        fences = []
+        for _ in range(2):
+            self.stop("abc")
+            restore_id = self.new_id("backup")
+            for name in "abc":
+                self.restore("backup", name, restore_id)
+                self.serve(name)
+            fences.append(self.fence())
+            self.assertEqual(len(self.admin("member list").splitlines()), 3)
+            self.stop("abc")
+            self.run_line("echo CONCLAVE_FORCE_NEW_CLUSTER=true >> a/etc/default/conclaved; sleep 1")
+            self.serve("a")
+            fences.append(self.fence())
+            time.sleep(1)  # An id has only whole seconds.
+        self.assertEqual(fences, sorted(set(fences)))
+
+    def test_a_refusal_changes_nothing(self) -> None:
+        self.make_site()
+        self.save("other")
+        self.save("backup")
+        self.admin("auth disable")
+        self.save("open")
+        self.run_line("head -c 500 backup > cut; : > empty; conclave setup cluster --dir second a=127.0.0.1")
+        self.assertIn("is running", self.run_line("conclave setup restore backup --root a", 1))
+        self.stop("a")
+        restore_id = self.new_id("backup")
+        before = self.files("a")
+        for operands, cause in {"cut": "cut short", "empty": "empty", "absent": "absent", "other": "another snapshot",
+                                "backup second/a.bundle": "another cluster", "backup conclave-ca/app.bundle": "not a member's"}.items():
+            self.assertRegex(self.restore(operands, "a", restore_id, 1), f"nothing was changed.*{cause}")
+        for wrong in "x", "-", restore_id[:-1], "9" * 30 + "-1":
+            self.assertIn("mistyped", self.restore("backup", "a", wrong, 1))
+        self.assertIn("authentication is off", self.run_line("conclave setup restore open --root a", 1))
+        self.assertIn("--id is missing", self.run_line("conclave setup restore backup --root a", 1))
+        self.assertIn("bundle", self.restore("backup", "fresh", restore_id, 1))
+        self.assertIn("would move", self.restore("backup --dry-run", "a", restore_id))
+        self.assertEqual(self.files("a"), before)
+
+    def test_a_finished_restore_is_not_repeated(self) -> None:
+        self.make_site()
+        self.save("backup")
+        self.stop("a")
+        first = self.new_id("backup")
+        self.restore("backup", "a", first)
+        self.serve("a")
+        self.admin("put saved later")
+        self.assertIn("already", self.restore("backup", "a", first))
+        self.assertEqual(self.saved(), "later")
+        self.stop("a")
+        second = self.new_id("backup")
+        self.restore("backup", "a", second)
+        self.assertIn("must be later", self.restore("backup", "a", first, 1))
+        self.run_line("rm -r a/var/lib/conclave/data")
+        self.assertIn("lost its data", self.restore("backup", "a", second, 1))
+        self.assertNotEqual(self.serve("a").wait(), 0, "an empty store has started")
+
+    def test_former_members_must_be_stopped(self) -> None:
+        self.make_site()
+        self.save("backup")
+        self.run_line(f"mkdir moved; cp conclave-ca/ca.* moved; conclave setup cluster --dir moved x=127.0.0.1:{self.three_ports()}")
+        self.assertIn("still run at", self.run_line("conclave setup restore backup moved/x.bundle --root x", 1))
+        self.stop("a")
+        self.restore("backup moved/x.bundle", "x", self.new_id("backup moved/x.bundle", "x"))
+        self.serve("x")
+        self.assertIn("backup", self.run_line(". moved/admin.env; conclave --command-timeout 60s get saved"))
+
+    def test_install_founds_a_changed_cluster_on_fresh_machines(self) -> None:
+        self.make_site("abc")
+        self.stop("c")
+        self.run_line(f"conclave setup member c=127.0.0.1:{self.ports['c']} --replaces c --command-timeout 60s; conclave setup cluster")
+        self.stop("ab")
+        self.run_line("rm -r a b c")
+        for name in "abc":
+            self.start_member(name)
+        self.admin("put k v")
+        before = self.files("a/etc")
+        self.assertIn("Nothing to do", self.install("a"))
+        self.assertEqual(self.files("a/etc"), before)
+
+    def test_install_takes_the_key_out_of_an_installed_authority(self) -> None:
+        self.run_line("conclave setup cluster a=127.0.0.1")
+        self.install("a")
+        before = self.files("a")
+        self.run_line("cat conclave-ca/ca.key >> a/etc/conclave/ca.pem")
+        self.assertIn("replace the CA", self.install("a"))
+        self.assertEqual(self.files("a"), before)
+
+    def test_snapshot_restore_agrees_on_a_time(self) -> None:
+        self.make_site()
+        self.save("backup")
+        now = int(time.time())
+        line = ("conclave snapshot restore backup -w json --initial-cluster a=http://127.0.0.1:1,b=http://127.0.0.1:2 "
+                "--name a --initial-advertise-peer-urls http://127.0.0.1:1")
+        self.assertEqual(json.loads(self.run_line(f"{line} --time {now - 600}"))["revision"], (now - 600) * 10**6)
+        self.assertIn("--time", self.run_line(f"{line} --data-dir undated"))
+        for flags in f"--time {now - 4000}", f"--time {now + 4000}", f"--time {now} --keep-revisions":
+            self.run_line(f"{line} --data-dir wrong {flags}", 123)
+        revisions = [json.loads(self.run_line(f"conclave snapshot restore backup -w json --data-dir {name}"))["revision"] for name in "xy"]
+        self.assertLess(revisions[0], revisions[1])
+
+    def interrupt(self, words: str, steps: int) -> bool:
+        """Kills the command after this number of steps. Returns False if it has ended before that.
+
+        The command prints a line before each step. Its output is a pipe with room for one line, which holds it up at the next one."""
+        lines, output = os.pipe2(os.O_DIRECT)
+        fcntl.fcntl(output, fcntl.F_SETPIPE_SZ, 1)
+        os.write(output, b"\n")
+        with subprocess.Popen([BIN / "conclave", *words.split()], cwd=self.folder, stdout=output, stderr=self.log) as command:
+            os.close(output)
+            for step in range(steps + 1):
+                if step > 0:
+                    os.read(lines, 4096)
+                self.until("the next step", lambda: command.poll() is not None or (
+                    select.select([lines], [], [], 0)[0] and "pipe_w" in pathlib.Path(f"/proc/{command.pid}/wchan").read_text()))
+            has_ended = command.poll() is not None
+            command.kill()
+        os.close(lines)
+        return not has_ended
+
+    def state_after_reboot(self) -> str:
+        if not (self.folder / "a/etc/default/conclaved").exists():
+            return "not installed"
+        server = self.serve("a")
+        self.until("a start or a refusal", lambda: server.poll() is not None or get(self.ports["a"] + 2, "/health")[0] == 200)
+        if server.poll() is not None:
+            return "refuses"
+        self.assertIn("permission denied", self.run_line("conclave put saved x", 1, "app"))
+        state = self.saved()
+        self.stop("a")
+        return state
+
+    def test_a_restore_is_interrupted_after_each_step(self) -> None:
+        self.make_site()
+        self.save("backup")
+        self.admin("put saved former")
+        self.stop("a")
+        (self.folder / "a").rename(self.folder / "template")
+        for operands, first_state in ("backup", "former"), ("backup conclave-ca/a.bundle", "not installed"):
+            states = []
+            for steps in itertools.count():
+                shutil.rmtree(self.folder / "a", ignore_errors=True)
+                if first_state == "former":
+                    self.run_line("cp -a template a")
+                words = f"setup restore {operands} --root a --id {self.new_id(operands)}"
+                if not self.interrupt(words, steps):
+                    break
+                states.append(self.state_after_reboot())
+                self.run_line(f"conclave {words}")
+                self.assertEqual(self.state_after_reboot(), "backup", steps)
+                if first_state == "former":
+                    self.run_line("cd a/var/lib/conclave; mv data restored; mv restored/before-restore-1 data")
+                    self.assertEqual(self.state_after_reboot(), "former", steps)
+            self.assertEqual([state for state, _ in itertools.groupby(states)], [first_state, "refuses", "backup"])
+
+    def test_an_installation_is_interrupted_after_each_step(self) -> None:
+        self.run_line("conclave setup cluster a=127.0.0.1")
+        self.install("a")
+        whole = self.files("a")
+        for steps in itertools.count():
+            shutil.rmtree(self.folder / "a")
+            if not self.interrupt("setup install conclave-ca/a.bundle --root a", steps):
+                break
+            self.assertEqual(len(self.files("a")), min(steps, len(whole)))
+            self.install("a")
+            self.assertEqual(self.files("a"), whole)
+        self.assertGreater(steps, len(whole))
