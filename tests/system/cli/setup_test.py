@@ -17,23 +17,13 @@ def is_ready(metrics_port: int) -> bool:
     return False
 
 
-class Setup(Rig):
+class SetupRig(Rig):
     def run_line(self, line: str, status: int = 0, machine: str = "nowhere") -> str:
         variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.folder), "LSAN_OPTIONS": os.environ.get("LSAN_OPTIONS", ""),
                      "CONCLAVE_SETTINGS_FILE": f"{self.folder}/{machine}/etc/conclave/connection.conf"}
         done = subprocess.run(line, shell=True, cwd=self.folder, env=variables, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(done.returncode, status, f"{line}\n{done.stdout}\n{self.recent()}")
         return done.stdout
-
-    def three_ports(self) -> int:
-        while True:
-            first = self.port()
-            with contextlib.suppress(OSError):
-                for port in first + 1, first + 2:
-                    held = self.enterContext(socket.socket())
-                    held.bind(("127.0.0.1", port))
-                    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                return first
 
     def install(self, name: str, root: str = "", status: int = 0, flags: str = "") -> str:
         return self.run_line(f"conclave setup install conclave-ca/{name}.bundle --root {root or name} {flags}", status)
@@ -60,6 +50,24 @@ class Setup(Rig):
     def files(self, folder: str) -> dict[pathlib.Path, bytes]:
         return {path: path.read_bytes() for path in (self.folder / folder).rglob("*") if path.is_file()}
 
+    def await_healthy(self, count: int) -> None:
+        line = "conclave endpoint health --cluster || true"
+        self.until(f"{count} members", lambda: self.run_line(line, machine="app").count("is healthy") == count)
+
+    def shown_certificate(self, machine: str, stem: str, port: int) -> bytes:
+        folder = self.folder / machine / "etc/conclave"
+        context = ssl.create_default_context(cafile=folder / "ca.pem")
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        context.load_cert_chain(folder / f"{stem}.pem", folder / f"{stem}.key")
+        context.set_alpn_protocols(["h2"])
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 30), server_hostname="127.0.0.1") as connection:
+            connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
+            if not connection.recv(1):
+                raise ConnectionResetError
+            return connection.getpeercert(binary_form=True)
+
+
+class Setup(SetupRig):
     def test_five_members_by_name(self) -> None:
         self.make_site("abcde", "localhost")
 
@@ -108,10 +116,6 @@ class Setup(Rig):
         self.until("three members", lambda: self.run_line("conclave endpoint health || true", machine="app").count("is healthy") == 3)
         self.assertIsNone(holder.poll())
 
-    def await_healthy(self, count: int) -> None:
-        line = "conclave endpoint health --cluster || true"
-        self.until(f"{count} members", lambda: self.run_line(line, machine="app").count("is healthy") == count)
-
     def test_three_members_become_five(self) -> None:
         self.make_site("abc")
         self.assertIn("--replaces c", self.run_line(f"conclave setup member c=127.0.0.1:{self.ports['c']}", 1))
@@ -151,18 +155,6 @@ class Setup(Rig):
         self.run_line("conclave lock deploy -- true && conclave setup client app", machine="app")
         self.assertRaises(OSError, self.shown_certificate, "former", "client", self.ports["a"])
 
-    def shown_certificate(self, machine: str, stem: str, port: int) -> bytes:
-        folder = self.folder / machine / "etc/conclave"
-        context = ssl.create_default_context(cafile=folder / "ca.pem")
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        context.load_cert_chain(folder / f"{stem}.pem", folder / f"{stem}.key")
-        context.set_alpn_protocols(["h2"])
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 30), server_hostname="127.0.0.1") as connection:
-            connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
-            if not connection.recv(1):
-                raise ConnectionResetError
-            return connection.getpeercert(binary_form=True)
-
     def test_a_client_cannot_pose_as_a_member(self) -> None:
         self.make_site()
         self.assertTrue(self.shown_certificate("a", "member", self.ports["a"] + 1))
@@ -201,6 +193,7 @@ class Setup(Rig):
         self.run_line("conclave setup client app --for 'lock deploy' && conclave lock deploy -- true", machine="app")
         self.run_line(". conclave-ca/admin.env; conclave user delete app && conclave role delete machine-app")
         self.assertIn("permission denied", self.run_line("conclave lock deploy -- true", 1, "app"))
+        self.assertIn("conclave setup revoke app", self.run_line("conclave setup client app --for 'lock deploy'"))
         self.members["a"].kill()
         self.assertIn("is not started yet", self.install("app", status=122))
 

@@ -11,7 +11,7 @@ class Certificate(Rig):
         return done.stdout
 
     def files(self) -> dict[str, bytes]:
-        return {path.name: path.read_bytes() for path in self.folder.glob("ca/*")}
+        return {path.name: path.read_bytes() for path in self.folder.glob("ca/*") if path.is_file()}
 
     def is_valid_for(self, *check: str) -> bool:
         return subprocess.run(["openssl", "verify", "-CAfile", "ca.pem", "-purpose", "sslserver", *check, "member.pem"],
