@@ -1,10 +1,12 @@
 #include "conclave/node/member_start.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <utility>
 
 #include "conclave/base/os/random_seed.h"
+#include "conclave/node/restore.h"
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/replica/membership/start_kind.h"
 #include "conclave/wal/recovery.h"
@@ -164,8 +166,10 @@ Result<void> Start::read_marks() {
   const Result<bool> is_restoring = directory_.has(Mark::restoring);
   if (!is_restoring) return is_restoring.error();
   if (*is_restoring) {
-    return Error{Errc::refused, "the restore of a snapshot into " + directory_.path() +
-                                    " did not finish: empty the directory, and restore again"};
+    return Error{Errc::refused,
+                 "the restore of a snapshot into " + directory_.path() +
+                     " did not finish: repeat conclave setup restore; or, after "
+                     "conclave snapshot restore, empty the directory and restore again"};
   }
   const Result<bool> is_removed = directory_.has(Mark::removed);
   if (!is_removed) return is_removed.error();
@@ -385,6 +389,15 @@ void Start::note_given_up(const replica::Membership& before) {
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
+// The revisions of a restored cluster follow the clock; see bump_to_time(). The fixed bump would put
+// them days ahead of it, and the next restore would then lower the fences.
+std::int64_t bump_for_force(const StateMachine& state) {
+  constexpr std::int64_t kFirstRevisionByClock = 1'000 * replica::kRevisionBump;
+  const std::int64_t revision = state.store().current_revision();
+  if (revision < kFirstRevisionByClock) return replica::kRevisionBump;
+  return bump_to_time(revision, std::chrono::system_clock::now());
+}
+
 // The log gets the decision first, so that a store that is made from the log has it, too.
 Result<void> Start::force() {
   const Result<replica::Membership> before = StateMachine::stored_membership(*member_.store);
@@ -409,10 +422,12 @@ Result<void> Start::force() {
       !changes_members_after(*stored, log.entries)) {
     return directory_.mark_alone();
   }
+  StateMachine state(*member_.store);
+  if (Result<void> loaded = state.load(); !loaded) return loaded;
   const raft::Term last_term = log.entries.empty() ? log.previous_term : log.entries.back().term;
   const raft::Entry entry = replica::force_new_cluster_entry(
       {std::max(last_term, log.hard_state.term), log.log->last_index()}, self,
-      replica::kRevisionBump);
+      bump_for_force(state));
   log.entries.push_back(entry);
   // The batch is made first: an entry that cannot be applied must not get into the log.
   const auto batch = replica::apply_force_new_cluster(*member_.store, log.entries);
@@ -431,7 +446,7 @@ Result<void> Start::force_without_log() {
   if (Result<void> loaded = before.load(); !loaded) return loaded;
   const raft::Entry entry = replica::force_new_cluster_entry(
       {before.applied_term(), before.applied_index()},
-      replica_options(options_, member_.identity).self, replica::kRevisionBump);
+      replica_options(options_, member_.identity).self, bump_for_force(before));
   notify(options_, "--force-new-cluster: the log is lost, and so are changes that only it had");
   note_given_up(before.membership());
   const auto batch = replica::apply_force_new_cluster(*member_.store, {&entry, 1});

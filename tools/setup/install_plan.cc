@@ -127,6 +127,11 @@ Result<std::vector<Change>> plan_member(const Bundle& bundle, const MachineFacts
                    ". If you do not need it, stop conclaved and move that directory away. To keep "
                    "its keys, save a snapshot, and give it to conclave setup restore");
   }
+  if (bundle.site.awaits_restore && machine.store <= LocalStore::unused && !is_forced) {
+    return refusal(
+        "it was made for a restore, so run conclave setup restore SNAPSHOT BUNDLE; to start an "
+        "empty cluster instead, add --force");
+  }
   if (!is_configured && machine.store == LocalStore::unused) {
     changes.emplace_back(
         WriteFile{machine.unused_mark(), "conclave setup has found this store unused.\n"});

@@ -186,7 +186,7 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   const MachineFacts& machine = target.machine;
   const std::filesystem::path data = machine.data_directory();
   const std::filesystem::path former = data / folder_for_former_data(facts);
-  std::vector<Change> changes = target.files;
+  std::vector<Change> changes;
   for (const auto& [name, inside] : facts.entries) {
     if (!stays_in_place(name)) changes.emplace_back(MoveFile{data / name, former / name});
   }
@@ -230,6 +230,8 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   if (facts.is_server_running && !machine.has_systemctl)
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
   plan.stop.emplace_back(WriteFile{target.mark(), id + "\n"});
+  // With the tarball, these files include the unit that is stopped next.
+  plan.stop.insert(plan.stop.end(), target.files.begin(), target.files.end());
   add_systemctl(plan.stop, machine, {"stop", "conclaved"});
   plan.exchange = plan_exchange(id, target, facts);
   return plan;
