@@ -335,6 +335,20 @@ class Interrupting(Workstation):
 
         self.at_each_step(prepare, check)
 
+    def test_revoke_the_administrator(self) -> None:
+        self.make_site()
+
+        def prepare(name: str) -> str:
+            self.setup("admin")
+            self.install("root", name)
+            return "revoke root"
+
+        def check(name: str) -> None:
+            self.expect_refused(name, "root", "a")
+            self.admin("put key value")
+
+        self.at_each_step(prepare, check)
+
     def test_replace_and_remove(self) -> None:
         self.make_site("abc")
         self.await_healthy(3)
