@@ -2,8 +2,8 @@
 conclave_room(conclaved
   SOURCES certificate_monitor.cc config_file.cc data_paths.cc
           flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
-          log.cc service_manager.cc waiting_handler.cc
-  DEPENDS base client front proxy tls transport
+          log.cc revocation_keeper.cc service_manager.cc waiting_handler.cc
+  DEPENDS base client front proxy tls transport wal
   LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp::yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json)
 target_include_directories(conclave_conclaved SYSTEM PUBLIC ${CONCLAVE_JWT_INCLUDE_DIR})
 target_compile_definitions(conclave_conclaved PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")

@@ -7,6 +7,22 @@
 #include "conclave/base/metrics.h"
 
 namespace conclave::server {
+namespace {
+
+// One file may serve as certificate, key and CA at once, and then has the server's own key.
+bool holds_foreign_key(const tls::Pem& pem) {
+  return pem.trusted_ca != pem.private_key && tls::holds_private_key(pem.trusted_ca);
+}
+
+// A certificate's file may also hold its key, which must not leave this process.
+std::string first_certificate_in(const std::string& pem) {
+  constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
+  const std::size_t begin = pem.find("-----BEGIN CERTIFICATE-----");
+  const std::size_t end = pem.find(kEnd, begin);
+  return end == std::string::npos ? "" : pem.substr(begin, end + kEnd.size() - begin) + "\n";
+}
+
+}  // namespace
 
 CertificateMonitor::CertificateMonitor(Config& config, Log& log)
     : log_(log), is_proxy_(config.proxy.has_value()) {
@@ -73,10 +89,14 @@ void CertificateMonitor::check(std::time_t now) {
     const bool is_due = validity.expires_soon(now) || !validity.contains(now);
     ends.add({{"flag", file.flag}}, static_cast<double>(validity.not_after));
     soon.add({{"flag", file.flag}}, is_due ? 1 : 0);
-    if (!is_due) continue;
     // A proxy adds its warnings to those of the member behind it.
-    warnings.push_back("the certificate in " + std::string(is_proxy_ ? "the proxy's --" : "--") +
-                       file.flag + " " + validity.describe(now));
+    const std::string flag = (is_proxy_ ? "the proxy's --" : "--") + file.flag;
+    if (file.port == nullptr && holds_foreign_key(*pem)) {
+      warnings.push_back("the file in " + flag +
+                         " holds a private key; if that is the CA's key, replace the CA");
+    }
+    if (!is_due) continue;
+    warnings.push_back("the certificate in " + flag + " " + validity.describe(now));
     log_expiry(file, validity, now);
   }
   const std::string clients = check_clients(now, warnings);
@@ -146,6 +166,21 @@ void CertificateMonitor::report(std::time_t now) {
 std::vector<std::string> CertificateMonitor::warnings() const {
   const std::lock_guard guard(mutex_);
   return warnings_;
+}
+
+// Of the ports that share a file, the clients' port comes first. It has the freshest copy, because
+// each new client makes it look at the file.
+std::vector<std::string> CertificateMonitor::own_certificates() const {
+  std::set<std::string> paths;
+  std::vector<std::string> shown;
+  for (const WatchedFile& file : files_) {
+    if (file.port == nullptr || !paths.insert(file.certificates->files().certificate).second) {
+      continue;
+    }
+    std::string pem = first_certificate_in(file.certificates->last()->certificate);
+    if (!pem.empty()) shown.push_back(std::move(pem));
+  }
+  return shown;
 }
 
 std::string CertificateMonitor::metrics() const {

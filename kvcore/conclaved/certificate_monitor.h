@@ -17,7 +17,7 @@ namespace conclave::server {
 // Watches the certificates of this server and of its clients, and tells the operator before one
 // expires: in the log, in the metrics, and in the response of Status.
 //
-// Threads: check() and report() read files, and belong to one thread. warnings() and metrics() may
+// Threads: check() and report() read files, and belong to one thread. The const methods may
 // be called on any thread, and do not block.
 class CertificateMonitor {
  public:
@@ -37,6 +37,8 @@ class CertificateMonitor {
   // The results of the last check.
   std::vector<std::string> warnings() const;
   std::string metrics() const;
+  // The certificates that this server shows, in PEM form and without their chains.
+  std::vector<std::string> own_certificates() const;
 
  private:
   struct WatchedFile {

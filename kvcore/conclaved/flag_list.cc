@@ -33,8 +33,8 @@ constexpr auto kSecurityFlags = rows_of(
     kCertFile, kKeyFile, kTrustedCaFile, kClientCertAuth, kAuthToken, kAuthTokenTtl, kBcryptCost,
     kPeerCertFile, kPeerKeyFile, kPeerClientCertFile, kPeerClientKeyFile, kPeerTrustedCaFile,
     kPeerClientCertAuth, kClientCrlFile, kClientCertAllowedCn, kClientCertAllowedHostname,
-    kPeerCrlFile, kPeerCertAllowedCn, kPeerCertAllowedHostname, kAutoTls, kPeerAutoTls,
-    kSelfSignedCertValidity, kTlsMinVersion, kTlsMaxVersion, kCipherSuites);
+    kPeerCrlFile, kPeerCertAllowedCn, kPeerCertAllowedHostname, kRevocationFile, kAutoTls,
+    kPeerAutoTls, kSelfSignedCertValidity, kTlsMinVersion, kTlsMaxVersion, kCipherSuites);
 constexpr auto kLogFlags = rows_of(kLogLevel, kLogFormat, kLogOutputs);
 constexpr FlagGroup kGroups[] = {{"Member", kMemberFlags},     {"Client port", kClientPortFlags},
                                  {"Cluster", kClusterFlags},   {"Proxy", kProxyFlags},

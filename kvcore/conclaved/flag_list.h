@@ -213,6 +213,9 @@ constexpr TextFlag kClientCertAllowedHostname{
     "clients' certificates have to be for one of these hosts"};
 constexpr TextFlag kPeerCrlFile{"peer-crl-file", "FILE", "",
                                 "certificates of members that the CA has revoked"};
+constexpr TextFlag kRevocationFile{
+    "revocation-file", "FILE", "",
+    "revocations of `conclave setup revoke`, to enforce besides the stored ones"};
 constexpr TextFlag kPeerCertAllowedCn{"peer-cert-allowed-cn", "NAMES", "",
                                       "members' certificates need one of these common names"};
 constexpr TextFlag kPeerCertAllowedHostname{

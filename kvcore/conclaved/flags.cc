@@ -350,6 +350,7 @@ void read_cluster(FlagReader& values, Config& config) {
 
 void read_accounts(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
+  config.revocation_file = values.get(kRevocationFile);
   config.front.certificates_name_users = values.get(kClientCertAuth);
   node.bcrypt_cost = static_cast<int>(values.get(kBcryptCost, 4, 31));
   node.token_time_to_live = std::chrono::seconds(values.get(kAuthTokenTtl, 1, 1'000'000'000));

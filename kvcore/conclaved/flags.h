@@ -31,6 +31,7 @@ struct Config {
   std::chrono::hours certificate_validity{24 * 365};
   std::vector<std::string> notices;       // flags and variables that were ignored, for the log
   std::vector<std::string> misspellings;  // those of the notices that are about a typing error
+  std::string revocation_file;            // empty: there is none
 };
 
 // The outcome of a command line: settings for a server, or a text to print.

@@ -27,6 +27,7 @@
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
 #include "conclave/conclaved/own_store.h"
+#include "conclave/conclaved/revocation_keeper.h"
 #include "conclave/conclaved/service_manager.h"
 #include "conclave/conclaved/waiting_handler.h"
 #include "conclave/front/front.h"
@@ -144,7 +145,8 @@ Result<void> make_own_certificates(Config& config) {
                           config.certificate_validity, config.node.peer_tls);
 }
 
-front::Hooks hooks_of(const CertificateMonitor& certificates, Log& log) {
+front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKeeper& revocations,
+                      Log& log) {
   return {.warnings = [&certificates] { return certificates.warnings(); },
           .metrics = [&certificates] { return certificates.metrics(); },
           .on_lenient_json =
@@ -156,7 +158,20 @@ front::Hooks hooks_of(const CertificateMonitor& certificates, Log& log) {
                       {{"method", method}});
                 });
               },
-          .on_shortage = [&log](const std::string& text) { log.warn(text); }};
+          .on_shortage = [&log](const std::string& text) { log.warn(text); },
+          .describe =
+              [&certificates, &revocations](etcdserverpb::StatusResponse& status) {
+                revocations.describe(certificates.own_certificates(), status);
+              }};
+}
+
+RoleHooks role_hooks_of(const CertificateMonitor& certificates, RevocationKeeper& revocations) {
+  return {.on_roles = [&revocations](const auto& roles) { revocations.learn(roles); },
+          .objection_to =
+              [&certificates, &revocations](const api::AnyCall& call) {
+                return revocations.objection_to(call, certificates.own_certificates(),
+                                                std::time(nullptr));
+              }};
 }
 
 // The number of members according to the flags.
@@ -208,7 +223,8 @@ void begin_stopping(const std::string& signal, Log& log) {
 std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMail& failure,
                                             const Config& config, const front::Front& front,
                                             Log& log, const ServiceManager& manager,
-                                            CertificateMonitor& certificates) {
+                                            CertificateMonitor& certificates,
+                                            RevocationKeeper& revocations) {
   using Clock = std::chrono::steady_clock;
   bool ready = false;
   auto patient_until = Clock::now() + std::chrono::seconds(5);
@@ -233,6 +249,7 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
                {{"name", config.node.name}, {"members", std::to_string(members_of(config))}});
       manager.tell("STATUS=there is no leader; waiting for a majority of the members");
     }
+    if (ready) revocations.check(&node, certificates.own_certificates());
     constexpr int kReadyPoll_ms = 10;
     const int timeout_ms = ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms;
     auto signal = next_signal(signal_fd, failure.event_fd(), timeout_ms, certificates);
@@ -267,8 +284,8 @@ Result<void> check_not_own_store(const std::vector<std::string>& endpoints,
 }
 
 // Serves from the store of another cluster: there is no node, and no data.
-int serve_as_proxy(const Config& config, int signal_fd, Log& log,
-                   CertificateMonitor& certificates) {
+int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMonitor& certificates,
+                   RevocationKeeper& revocations) {
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
   const Result<void> apart = check_not_own_store(config.proxy->endpoints, config.front.listen_urls);
   if (!apart) return complain(apart.error(), kWrongFlags);
@@ -290,6 +307,7 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log,
   std::optional<std::string> signal;
   while (!signal) {
     signal = next_signal(signal_fd, -1, CertificateMonitor::kCheckInterval_ms, certificates);
+    revocations.check(nullptr, certificates.own_certificates());
   }
   manager.tell("STOPPING=1");
   begin_stopping(*signal, log);
@@ -366,15 +384,18 @@ int serve(Config config, int signal_fd) {
   if (!opened) return cannot_start(opened.error(), config);
   Log& log = **opened;
   take_grpc_log(&log);
+  RevocationKeeper revocations(config, log);
+  if (Result<void> read = revocations.load(); !read) return cannot_start(read.error(), config);
   CertificateMonitor certificates(config, log);
   certificates.check(std::time(nullptr));
-  config.front.hooks = hooks_of(certificates, log);
-  if (config.proxy) return serve_as_proxy(config, signal_fd, log, certificates);
+  config.front.hooks = hooks_of(certificates, revocations, log);
+  if (config.proxy) return serve_as_proxy(config, signal_fd, log, certificates, revocations);
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
 
   FailureMail failure;
   NodeOptions options = config.node;
   options.notice = [&log](const std::string& text) { log.warn(text); };
+  options.role_hooks = role_hooks_of(certificates, revocations);
   options.news = [&log](const std::string& text) { log.info(text); };
   // The node is declared first, so that it is destroyed after the front, whose thread drives it.
   std::unique_ptr<Node> node;
@@ -394,8 +415,8 @@ int serve(Config config, int signal_fd) {
 
   // Logged only now, so that a start that fails prints only the reason.
   for (const std::string& notice : config.notices) log.warn(notice);
-  const auto signal =
-      wait_for_the_end(*node, signal_fd, failure, config, **front, log, manager, certificates);
+  const auto signal = wait_for_the_end(*node, signal_fd, failure, config, **front, log, manager,
+                                       certificates, revocations);
   manager.tell("STOPPING=1");
   if (signal) {
     begin_stopping(*signal, log);

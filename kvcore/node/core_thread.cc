@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "conclave/node/replica_metrics.h"
 
@@ -26,6 +27,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
       on_failure_(std::move(on_failure)),
       notice_(parts.notice ? std::move(parts.notice) : [](const std::string&) {}),
       news_(parts.news ? std::move(parts.news) : notice_),
+      role_hooks_(std::move(parts.role_hooks)),
       queue_(parts.queue_length_max),
       replica_(std::move(parts.replica)),
       client_snapshots_(
@@ -67,6 +69,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
           replica_->password_done(number, text, BootClock::now());
         });
       });
+  report_roles();
   thread_ = std::thread([this] { run(); });
 }
 
@@ -287,6 +290,7 @@ void CoreThread::step() {
   if (tick_due) tick(now);
   if (stopping_) replica_->flush();
   if (Result<void> processed = replica_->process(now); !processed) fail(processed.error());
+  if (!failure_) report_roles();
   status_.update(*replica_, failure_.has_value(), now);
   if (links_ != nullptr) links_->note_standing(*replica_);
   carry_out(replica_->take_output());
@@ -297,6 +301,16 @@ void CoreThread::step() {
 
 void CoreThread::start_call(CoreQueue::Submission& submission, Instant now) {
   if (failure_) return submission.done(api::Refusal::stopped);
+  // A learner refuses writes anyway, with a reason of its own.
+  if (role_hooks_.on_roles && !status_.is_learner && barrier_.holds(submission)) return;
+  const bool changes_roles = std::holds_alternative<api::RoleAddCall>(submission.call) ||
+                             std::holds_alternative<api::RoleDeleteCall>(submission.call);
+  if (changes_roles && role_hooks_.objection_to) {
+    if (std::string why = role_hooks_.objection_to(submission.call); !why.empty()) {
+      return submission.done(
+          api::Outcome::said(api::StatusCode::failed_precondition, std::move(why)));
+    }
+  }
   if (free_slots_.empty()) {
     free_slots_.push_back(slots_.size());
     slots_.emplace_back();
@@ -308,9 +322,21 @@ void CoreThread::start_call(CoreQueue::Submission& submission, Instant now) {
   replica_->submit(slot, submission.call, now);
 }
 
+void CoreThread::report_roles() {
+  const auth::Accounts& accounts = replica_->state().accounts();
+  const bool has_changed =
+      std::exchange(reported_accounts_, accounts.revision()) != accounts.revision();
+  if (!has_changed || !role_hooks_.on_roles) return;
+  etcdserverpb::AuthRoleListResponse list;
+  if (accounts.read(etcdserverpb::AuthRoleListRequest(), list)) {
+    role_hooks_.on_roles({list.roles().begin(), list.roles().end()});
+  }
+}
+
 // Runs after the submissions of a step: a call may be submitted and abandoned within one.
 void CoreThread::give_up_abandoned() {
   for (const Abandoned& call : std::exchange(abandoned_, {})) {
+    barrier_.give_up(call.response);
     replica_->give_up(call.response);
     call.forgotten();
   }
@@ -323,6 +349,7 @@ void CoreThread::tick(Instant now) {
   // member. After `no_leader` it would end them. The last tick of a stall ends the streams that
   // WatchSinks::open() has held back since the tick before.
   if (was_behind || replica_->stall().is_behind) watch_sinks_.close_all(api::Refusal::unhealthy);
+  if (status_.is_cut_off) barrier_.raise();
   status_.report_changes(*replica_, notice_);
   check_directory(now);
   client_snapshots_.close_idle(now);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "conclave/base/os/work_thread.h"
+#include "conclave/node/catch_up_barrier.h"
 #include "conclave/node/client_snapshots.h"
 #include "conclave/node/core_queue.h"
 #include "conclave/node/data_directory.h"
@@ -42,6 +43,7 @@ class CoreThread final : public Node {
     std::function<void(const std::string&)> news{};  // empty: `notice`
     PasswordThread::Options passwords{};
     Duration snapshot_idle_timeout{std::chrono::seconds(60)};
+    RoleHooks role_hooks{};
   };
 
   CoreThread(Parts parts, OnFailure on_failure);
@@ -98,6 +100,7 @@ class CoreThread final : public Node {
   void let_go();
   void step();
   void start_call(CoreQueue::Submission& submission, Instant now);
+  void report_roles();
   void give_up_abandoned();
   void tick(Instant now);
   void check_directory(Instant now);
@@ -123,6 +126,7 @@ class CoreThread final : public Node {
   const OnFailure on_failure_;
   const std::function<void(const std::string&)> notice_;
   const std::function<void(const std::string&)> news_;
+  const RoleHooks role_hooks_;
   CoreQueue queue_;
   MemberStatus status_;
   std::atomic<bool> failure_told_{false};
@@ -131,6 +135,9 @@ class CoreThread final : public Node {
   std::unique_ptr<replica::Replica> replica_;
   WatchSinks watch_sinks_{queue_, *replica_};
   ClientSnapshots client_snapshots_;
+  std::uint64_t reported_accounts_ = 0;  // the revision of the accounts at the last report_roles()
+  CatchUpBarrier barrier_{[this](CoreQueue::Submission call) { queue_.submit(std::move(call)); },
+                          [this] { return reported_accounts_; }};
   bool stopping_ = false;
   bool ignores_peers_ = false;  // messages from other members are ignored
   bool has_answered_ = false;   // in this drive(); watch events count

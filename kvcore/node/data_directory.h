@@ -29,6 +29,7 @@ enum class Mark : std::uint8_t { removed, alone, restoring, repairing };
 //   damaged-N/     damaged files, kept for an operator to examine
 //   removed        the cluster has removed this member
 //   alone          --force-new-cluster was carried out, and is ignored at later starts
+//   revocations    the revoked certificates; conclaved/revocation_keeper.h writes this file
 //
 // Threads: none of its own; calls block for the disk. Errors: Errc::io with the path.
 class DataDirectory {

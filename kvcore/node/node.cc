@@ -132,7 +132,8 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
                           .repairs = found->repairs,
                           .notice = options.notice,
                           .news = options.news,
-                          .passwords = {options.bcrypt_cost, options.signed_tokens}};
+                          .passwords = {options.bcrypt_cost, options.signed_tokens},
+                          .role_hooks = options.role_hooks};
   auto core = std::make_unique<CoreThread>(std::move(parts), std::move(on_failure));
   if (listens) {
     const Result<void> connected = core->connect(link_options(options, identity), found->others);

@@ -25,6 +25,16 @@ using front::WatchStream;
 // The most that NodeOptions::max_request_bytes may be.
 inline constexpr std::uint64_t kHighestRequestLimitBytes = std::uint64_t{1} << 30;
 
+// Lets the program around a node give a meaning to the names of roles. Each function may be empty.
+// They are called on the thread that drives the node, and must not block.
+struct RoleHooks {
+  // Gets the names of all roles: before the node opens a port, and after each change of the
+  // accounts, before that change is answered.
+  std::function<void(const std::vector<std::string>& roles)> on_roles{};
+  // Gets each call that adds or deletes a role. Returns why it is refused, or "".
+  std::function<std::string(const api::AnyCall& call)> objection_to{};
+};
+
 struct NodeOptions {
   std::string name = "default";
   std::string data_dir;                  // made if absent, with mode 0700
@@ -85,6 +95,7 @@ struct NodeOptions {
   std::function<bool(const std::string& reason)> keeps_waiting;
   std::uint64_t seed =
       0;  // of the random numbers for elections and lease ids; 0: drawn from the system
+  RoleHooks role_hooks;
 };
 
 // One running member. The replica runs on a core thread, or on the thread of a front that drives

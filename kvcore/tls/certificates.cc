@@ -50,6 +50,11 @@ std::shared_ptr<const Pem> Certificates::current(std::time_t now) {
   return pem_;
 }
 
+std::shared_ptr<const Pem> Certificates::last() const {
+  const std::lock_guard guard(mutex_);
+  return pem_;
+}
+
 std::string Certificates::refusal() const {
   const std::lock_guard guard(mutex_);
   return read_error_.empty() ? held_back_ : read_error_;

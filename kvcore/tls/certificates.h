@@ -33,6 +33,8 @@ class Certificates {
 
   // The last usable certificate. Returns the same object as long as the files do not change.
   std::shared_ptr<const Pem> current(std::time_t now = std::time(nullptr));
+  // What current() has returned last. Does not look at the files.
+  std::shared_ptr<const Pem> last() const;
   // Why the last call of current() did not return what the files hold; "" if it did.
   std::string refusal() const;
 

@@ -8,6 +8,7 @@
 #include <openssl/x509v3.h>
 
 #include "conclave/tls/common_name.h"
+#include "conclave/tls/revocation_gate.h"
 
 namespace conclave::tls {
 namespace {
@@ -40,6 +41,7 @@ ClientRules::ClientRules(const Files& files, const Pem& pem, Lists revoked)
       names_(files.allowed_names),
       hosts_(files.allowed_hosts),
       revoked_(std::move(revoked)),
+      gate_(files.revocations),
       flags_(files.flags) {}
 
 Result<ClientRules> ClientRules::make(const Files& files, const Pem& pem) {
@@ -66,9 +68,14 @@ int ClientRules::fault_by_rules(const Chain& shown) const {
     }
   }
   const X509& own = *shown.front();
+  if (!revocation_of(own).empty()) return X509_V_ERR_CERT_REVOKED;
   const auto is_for_it = [&](const std::string& host) { return is_for_host(own, host); };
   const bool is_of_host = hosts_.empty() || std::ranges::any_of(hosts_, is_for_it);
   return allows_name_of(own) && is_of_host ? X509_V_OK : X509_V_ERR_HOSTNAME_MISMATCH;
+}
+
+std::string ClientRules::revocation_of(const x509_st& certificate) const {
+  return gate_ == nullptr ? "" : gate_->list()->covering(facts_of(certificate));
 }
 
 bool ClientRules::allows_name_of(const x509_st& certificate) const {
@@ -79,6 +86,8 @@ std::string ClientRules::explain(const Chain& shown, int fault) const {
   if (shown.empty()) return explain_absence();
   const std::string subject = describe_certificate(*shown.front()) + ", which ";
   if (fault == X509_V_ERR_CERT_REVOKED) {
+    const std::string entry = revocation_of(*shown.front());
+    if (!entry.empty()) return subject + "is revoked by " + entry;
     return subject + "--" + flags_.revoked + " lists as revoked";
   }
   if (fault == X509_V_ERR_HOSTNAME_MISMATCH) {

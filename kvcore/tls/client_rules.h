@@ -45,12 +45,14 @@ class ClientRules {
   ClientRules(const Files& files, const Pem& pem, Lists revoked);
 
   int fault_by_rules(const Chain& shown) const;
+  std::string revocation_of(const x509_st& certificate) const;  // "" if the gate has none
   bool allows_name_of(const x509_st& certificate) const;
 
   Chain trusted_;
   std::vector<std::string> names_;
   std::vector<std::string> hosts_;
   Lists revoked_;
+  std::shared_ptr<const RevocationGate> gate_;  // may be null
   RuleFlags flags_;
 };
 

@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "conclave/base/result.h"
@@ -10,6 +11,7 @@
 namespace conclave::tls {
 
 class Certificates;
+class RevocationGate;
 
 // The flags that a message names as the reason for refusing a certificate.
 struct RuleFlags {
@@ -48,6 +50,8 @@ struct Files {
   // same certificate, which its owner can watch. The second one is for `client_certificate`.
   std::shared_ptr<Certificates> shared{};
   std::shared_ptr<Certificates> shared_for_dialling{};
+  // If set, the certificates that it lists are refused too, and their open connections are cut.
+  std::shared_ptr<RevocationGate> revocations{};
 
   // The files for outgoing connections.
   Files for_dialling() const;
@@ -67,5 +71,10 @@ struct Pem {
 // it cannot be read, or if it holds no certificate, no key, or a key that does not belong to the
 // certificate.
 Result<Pem> read_pem(const Files& files);
+
+// Whether a text in PEM form has a private key of any kind, with or without a password.
+inline bool holds_private_key(std::string_view pem) {
+  return pem.find("PRIVATE KEY-----") != std::string_view::npos;
+}
 
 }  // namespace conclave::tls

@@ -19,8 +19,8 @@
 namespace conclave::tls {
 namespace {
 
-constexpr std::string_view kRevokedPrefix = "+revoked/";
-constexpr std::string_view kCancelledPrefix = "+unrevoked/";
+constexpr std::string_view kRevokedPrefix = "+revoked:";
+constexpr std::string_view kCancelledPrefix = "+unrevoked:";
 
 // The parts of a revocation.
 struct RevocationRule {
@@ -113,7 +113,7 @@ std::string revocation_of_host(std::string_view host, std::time_t before) {
 }
 
 std::string cancellation_of(std::string_view revocation) {
-  take_until(revocation, '/');
+  take_until(revocation, ':');
   return std::string(kCancelledPrefix).append(revocation);
 }
 

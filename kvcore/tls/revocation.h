@@ -31,15 +31,15 @@ std::optional<CertificateFacts> facts_in(const std::string& pem);
 
 // An entry is one line of text, and also the name of the role by which a cluster stores it.
 
-// "+revoked/serial/1f3a": the certificate with this hexadecimal serial number.
+// "+revoked:serial/1f3a": the certificate with this hexadecimal serial number.
 std::string revocation_of_serial(std::string_view serial);
-// "+revoked/name/1767225600/app": the certificates with this common name whose notBefore is
+// "+revoked:name/1767225600/app": the certificates with this common name whose notBefore is
 // earlier than `before`, in seconds since 1970.
 std::string revocation_of_name(std::string_view name, std::time_t before);
-// "+revoked/host/1767225600/10.0.0.3": the same for the certificates that list this host as an
+// "+revoked:host/1767225600/10.0.0.3": the same for the certificates that list this host as an
 // alternative name. A wildcard is compared as text, and does not stand for other hosts.
 std::string revocation_of_host(std::string_view host, std::time_t before);
-// "+unrevoked/serial/1f3a": cancels the revocation "+revoked/serial/1f3a" for good.
+// "+unrevoked:serial/1f3a": cancels the revocation "+revoked:serial/1f3a" for good.
 std::string cancellation_of(std::string_view revocation);
 
 // Whether the text is exactly what one of the four functions above returns.

@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
@@ -126,6 +127,14 @@ std::shared_ptr<const void> ServerContext::note_client(const ssl_st& connection)
        .host = address.substr(0, address.rfind(':')),
        .validity = validity_of(*certificate),
        .at = std::time(nullptr)});
+}
+
+std::unique_ptr<RevocationGate::Pass> ServerContext::admit_client(const ssl_st& connection) const {
+  const std::shared_ptr<RevocationGate>& gate = certificates_->files().revocations;
+  const X509* certificate = SSL_get0_peer_certificate(&connection);
+  if (gate == nullptr || certificate == nullptr) return nullptr;
+  return gate->admit(facts_of(*certificate),
+                     [fd = SSL_get_fd(&connection)] { ::shutdown(fd, SHUT_RDWR); });
 }
 
 }  // namespace conclave::tls

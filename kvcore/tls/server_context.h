@@ -5,6 +5,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/tls/certificates.h"
+#include "conclave/tls/revocation_gate.h"
 
 struct ssl_ctx_st;
 struct ssl_st;
@@ -29,6 +30,9 @@ class ServerContext {
   Ssl accept(int fd);
   // To be called after the handshake; see ClientCertificates::note().
   std::shared_ptr<const void> note_client(const ssl_st& connection);
+  // To be called after the handshake. The socket is shut down when the client's certificate is
+  // revoked, so it has to stay open while the result lives. Null if there is nothing to revoke.
+  std::unique_ptr<RevocationGate::Pass> admit_client(const ssl_st& connection) const;
 
  private:
   using Context = std::shared_ptr<ssl_ctx_st>;

@@ -9,6 +9,8 @@
 namespace conclave::tls {
 
 Socket::Received TlsSocket::receive(std::span<char> into) {
+  // A socket that was shut down still hands out the bytes that had arrived.
+  if (pass_ != nullptr && pass_->is_revoked()) return {.is_end = true};
   std::size_t taken = 0;
   while (taken < into.size()) {
     std::size_t size = 0;

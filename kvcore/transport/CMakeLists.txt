@@ -17,7 +17,7 @@ target_link_libraries(conclave_transport_grpc PUBLIC protobuf::libprotobuf gRPC:
 
 conclave_room(transport
   SOURCES channels.cc describe.cc event_loop.cc handshake.cc incoming_link.cc snapshots/incoming_snapshot.cc links.cc
-          outgoing_lane.cc snapshots/outgoing_snapshot.cc peer_links.cc prober.cc snapshots/snapshot_fetch.cc
+          outgoing_lane.cc snapshots/outgoing_snapshot.cc peer_certificate.cc peer_links.cc prober.cc snapshots/snapshot_fetch.cc
           snapshots/snapshot_offers.cc unary_calls.cc
           direct/direct_connection.cc direct/direct_hub.cc direct/direct_switch.cc direct/opening.cc
   DEPENDS base listener tls

@@ -21,6 +21,12 @@ bool has_tls(const grpc::ServerContext& context) {
 }  // namespace
 
 std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files& files) {
+  const std::string shown = peer_certificate(context.auth_context());
+  // The handshake may be older than the revocation.
+  if (const auto facts = files.revocations ? tls::facts_in(shown) : std::nullopt) {
+    const std::string entry = files.revocations->list()->covering(*facts);
+    if (!entry.empty()) return "a certificate that is revoked by " + entry;
+  }
   if (files.revoked.empty() && files.allowed_names.empty() && files.allowed_hosts.empty()) {
     return "";
   }
@@ -28,8 +34,7 @@ std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files
   if (!pem) return pem.error().message;
   const Result<tls::ClientRules> rules = tls::ClientRules::make(files, *pem);
   if (!rules) return rules.error().message;
-  const auto shown = context.auth_context()->FindPropertyValues(GRPC_X509_PEM_CERT_PROPERTY_NAME);
-  return rules->fault_of(shown.empty() ? "" : std::string(shown[0].data(), shown[0].size()));
+  return rules->fault_of(shown);
 }
 
 std::optional<grpc::Status> check_caller(const grpc::ServerContext& context,
@@ -69,6 +74,7 @@ void IncomingLink::on_called(bool ok) {
     stream_.Finish(*refusal, finished_.begin(shared_from_this()));
     return;
   }
+  pass_ = admit_peer(context_.auth_context(), reception_.options.tls, [this] { cancel(); });
   writer_.emplace(reception_.options.waiting_bytes_max(hello_.lane.value_or(Lane::control)),
                   [this](LinkWriter::Batch batch) { write(std::move(batch)); });
   write_greeting(
@@ -95,6 +101,7 @@ Ticket IncomingLink::offer_direct_connection() {
 }
 
 void IncomingLink::deliver(std::string packet) {
+  if (pass_ != nullptr && pass_->is_revoked()) return;
   if (traffic_ != nullptr) traffic_->received_bytes += packet.size();
   reception_.events.received(hello_.from, std::move(packet));
 }

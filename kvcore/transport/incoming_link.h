@@ -11,6 +11,7 @@
 #include "conclave/transport/event_loop.h"
 #include "conclave/transport/handshake.h"
 #include "conclave/transport/link_writer.h"
+#include "conclave/transport/peer_certificate.h"
 #include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/reception.h"
 
@@ -60,6 +61,7 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   const EventLoop::Hold hold_;
   grpc::ServerContext context_;
   grpc::ServerAsyncReaderWriter<LinkAnswer, PacketBatch> stream_;
+  std::unique_ptr<tls::RevocationGate::Pass> pass_;  // uses context_, so it is destroyed first
   Hello hello_;
   std::string caller_;                    // its address and port
   std::optional<LinkWriter> writer_;      // once the link is accepted

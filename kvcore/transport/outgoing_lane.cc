@@ -4,6 +4,7 @@
 
 #include "conclave/transport/direct/direct_switch.h"
 #include "conclave/transport/peer.grpc.pb.h"
+#include "conclave/transport/peer_certificate.h"
 #include "conclave/transport/prober.h"
 
 namespace conclave::transport {
@@ -41,7 +42,10 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
  private:
   void on_started(bool ok) { ok ? read() : end(); }
   void on_read(bool ok) {
-    if (!ok) return end();
+    if (ok && !is_accepted_) {
+      pass_ = admit_peer(context_.auth_context(), lane_->shared_.options.tls, [this] { cancel(); });
+    }
+    if (!ok || is_revoked()) return end();
     if (!std::exchange(is_accepted_, true)) {
       const Hello& hello = lane_->hello_;
       const Greeting greeting = read_greeting(context_.GetServerInitialMetadata());
@@ -58,7 +62,12 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     writer_.written(ok);
     if (is_ending_ && !writer_.is_writing()) finish();
   }
-  void on_finished(bool) { lane_->call_ended(status_, address()); }
+  void on_finished(bool) {
+    // Only a new connection shows whether the peer has another certificate by now.
+    if (is_revoked()) lane_->channel_ = nullptr;
+    lane_->call_ended(status_, address());
+  }
+  bool is_revoked() const { return pass_ != nullptr && pass_->is_revoked(); }
 
   // A link with TLS takes no ticket without a key.
   void dial_directly(const Ticket& ticket) {
@@ -68,7 +77,9 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
         !ticket.is_usable(lane_->url_.is_tls())) {
       return;
     }
-    const auto deliver = [this](std::string packet) { lane_->deliver(peer_, std::move(packet)); };
+    const auto deliver = [this](std::string packet) {
+      if (!is_revoked()) lane_->deliver(peer_, std::move(packet));
+    };
     direct_ = std::make_shared<DirectSwitch>(
         lane_->shared_.loop, lane_->shared_.hub,
         DirectSwitch::Link{writer_, waiting_bytes_max_, options.packet_bytes_max, deliver,
@@ -112,6 +123,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   const std::unique_ptr<PeerService::Stub> stub_;
   grpc::ClientContext context_;
   std::unique_ptr<grpc::ClientAsyncReaderWriter<PacketBatch, LinkAnswer>> stream_;
+  std::unique_ptr<tls::RevocationGate::Pass> pass_;  // uses context_, so it is destroyed first
   const std::uint64_t waiting_bytes_max_;
   LinkWriter writer_;
   std::shared_ptr<DirectSwitch> direct_;  // if the peer has offered one

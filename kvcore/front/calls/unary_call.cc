@@ -87,6 +87,9 @@ UnaryCall::Encoded UnaryCall::encode() {
       api::add_warning(text, static_cast<etcdserverpb::StatusResponse&>(*response_));
     }
   }
+  if (is_status_ && calls().hooks.describe) {
+    calls().hooks.describe(static_cast<etcdserverpb::StatusResponse&>(*response_));
+  }
   const std::size_t size = response_->ByteSizeLong();
   if (size < kPackedBytesMin && !room_.is_packed()) {
     return {.whole = framed(*response_, size), .size = size};

@@ -59,8 +59,9 @@ void Handshakes::Handshake::on_ready(std::uint32_t) {
     end();
     const int fd = std::exchange(fd_, -1);
     auto client = all_.context_->note_client(*ssl_);
+    auto pass = all_.context_->admit_client(*ssl_);
     return all_.outcomes_.on_connected(
-        std::make_unique<tls::TlsSocket>(fd, std::move(ssl_), std::move(client)));
+        std::make_unique<tls::TlsSocket>(fd, std::move(ssl_), std::move(client), std::move(pass)));
   }
   const int error = SSL_get_error(ssl_.get(), result);
   if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return;

@@ -34,6 +34,8 @@ class IncomingSnapshot final : public std::enable_shared_from_this<IncomingSnaps
     if (!ok) return;
     await_snapshots(reception_);
     if (const auto refusal = check_caller(context_, reception_, hello_)) return fail(*refusal);
+    pass_ = admit_peer(context_.auth_context(), reception_.options.tls,
+                       [this] { context_.TryCancel(); });
     auto sink = reception_.events.snapshot_begins(hello_.from);
     if (sink == nullptr) return fail(refusal_status({"no snapshot is wanted now"}));
     sink_.begin(std::move(sink), reception_.traffic_with(hello_.from.member));
@@ -68,6 +70,7 @@ class IncomingSnapshot final : public std::enable_shared_from_this<IncomingSnaps
   const EventLoop::Hold hold_;
   grpc::ServerContext context_;
   grpc::ServerAsyncReader<SnapshotTaken, SnapshotChunk> reader_;
+  std::unique_ptr<tls::RevocationGate::Pass> pass_;  // uses context_, so it is destroyed first
   Hello hello_;
   SnapshotChunk chunk_;  // in use by the disk thread while the sink writes it
   SinkFeeder sink_;
