@@ -337,6 +337,7 @@ constexpr std::string_view kOverallStatusDetails =
     "problems:\n"
     "  - a member that is unreachable, cut off, stalled or nearly full\n"
     "  - endpoints that are in different clusters\n"
+    "  - a member that lacks a revocation, or a CA file that holds a private key\n"
     "  - an alarm, a certificate that expires soon, or an etcd that nobody compacts\n"
     "  - an election without a leader, or with fewer current copies than --copies\n"
     "  - a candidate that is unhealthy, out of sync, or has data and is not running\n"

@@ -1,11 +1,15 @@
 #include <algorithm>
+#include <filesystem>
 #include <functional>
 #include <future>
 #include <optional>
+#include <system_error>
 #include <utility>
 
+#include "conclave/api/revocation_report.h"
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/file.h"
 #include "conclave/client/api_call.h"
 #include "conclave/client/core/cluster_check.h"
 #include "conclave/client/grpc/tls_files.h"
@@ -13,6 +17,8 @@
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/tls/files.h"
+#include "conclave/tls/revocation.h"
 
 namespace conclave::console {
 namespace {
@@ -254,6 +260,41 @@ void find_stale_endpoints(const EndpointAnswers& answers, ClusterState& cluster)
   }
 }
 
+// Compares each member's revocations with those of all members together. If no member reports any
+// list, only the roles show them, and only an administrator may list those.
+void find_lacking_revocations(Client& client, const CallOptions& options,
+                              const EndpointAnswers& answers, ClusterState& cluster) {
+  std::vector<std::pair<MemberState*, tls::RevocationList>> lists;
+  tls::RevocationList all;
+  for (const auto& [endpoint, answer] : answers) {
+    const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
+    if (!answer.status || member == cluster.members.end() || member->is_etcd) continue;
+    const auto report = api::revocation_report_of(*answer.status);
+    if (report && report->is_proxy) continue;
+    member->enforces_revocations = report.has_value();
+    lists.emplace_back(&*member,
+                       report ? tls::RevocationList(report->entries) : tls::RevocationList());
+    all.merge(lists.back().second);
+  }
+  const auto enforces = [](const auto& one) { return one.first->enforces_revocations; };
+  if (!lists.empty() && cluster.has_leader && std::ranges::none_of(lists, enforces)) {
+    if (const auto roles = client::call<api::RoleListCall>(client, {}, options)) {
+      for (const std::string& role : roles->roles()) all.add(role);
+    }
+  }
+  for (const auto& [member, own] : lists)
+    member->lacking_revocations = all.missing_from(own).size();
+}
+
+// One file may serve as key and as CA file at once. A pipe cannot be read a second time.
+bool has_key_in_ca_file(const ClientOptions& options) {
+  std::error_code unknown;
+  const std::string& path = options.tls.ca_file;
+  if (path == options.tls.key_file || !std::filesystem::is_regular_file(path, unknown))
+    return false;
+  return tls::holds_private_key(read_file(path).value_or(""));
+}
+
 // A user who may not read the key learns nothing.
 void measure_history(Client& client, const CallOptions& options, ClusterState& cluster) {
   constexpr std::int64_t kYoungRevisions = 500;
@@ -314,7 +355,9 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
     }
   }
   find_stale_endpoints(answers, cluster);
+  find_lacking_revocations(client, options, answers, cluster);
   measure_history(client, options, cluster);
+  if (has_key_in_ca_file(client.options())) cluster.ca_file_with_key = client.options().tls.ca_file;
   cluster.certificate_warning = client::expiry_warning(client.options().tls.cert_file);
   return cluster;
 }

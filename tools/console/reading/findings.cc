@@ -55,6 +55,12 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
   }
   for (const std::string& warning : member.warnings)
     found.problem("warning", "warns that " + warning);
+  if (member.lacking_revocations > 0) {
+    found.problem("revocation",
+                  "lacks " + std::to_string(member.lacking_revocations) +
+                      " of the cluster's revocations, so it may accept a revoked certificate" +
+                      (member.enforces_revocations ? "" : "; upgrade it to 0.6 or later"));
+  }
   if (member.lag >= kNoticeableLag) {
     found.notice("lagging", "is " + std::to_string(member.lag) + " entries behind");
   }
@@ -87,6 +93,12 @@ std::vector<summary::Finding> findings_of_age(const ClusterState& cluster) {
   }
   if (!cluster.certificate_warning.empty()) {
     found.problem("certificate", "will refuse this client: " + cluster.certificate_warning);
+  }
+  if (!cluster.ca_file_with_key.empty()) {
+    found.problem("ca_key", "is at risk: this machine's CA file " +
+                                printable(cluster.ca_file_with_key) +
+                                " holds a private key; if that is the CA's key and the file was "
+                                "handed out, replace the CA");
   }
   if (!cluster.stale_endpoints.empty()) {
     found.notice("stale_endpoint",

@@ -46,6 +46,8 @@ struct MemberState {
     friend bool operator==(const Split&, const Split&) = default;
   };
   std::optional<Split> split{};
+  std::size_t lacking_revocations = 0;  // the cluster has them, but they do not hold at this member
+  bool enforces_revocations = true;     // false: its program is too old for that
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
@@ -66,6 +68,7 @@ struct ClusterState {
   // Whether the store still has its first revision, and one that is far back.
   bool was_never_compacted = false;
   bool has_long_history = false;
+  std::string ca_file_with_key{};  // the path of the reader's CA file, if it holds a private key
 
   // Whether the state of some member could not be seen.
   bool is_partly_unknown() const {
