@@ -9,18 +9,11 @@ import shutil
 import subprocess
 import time
 
-import setup_test
-from rig import BIN, Process, Rig, get
+from rig import BIN, Process, get
+from setup_test import SetupRig
 
 
-class Restore(Rig):
-    run_line = setup_test.Setup.run_line
-    three_ports = setup_test.Setup.three_ports
-    install = setup_test.Setup.install
-    start_member = setup_test.Setup.start_member
-    make_site = setup_test.Setup.make_site
-    files = setup_test.Setup.files
-
+class Restore(SetupRig):
     def admin(self, words: str, status: int = 0) -> str:
         return self.run_line(f". conclave-ca/admin.env; conclave --command-timeout 60s {words}", status)
 
