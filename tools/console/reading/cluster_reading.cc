@@ -292,7 +292,8 @@ bool has_key_in_ca_file(const ClientOptions& options) {
   const std::string& path = options.tls.ca_file;
   if (path == options.tls.key_file || !std::filesystem::is_regular_file(path, unknown))
     return false;
-  return tls::holds_private_key(read_file(path).value_or(""));
+  const Result<std::string> text = read_file(path);
+  return text && tls::holds_private_key(*text);
 }
 
 // A user who may not read the key learns nothing.
