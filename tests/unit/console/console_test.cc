@@ -57,6 +57,16 @@ TEST(Findings, OfMembers) {
   EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! unavailable", "!a stalled", "!b warning"));
 }
 
+TEST(Findings, OfRevocationsAndOfAKeyInTheCaFile) {
+  StoreState now;
+  now.cluster = {
+      .members = {{.name = "a", .role = MemberState::Role::leader},
+                  {.name = "b", .role = MemberState::Role::follower, .lacking_revocations = 1}},
+      .has_leader = true,
+      .ca_file_with_key = "ca.pem"};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! ca_key", "!b revocation"));
+}
+
 TEST(Findings, OfAMemberThatAloneHasNoRaftLeader) {
   using Role = MemberState::Role;
   StoreState now;

@@ -1,3 +1,3 @@
 conclave_test(tls_test
-  SOURCES certificates_test.cc chain_test.cc cipher_suites_test.cc client_rules_test.cc
+  SOURCES certificates_test.cc chain_test.cc cipher_suites_test.cc client_rules_test.cc revocation_test.cc
   LINKS conclave_tls)
