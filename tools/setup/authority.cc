@@ -122,10 +122,6 @@ std::string certificates_of(const std::string& text) {
   return all;
 }
 
-bool holds_private_key(std::string_view text) {
-  return text.find("PRIVATE KEY-----") != std::string_view::npos;
-}
-
 std::string new_key() {
   const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(EVP_EC_gen("P-256"),
                                                                 &EVP_PKEY_free);

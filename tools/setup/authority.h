@@ -2,10 +2,10 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/tls/files.h"
 #include "conclave/tls/revocation.h"
 
 // Certificates and keys, as texts in PEM form.
@@ -23,8 +23,7 @@ struct KeyPair {
 // The certificates in a text, decoded and encoded again, and nothing else of that text. Whatever
 // leaves the CA's directory or a bundle goes through this, because a PEM file may also hold a key.
 std::string certificates_of(const std::string& text);
-// Whether the text has a private key in PEM form, of any kind, encrypted or not.
-bool holds_private_key(std::string_view text);
+using tls::holds_private_key;
 
 std::string new_key();
 // The certificate of a new CA. Errors: invalid_argument: the key cannot be read.

@@ -24,9 +24,10 @@ inline constexpr char kInstallHint[] =
 //   root.pem, root.key, admin.env   the administrator's login
 //   NAME.bundle                     each machine's latest bundle
 //   issued/NAME.SERIAL.pem          every certificate, which is written here before anywhere else
-//   revocations                     all revocations, which are written here before the cluster gets them
+//   revocations                     all revocations, written here before the cluster gets them
 //
-// Release 0.5 has not written the last two. Each function tells its changes, and makes none in a dry run.
+// Release 0.5 has not written the last two. Each function tells its changes, and makes none in a
+// dry run.
 class Issuer {
  public:
   static Result<Issuer> open(const IssuingOptions& options);

@@ -22,7 +22,8 @@ struct IssuingOptions {
   bool is_only_if_needed = false;
 };
 
-// `members` are NAME=ADDRESS. Without any, this renews the certificates. With `is_for_restore`, they take the place of the members of a cluster that is gone.
+// `members` are NAME=ADDRESS. Without any, this renews the certificates. With `is_for_restore`,
+// the named members take the place of the members of a cluster that is gone.
 Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std::string>& members,
                             bool is_for_restore);
 // For members that share their files: one certificate for all `hosts` and 127.0.0.1. A host may

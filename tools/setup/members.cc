@@ -86,7 +86,8 @@ Result<void> set_up_member(const IssuingOptions& options, const std::string& for
   }
   if (done && plan->adds) done = add_to_cluster(*issuer, *client, *successor);
   issuer->site = plan->site;
-  // A successor never inherits a key. Its bundle comes before the site, which marks the step as finished.
+  // A successor never inherits a key. Its bundle comes before the site, which marks the step as
+  // finished.
   const bool is_new = plan->adds || before.replaced_names != plan->site.replaced_names;
   if (done) done = issuer->write_bundle(Bundle::Kind::member, successor->name, {}, is_new);
   if (done) done = issuer->write_site();

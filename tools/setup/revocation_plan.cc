@@ -9,7 +9,8 @@ namespace conclave::setup {
 namespace {
 
 // The successor's certificate begins at the cutoff, and must be valid on a machine whose clock is a
-// little behind. `setup` dates its certificates back by an hour, so this margin spares none of them.
+// little behind. `setup` dates its certificates back by an hour, so this margin spares none of
+// them.
 constexpr std::time_t kCutoffMargin_s = std::time_t{5} * 60;
 
 }  // namespace

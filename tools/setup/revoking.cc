@@ -278,7 +278,8 @@ Result<void> revoke_machine(const IssuingOptions& options, const std::string& ma
                  "the revocation is only in " + issuer->directory.string() +
                      " so far, so repeat this command: " + client.error().message};
   }
-  // The rights go even if the cluster does not take the revocation. With --if-needed, they may be a successor's.
+  // The rights go even if the cluster does not take the revocation. With --if-needed, they may be
+  // a successor's, and then stay.
   const Result<void> shared = issuer->share_revocations(*client);
   const bool has_successor = has_unrevoked_certificate(name, issuer->record, issuer->revocations);
   if (name != kAdministratorName && !has_successor) done = take_rights(*issuer, *client, name);
