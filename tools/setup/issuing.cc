@@ -186,6 +186,12 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
   Result<std::vector<Right>> rights =
       give_rights(*issuer, *client, name, roles, wanted.value_or(std::vector<Right>()));
   if (!rights) return rights.error();
+  if (!roles && has_unrevoked_certificate(name, issuer->record, issuer->revocations)) {
+    remark("warning: the earlier certificates of " + name +
+           " are still valid, and have these rights too. If that was another machine, run "
+           "conclave setup revoke " +
+           name + ", and repeat this command");
+  }
   warn_of_unenforced_revocation(*issuer, *client, name);
   return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights)),
                         kInstallHint);
