@@ -8,6 +8,7 @@
 
 #include "conclave/tls/client_rules.h"
 #include "conclave/tls/revocation_gate.h"
+
 #include "tests/support/issued_certificate.h"
 
 namespace conclave::tls {
