@@ -187,17 +187,18 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   const std::filesystem::path data = machine.data_directory();
   const std::filesystem::path former = data / folder_for_former_data(facts);
   std::vector<Change> changes;
+  // This comes first, or a server that starts in between would blame the permissions of its log.
+  if (machine.is_live()) {
+    RunProgram chown{{"chown", "-RH", std::string(kServerUser) + ":", data}};
+    if (!target.member.wal_dir.empty()) chown.words.push_back(target.member.wal_dir);
+    changes.emplace_back(std::move(chown));
+  }
   for (const auto& [name, inside] : facts.entries) {
     if (!stays_in_place(name)) changes.emplace_back(MoveFile{data / name, former / name});
   }
   for (const char* name : {"log", "store", "member"})
     changes.emplace_back(MoveFile{target.unpacked() / name, data / name});
   changes.emplace_back(RemovePath{target.unpacked()});
-  if (machine.is_live()) {
-    RunProgram chown{{"chown", "-RH", std::string(kServerUser) + ":", data}};
-    if (!target.member.wal_dir.empty()) chown.words.push_back(target.member.wal_dir);
-    changes.emplace_back(std::move(chown));
-  }
   changes.emplace_back(WriteFile{machine.server_settings_path(), machine.server_settings});
   changes.emplace_back(WriteFile{target.record(), id + "\n"});
   changes.emplace_back(RemovePath{target.mark()});
