@@ -36,10 +36,10 @@ check() {
 stop_at() {
   on "$1" "cat > /usr/local/bin/${2%% *}; chmod +x /usr/local/bin/${2%% *}" << END_OF_SCRIPT
 #!/bin/sh
-case "${2%% *} \$*" in "$2"*) exec kill -KILL \$PPID ;; esac
+case "${2%% *} \$*" in "$2"*) kill -KILL \$PPID; exit ;; esac
 exec /usr/bin/${2%% *} "\$@"
 END_OF_SCRIPT
-  refuses "run $2" on "$1" "$3"
+  says 'status 137' on "$1" "$3 || echo status \$?"
   on "$1" "rm /usr/local/bin/${2%% *}"
 }
 
