@@ -389,8 +389,8 @@ void Start::note_given_up(const replica::Membership& before) {
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
-// The revisions of a restored cluster follow the clock; see bump_to_time(). The fixed bump would put
-// them days ahead of it, and the next restore would then lower the fences.
+// The revisions of a restored cluster follow the clock; see bump_to_time(). The fixed bump would
+// put them days ahead of it, and the next restore would then lower the fences.
 std::int64_t bump_for_force(const StateMachine& state) {
   constexpr std::int64_t kFirstRevisionByClock = 1'000 * replica::kRevisionBump;
   const std::int64_t revision = state.store().current_revision();

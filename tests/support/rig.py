@@ -1,4 +1,5 @@
 """Real processes on free ports, for the tests in Python."""
+import contextlib
 import http.client
 import os
 import pathlib
@@ -41,6 +42,17 @@ class Rig(unittest.TestCase):
         held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         held.bind(("127.0.0.1", 0))
         return int(held.getsockname()[1])
+
+    def three_ports(self) -> int:
+        """The first of three ports in a row, as a member of `conclave setup` uses them."""
+        while True:
+            first = self.port()
+            with contextlib.suppress(OSError):
+                for port in first + 1, first + 2:
+                    held = self.enterContext(socket.socket())
+                    held.bind(("127.0.0.1", port))
+                    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                return first
 
     def start(self, *words: object, output: str | None = None) -> Process:
         if not pathlib.Path(str(words[0])).exists():

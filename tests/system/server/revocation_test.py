@@ -51,16 +51,6 @@ class Site(Rig):
     def login_line(self, login, stem, at):
         return f"conclave --endpoints https://127.0.0.1:{self.ports[at]} --cacert conclave-ca/ca.pem --cert {stem}.pem --key {stem}.key --user {login}"
 
-    def three_ports(self):
-        while True:
-            first = self.port()
-            with contextlib.suppress(OSError):
-                for port in first + 1, first + 2:
-                    held = self.enterContext(socket.socket())
-                    held.bind(("127.0.0.1", port))
-                    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                return first
-
     def install(self, name, root=None):
         self.shell(f"conclave setup install conclave-ca/{name}.bundle --root {root or name} --force")
 
