@@ -77,10 +77,10 @@ class SiteOfRelease05(Rig):
         # With a CA that `setup` has not made, this would need --enable-auth.
         self.site.administer("conclave auth disable; conclave setup client web --for services")
         self.assertIn("accepts web", self.site.install("web"))
-        # A member was replaced, so one without data must not found a cluster.
+        # A member was replaced, so a fresh one must ask the others before it founds a cluster.
         self.site.run("workstation", "conclave setup cluster")
         self.site.install("empty", "d")
-        self.assertIn(b"CONCLAVE_INITIAL_CLUSTER_STATE=existing", self.files_in("empty/etc")["default/conclaved"])
+        self.assertIn(b"CONCLAVE_INITIAL_CLUSTER_STATE=auto", self.files_in("empty/etc")["default/conclaved"])
         self.site.run("workstation", f"conclave setup member e={ADDRESSES['e']}")
         self.site.install("e")
         self.site.start("e")

@@ -80,12 +80,12 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const Machin
   changes.emplace_back(RunProgram{{"systemctl", "daemon-reload"}, /*is_quiet=*/true});
 }
 
-// With `auto`, a member without data joins the others if they run, and founds the cluster with them
-// if all are empty. A member with data gets `existing`, which servers of release 0.5 know too.
-std::string cluster_state_for(const Site& site, const MachineFacts& machine) {
-  const std::string state = machine.server_setting("INITIAL_CLUSTER_STATE");
-  if (!site.has_changed && state != "existing") return "";
-  return machine.store <= LocalStore::unused || state == "auto" ? "auto" : "existing";
+// For a member of a cluster whose members have changed. With `auto`, a fresh machine joins the
+// others if they run, and founds the cluster with them if all are fresh. A machine that has been
+// this member before gets `existing`, so that the loss of its data never founds a cluster.
+const char* cluster_state_for(const Member& own, const MachineFacts& machine) {
+  const bool is_auto = machine.server_setting("INITIAL_CLUSTER_STATE") == "auto";
+  return is_auto || !is_configured_as(own, machine) ? "auto" : "existing";
 }
 
 // The CA's file and the units, which every kind of bundle needs.
@@ -169,8 +169,8 @@ Settings member_settings(const Bundle& bundle, const MachineFacts& machine) {
   for (const Member& member : site.members)
     peers.push_back(member.name + "=" + member.peer_url().text());
   Settings settings{{"CONCLAVE_INITIAL_CLUSTER", joined(peers, ",")}};
-  if (const std::string state = cluster_state_for(site, machine); !state.empty())
-    settings["CONCLAVE_INITIAL_CLUSTER_STATE"] = state;
+  if (site.has_changed)
+    settings["CONCLAVE_INITIAL_CLUSTER_STATE"] = cluster_state_for(own, machine);
   if (!bundle.revocations.entries().empty() && machine.server_setting("REVOCATION_FILE").empty())
     settings["CONCLAVE_REVOCATION_FILE"] = machine.revocations_path();
   // A renewal keeps what the operator has changed.

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include <sys/stat.h>
+
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/runner/guardian/notice.h"
@@ -54,7 +56,9 @@ Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const M
     if (!text) return text.error();
     *id = trimmed(*text);
   }
-  if (options.is_forced) return facts;
+  struct stat alone {};
+  if (::stat((target.machine.data_directory() / "alone").c_str(), &alone) == 0)
+    facts.forced_at = alone.st_mtime;
   for (const Url& url : left_out_members(target, former, facts.snapshot)) {
     if (is_open(url)) facts.running_outsiders.push_back(url.address());
   }
@@ -138,13 +142,14 @@ Result<void> restore_member(const RestoreOptions& options, const MachineFacts& f
   const Result<RestoreFacts> facts = gather_restore_facts(options, former, target);
   if (!facts) return with_nothing_changed(facts.error());
   // A new id must be later than the last one, even within the same second.
-  std::time_t time = former.now;
+  std::time_t time = std::max(former.now, facts->forced_at + 1);
   for (const std::string& earlier : {facts->recorded_id, facts->marked_id})
     time = std::max(time, time_of_restore(earlier).value_or(0) + 1);
   const std::string id =
       options.id.empty() ? restore_id(time, facts->snapshot, target) : options.id;
   const Result<RestorePlan> plan = plan_restore(id, target, *facts, options.is_forced);
   if (!plan) return with_nothing_changed(plan.error());
+  for (const std::string& risk : plan->risks) remark("warning: " + risk);
   if (options.id.empty()) return offer_id(options, target, *facts, id);
   if (plan->is_finished) {
     tell(false, "This member has had that restore already, and keeps its present data.");

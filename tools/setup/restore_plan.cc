@@ -83,13 +83,29 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
     return refusal("this member has had the restore " + earlier + ", and the id must be later; " +
                    kNewIdHint);
   }
+  if (time <= facts.forced_at) {
+    return refusal(
+        std::string(
+            "this member has gone on alone since the id was made, and its fences would fall; ") +
+        kNewIdHint);
+  }
   const Result<void> recent = server::check_restore_time(time, target.machine.now);
   if (recent) return {};
   return refusal("the id " + recent.error().message + "; check the clocks, or " + kNewIdHint);
 }
 
-// Names all risks at once, since --force accepts all of them.
-Result<void> check_risks(const RestoreTarget& target, const RestoreFacts& facts) {
+// The settings of a member learn of a change of the members only from a renewed bundle.
+bool may_have_stale_members(const RestoreTarget& target, const server::SnapshotSummary& snapshot) {
+  if (target.has_bundle || target.member.initial_cluster.empty() || snapshot.peer_urls.empty())
+    return false;
+  std::vector<std::string> configured;
+  for (const auto& one : target.member.initial_cluster)
+    configured.insert(configured.end(), one.peer_urls.begin(), one.peer_urls.end());
+  return !std::ranges::is_permutation(configured, snapshot.peer_urls);
+}
+
+std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
+                                  const RestoreFacts& facts) {
   std::vector<std::string> risks;
   if (!facts.running_outsiders.empty()) {
     risks.push_back("former members still run at " + joined(facts.running_outsiders, ", ") +
@@ -102,8 +118,15 @@ Result<void> check_risks(const RestoreTarget& target, const RestoreFacts& facts)
                                        : "authentication may be off in etcd's snapshot") +
         ", which gives every certificate full access until you run conclave setup client");
   }
-  if (risks.empty()) return {};
-  return refusal(joined(risks, "; also, ") + ". If you accept that, add --force");
+  if (may_have_stale_members(target, facts.snapshot)) {
+    risks.push_back("the snapshot has other members than this machine's settings, " +
+                    target.members() + ", so name this member's renewed bundle after the snapshot");
+  }
+  if (facts.snapshot.revision / 1'000'000 > time) {
+    risks.emplace_back(
+        "the snapshot's revision is ahead of the id's time, so fences may repeat or fall");
+  }
+  return risks;
 }
 
 }  // namespace
@@ -119,7 +142,7 @@ std::string RestoreTarget::members() const {
 
 Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
                                      bool is_forced) {
-  RestoreTarget target{.machine = machine};
+  RestoreTarget target{.machine = machine, .has_bundle = bundle != nullptr};
   std::string& settings = target.machine.server_settings;
   if (bundle != nullptr) {
     if (bundle->kind != Bundle::Kind::member) return refusal("the bundle is not a member's");
@@ -199,6 +222,9 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   for (const char* name : {"log", "store", "member"})
     changes.emplace_back(MoveFile{target.unpacked() / name, data / name});
   changes.emplace_back(RemovePath{target.unpacked()});
+  // A log on another disk names its data directory, so that the server notices if that is missing.
+  if (!target.member.wal_dir.empty())
+    changes.emplace_back(WriteFile{data / "log/data-directory", data});
   changes.emplace_back(WriteFile{machine.server_settings_path(), machine.server_settings});
   changes.emplace_back(WriteFile{target.record(), id + "\n"});
   changes.emplace_back(RemovePath{target.mark()});
@@ -227,7 +253,10 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
     return plan;
   }
   if (Result<void> good = check_unused(id, *time, target, facts); !good) return good.error();
-  if (Result<void> good = check_risks(target, facts); !good && !is_forced) return good.error();
+  plan.risks = risks_of(*time, target, facts);
+  // All risks are named at once, since --force accepts all of them.
+  if (!plan.risks.empty() && !is_forced)
+    return refusal(joined(plan.risks, "; also, ") + ". To go on regardless, add --force");
   if (facts.is_server_running && !machine.has_systemctl)
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
   plan.stop.emplace_back(WriteFile{target.mark(), id + "\n"});

@@ -28,6 +28,7 @@ struct RestoreTarget {
   MachineFacts machine{};       // with the new settings
   std::vector<Change> files{};  // that the bundle brings
   server::NodeOptions member{};
+  bool has_bundle = false;
 
   std::filesystem::path unpacked() const { return machine.data_directory() / "unpacked"; }
   std::filesystem::path mark() const { return machine.data_directory() / "restoring"; }
@@ -60,12 +61,14 @@ struct RestoreFacts {
   std::map<std::string, Names> entries{};
   std::string marked_id{};    // the text of RestoreTarget::mark()
   std::string recorded_id{};  // the text of RestoreTarget::record()
+  std::time_t forced_at = 0;  // when --force-new-cluster was carried out here; 0: never
   bool is_server_running = false;
   std::vector<std::string> running_outsiders{};  // the addresses of left_out_members() that answer
 };
 
 struct RestorePlan {
   bool is_finished = false;  // by an earlier run, so the snapshot must not be unpacked again
+  std::vector<std::string> risks{};  // that --force has accepted
   // These follow when the snapshot is in RestoreTarget::unpacked().
   std::vector<Change> stop{};
   // A running server may change its directory. So after `stop`, call plan_exchange() anew.

@@ -75,10 +75,11 @@ class Restore(SetupRig):
             fences.append(self.fence())
             self.assertEqual(len(self.admin("member list").splitlines()), 3)
             self.stop("abc")
+            early_id = self.new_id("backup")
             self.run_line("echo CONCLAVE_FORCE_NEW_CLUSTER=true >> a/etc/default/conclaved; sleep 1")
             self.serve("a")
             fences.append(self.fence())
-            time.sleep(1)  # An id has only whole seconds.
+            self.assertIn("gone on alone", self.restore("backup", "a", early_id, 1))
         self.assertEqual(fences, sorted(set(fences)))
 
     def test_a_refusal_changes_nothing(self) -> None:
@@ -98,6 +99,9 @@ class Restore(SetupRig):
         for wrong in "x", "-", restore_id[:-1], "9" * 30 + "-1":
             self.assertIn("mistyped", self.restore("backup", "a", wrong, 1))
         self.assertIn("authentication is off", self.run_line("conclave setup restore open --root a", 1))
+        self.assertIn("warning: authentication is off", self.run_line("conclave setup restore open --root a --force --dry-run"))
+        self.run_line("cp -r a stale; sed -i 's|/a/|/stale/|; /^CONCLAVE_INITIAL_CLUSTER=/s|$|,d=https://127.0.0.1:1|' stale/etc/default/conclaved")
+        self.assertIn("renewed bundle", self.run_line("conclave setup restore backup --root stale", 1))
         self.assertIn("--id is missing", self.run_line("conclave setup restore backup --root a", 1))
         self.assertIn("bundle", self.restore("backup", "fresh", restore_id, 1))
         self.assertIn("would move", self.restore("backup --dry-run", "a", restore_id))

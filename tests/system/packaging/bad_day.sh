@@ -123,21 +123,22 @@ check older
 
 echo "$SECONDS s: a theft, and a second restore of the snapshot from before it"
 on 7 'cp -r /etc/conclave stolen'
-as_thief() { on 7 "conclave --endpoints https://10.0.0.$1:2379 --cacert stolen/ca.pem --cert stolen/client.pem --key stolen/client.key get deploy/x"; }
+as_thief() { on 7 "conclave --endpoints https://10.0.0.$1:2379 --cacert stolen/ca.pem --cert stolen/client.pem --key stolen/client.key put deploy/x y"; }
 as_thief 4
+conclave del deploy/x
 on 100 "$(example security.md 'setup revoke app'); conclave setup client app --for 'lock deploy'"
 install_bundle 7 app
-for machine in 4 5 6; do refuses . as_thief $machine; done
+for machine in 4 5 6; do refuses 'refused the certificate' as_thief $machine; done
 check older
-restore=$(printed_command 5 'restore.db --dry-run')
+restore=$(printed_command 5 'member.bundle --dry-run')
 for machine in 6 5 4; do says 'is restored' on $machine "$restore"; done
-for machine in 4 5 6; do refuses . as_thief $machine; done
+for machine in 4 5 6; do refuses 'refused the certificate' as_thief $machine; done
 check older
 
 echo "$SECONDS s: a replaced member"
 on 6 "$(example production.md /var/lib/conclave/lost)"
 on 100 "$(example production.md 'replaces c' | grep -v ^scp | sed s/10.0.0.3/10.0.0.6/)"
 says 'is healthy' install_bundle 6 c
-refuses . as_thief 6
+refuses 'refused the certificate' as_thief 6
 check older
 echo "all is well"
