@@ -135,7 +135,7 @@ Result<std::string> self_signed_authority(const std::string& key) {
   const auto own = first_private_key(key);
   if (!own) return unreadable_key();
   const std::time_t now = std::time(nullptr);
-  const Certificate made = unsigned_certificate(own.get(), "conclave-ca", now - kBackdating_s,
+  const Certificate made = unsigned_certificate(own.get(), kAuthorityName, now - kBackdating_s,
                                                 now + kAuthorityDays * kDay_s);
   extend(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE");
   extend(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign");

@@ -14,6 +14,8 @@ namespace conclave::setup {
 // The members' common name. Only this name is admitted on the peer port.
 inline constexpr char kMemberName[] = "conclave-member";
 inline constexpr char kAdministratorName[] = "root";
+// The common name of a CA that `setup` has made.
+inline constexpr char kAuthorityName[] = "conclave-ca";
 
 struct KeyPair {
   std::string certificate{};

@@ -14,6 +14,7 @@
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
+#include "conclave/setup/member_answers.h"
 #include "conclave/tls/validity.h"
 
 namespace conclave::setup {
@@ -397,36 +398,47 @@ Result<std::vector<std::string>> Issuer::learn_revocations(Client& client) {
 Result<void> Issuer::share_revocations(Client& client) {
   const Result<std::vector<std::string>> missing = learn_revocations(client);
   if (!missing) return missing.error();
+  if (missing->empty()) return {};
+  // An entry that was made without a connection has not been checked yet.
+  const Result<std::vector<MemberAnswer>> answers = ask_members(client, site);
+  if (!answers) return answers.error();
   for (const std::string& entry : *missing) {
-    announce("add the revocation " + entry);
-    if (is_dry_run) continue;
-    etcdserverpb::AuthRoleAddRequest role;
-    role.set_name(entry);
-    const auto added = client::call<api::RoleAddCall>(client, role);
-    if (added) continue;
-    // A member that knows the entry may have added it meanwhile.
-    const Result<std::vector<std::string>> rest = learn_revocations(client);
-    if (rest && std::ranges::count(*rest, entry) == 0) continue;
-    return Error{added.error().code, "the cluster has not taken " + entry + " from " +
-                                         (directory / kRevocationsFile).string() + ": " +
-                                         added.error().message};
+    std::string objection = objection_to(entry, *answers);
+    if (objection.empty()) {
+      announce("add the revocation " + entry);
+      if (is_dry_run) continue;
+      etcdserverpb::AuthRoleAddRequest role;
+      role.set_name(entry);
+      const auto added = client::call<api::RoleAddCall>(client, role);
+      if (added) continue;
+      // A member that knows the entry may have added it meanwhile.
+      const Result<std::vector<std::string>> rest = learn_revocations(client);
+      if (rest && std::ranges::count(*rest, entry) == 0) continue;
+      const Error& error = added.error();
+      // A refusal with a known reason, such as a missing right, is not about this entry.
+      if (!rest || error.code != Errc::refused || error.reason != ErrorReason::none) {
+        return Error{error.code, "the cluster has not taken " + entry + " from " +
+                                     (directory / kRevocationsFile).string() + ": " +
+                                     error.message};
+      }
+      objection = error.message;
+    }
+    remark(std::string("warning: ")
+               .append(entry)
+               .append(" is withdrawn, and its certificates stay valid until you repeat conclave "
+                       "setup revoke NAME: ")
+               .append(objection));
+    // In a bundle, the entry would be enforced without any check.
+    if (Result<void> done = withdraw_revocations({entry}); !done) return done;
   }
   return {};
 }
 
-Result<std::vector<ListedMember>> list_members(Client& client) {
-  etcdserverpb::MemberListRequest question;
-  question.set_linearizable(true);
-  const auto list = client::call<api::MemberListCall>(client, question);
-  if (!list) return list.error();
-  std::vector<ListedMember> members;
-  for (const etcdserverpb::Member& one : list->members()) {
-    members.push_back({one.id(),
-                       one.name(),
-                       {one.peerurls().begin(), one.peerurls().end()},
-                       {one.clienturls().begin(), one.clienturls().end()}});
-  }
-  return members;
+Result<void> Issuer::withdraw_revocations(const std::vector<std::string>& entries) {
+  revocations = tls::RevocationList(revocations.missing_from(tls::RevocationList(entries)));
+  withdrawn_count += entries.size();
+  const Result<void> done = update_member_bundles();
+  return done ? write_revocations() : done;
 }
 
 }  // namespace conclave::setup

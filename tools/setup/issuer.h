@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <optional>
@@ -64,13 +65,19 @@ class Issuer {
   Result<void> reconcile(Client& client);
   // Adds the cluster's revocations to the directory's. Returns those that the cluster lacks.
   Result<std::vector<std::string>> learn_revocations(Client& client);
-  // Also gives the cluster those that it lacks, as after a restore or a wipe.
+  // Also gives the cluster those that it lacks, as after a restore or a wipe. An entry that would
+  // cut off a running member, or that a member refuses, is withdrawn with a warning.
   Result<void> share_revocations(Client& client);
+  // Takes entries that the cluster does not have out of the directory and the members' bundles.
+  Result<void> withdraw_revocations(const std::vector<std::string>& entries);
+  // Whether the flags name the cluster, because `setup cluster` has not made it.
+  bool is_site_from_endpoints() const { return is_site_from_endpoints_; }
 
   std::filesystem::path directory{};
   KeyPair authority{};
   Site site{};  // without members if `setup` has made no cluster here, until connect() has run
   tls::RevocationList revocations{};
+  std::size_t withdrawn_count = 0;  // of the entries that this step has withdrawn
   // Also has the certificates that are only in the files of release 0.5.
   std::vector<IssuedCertificate> record{};
   std::vector<Bundle> bundles{};  // as open() has found them
@@ -99,8 +106,5 @@ class Issuer {
   bool is_site_from_endpoints_ = false;
   bool has_changed_anything_ = false;
 };
-
-// Linearizable. Errors: the store's.
-Result<std::vector<ListedMember>> list_members(Client& client);
 
 }  // namespace conclave::setup

@@ -87,14 +87,31 @@ Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bo
       "change them, --for-restore if that cluster is gone, or another --dir for a new cluster");
 }
 
+// If the path is a symbolic link, this replaces the link, and does not change the file behind it.
+void add_own_file(std::vector<Change>& changes, WriteFile file) {
+  const std::filesystem::path path = file.path;
+  std::error_code absent;
+  const bool is_link = std::filesystem::is_symlink(path, absent);
+  if (is_link) file.path += ".new";
+  changes.emplace_back(file);
+  if (is_link) changes.emplace_back(MoveFile{file.path, path});
+}
+
 // The members get ca.pem itself, so it must hold nothing but certificates. The user's own text may
 // have the only copy of a key, and is kept.
 Result<void> make_authority_file_public(Issuer& issuer) {
   const std::string& text = issuer.authority.certificate;
   if (text == certificates_of(text)) return {};
-  return issuer.write(
-      {WriteFile{issuer.directory / ("ca.pem.original-" + hex(crc32c(text))), text, kPrivate},
-       WriteFile{issuer.directory / "ca.pem", certificates_of(text)}});
+  const std::filesystem::path certificate = issuer.directory / "ca.pem";
+  const std::filesystem::path key = issuer.directory / "ca.key";
+  std::vector<Change> changes{
+      WriteFile{issuer.directory / ("ca.pem.original-" + hex(crc32c(text))), text, kPrivate}};
+  // If ca.key is a link to ca.pem, it would lose the key together with that file.
+  std::error_code absent;
+  if (std::filesystem::equivalent(key, certificate, absent))
+    add_own_file(changes, {key, issuer.authority.key, kPrivate});
+  add_own_file(changes, {certificate, certificates_of(text)});
+  return issuer.write(changes);
 }
 
 }  // namespace
@@ -181,18 +198,21 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
     return invalid(name + " is new, so say what it will run, such as --for 'lock deploy'");
   if (roles && std::ranges::count(*roles, kAdministratorName) > 0)
     return refusal("the user " + name + " is an administrator; choose another name");
+  // On etcd and release 0.5, only the lack of a user keeps a revoked key from working.
+  const bool must_hold = !roles && !options.is_crl_installed;
+  if (Result<void> good = check_revocation_holds(*issuer, *client, name, must_hold); !good)
+    return good;
   if (Result<void> on = ensure_authentication(*issuer, *client, options); !on) return on;
 
   Result<std::vector<Right>> rights =
       give_rights(*issuer, *client, name, roles, wanted.value_or(std::vector<Right>()));
   if (!rights) return rights.error();
-  if (!roles && has_unrevoked_certificate(name, issuer->record, issuer->revocations)) {
+  if (!roles && has_unrevoked_login(name, issuer->record, issuer->revocations)) {
     remark("warning: the earlier certificates of " + name +
            " are still valid, and have these rights too. If that was another machine, run "
            "conclave setup revoke " +
            name + ", and repeat this command");
   }
-  warn_of_unenforced_revocation(*issuer, *client, name);
   return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights)),
                         kInstallHint);
 }

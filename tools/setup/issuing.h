@@ -20,6 +20,8 @@ struct IssuingOptions {
   ClientOptions connection{};
   // Keeps a certificate unless it is missing, wrong, revoked or near its end.
   bool is_only_if_needed = false;
+  // The user says that members of etcd or release 0.5 have loaded the directory's CRL.
+  bool is_crl_installed = false;
 };
 
 // `members` are NAME=ADDRESS. Without any, this renews the certificates. With `is_for_restore`,

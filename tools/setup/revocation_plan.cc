@@ -19,6 +19,13 @@ bool revokes_name(const tls::RevocationList& revocations, const std::string& nam
   return !revocations.covering({.name = name}).empty();
 }
 
+bool has_unrevoked_login(const std::string& machine, const std::vector<IssuedCertificate>& record,
+                         const tls::RevocationList& revocations) {
+  return std::ranges::any_of(record, [&](const IssuedCertificate& one) {
+    return one.facts.name == machine && revocations.covering(one.facts).empty();
+  });
+}
+
 bool has_unrevoked_certificate(const std::string& machine,
                                const std::vector<IssuedCertificate>& record,
                                const tls::RevocationList& revocations) {
@@ -27,20 +34,40 @@ bool has_unrevoked_certificate(const std::string& machine,
   });
 }
 
+std::vector<std::string> hosts_of_predecessors(const Site& site, const Member& listed,
+                                               const std::vector<std::string>& named_hosts) {
+  std::vector<std::string> hosts;
+  for (const Member& former : site.former_members) {
+    if (former.name == listed.name) hosts.push_back(normalized_host(former.host));
+  }
+  for (const std::string& host : named_hosts) {
+    if (host != normalized_host(listed.host)) hosts.push_back(host);
+  }
+  return hosts;
+}
+
 Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const Site& site,
                                        const std::vector<IssuedCertificate>& record,
                                        const tls::RevocationList& earlier) {
   const std::string& machine = request.machine;
   RevocationPlan plan{earlier};
-  // Other tools, which may have used the user's CA, do not date their certificates back.
-  const std::time_t cutoff = request.now - (site.has_own_authority ? kCutoffMargin_s : 0);
+  // Other tools do not date their certificates back, so the margin would spare their latest ones.
+  // The administrator still needs the margin, because that certificate's successor is used at once.
+  const bool has_margin = !request.is_users_authority || machine == kAdministratorName;
+  const std::time_t cutoff = request.now - (has_margin ? kCutoffMargin_s : 0);
+  if (has_margin && request.is_users_authority) {
+    plan.remarks.emplace_back(
+        "warning: if another tool has made a certificate for root in the last five minutes, that "
+        "certificate stays valid; repeat this command in five minutes to revoke it");
+  }
   const bool is_news = request.has_user || !revokes_name(earlier, machine) ||
                        has_unrevoked_certificate(machine, record, earlier);
   if (is_news) plan.revocations.add(tls::revocation_of_name(machine, cutoff));
   // All members have one common name, and differ only by their hosts.
   for (const std::string& host : request.hosts) {
     const auto sharer = std::ranges::find_if(site.members, [&](const Member& one) {
-      return one.name != machine && normalized_host(one.host) == normalized_host(host);
+      return (one.name != machine || request.spares_listed_member) &&
+             normalized_host(one.host) == normalized_host(host);
     });
     if (sharer != site.members.end()) {
       plan.remarks.push_back(

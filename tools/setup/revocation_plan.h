@@ -22,6 +22,8 @@ struct RevocationRequest {
   std::vector<std::string> hosts{};  // at which it is or was a member
   bool has_user = false;             // the cluster has a user of that name
   std::time_t now = 0;
+  bool spares_listed_member = false;  // the listed member of that name is the machine's successor
+  bool is_users_authority = false;    // so other tools may have made certificates
 };
 
 struct RevocationPlan {
@@ -29,8 +31,14 @@ struct RevocationPlan {
   std::vector<std::string> remarks{};
 };
 
+// For a name that a listed member has: the hosts of the former members of that name. A host in
+// `named_hosts` counts too if the listed member is elsewhere, because release 0.5 has no record.
+std::vector<std::string> hosts_of_predecessors(const Site& site, const Member& listed,
+                                               const std::vector<std::string>& named_hosts);
+
 // Entries by name and by host cover the certificates of which there is no record. If the machine
-// has got nothing since its last revocation, the plan adds no entry.
+// has got nothing since its last revocation, the plan adds no entry. A certificate that is left out
+// of `record` gets no entry of its own.
 // Errors: refused: a certificate cannot be revoked.
 Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const Site& site,
                                        const std::vector<IssuedCertificate>& record,
@@ -38,6 +46,10 @@ Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const S
 
 // Whether the list has a revocation by this common name.
 bool revokes_name(const tls::RevocationList& revocations, const std::string& name);
+// Whether the record has a client's certificate for this machine that the list does not cover.
+bool has_unrevoked_login(const std::string& machine, const std::vector<IssuedCertificate>& record,
+                         const tls::RevocationList& revocations);
+// The same, but a member's certificate counts too.
 bool has_unrevoked_certificate(const std::string& machine,
                                const std::vector<IssuedCertificate>& record,
                                const tls::RevocationList& revocations);

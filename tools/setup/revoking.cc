@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <ctime>
-#include <map>
 #include <optional>
 #include <thread>
 #include <utility>
 
-#include "conclave/api/revocation_report.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
@@ -16,64 +14,13 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
 #include "conclave/setup/issuer.h"
+#include "conclave/setup/member_answers.h"
 
 namespace conclave::setup {
 namespace {
 
 constexpr char kCrlFile[] = "revoked.crl";
-constexpr auto kReportTimeout = std::chrono::seconds(2);
 constexpr auto kSpreadingTime = std::chrono::seconds(10);
-
-struct MemberAnswer {
-  std::string member{};  // for messages
-  bool has_answered = false;
-  std::optional<api::RevocationReport> report{};
-
-  bool is_without_revocations() const { return has_answered && !report; }
-  bool is_behind(const tls::RevocationList& revocations) const {
-    return report && !report->is_proxy &&
-           !revocations.missing_from(tls::RevocationList(report->entries)).empty();
-  }
-  // Why the member may accept a revoked certificate; empty if it refuses them all.
-  std::string fault(const tls::RevocationList& revocations) const {
-    if (!has_answered) return member + " does not answer";
-    if (!report)
-      return member + " runs etcd or Conclave 0.5, which needs a revocation list in a file";
-    if (report->is_proxy)
-      return member + " is reached through a proxy, which needs its own --revocation-file";
-    return is_behind(revocations) ? member + " lacks a revocation" : "";
-  }
-};
-
-Result<std::vector<MemberAnswer>> ask_members(const Issuer& issuer, Client& client,
-                                              const std::string& except) {
-  const Result<std::vector<ListedMember>> listed = list_members(client);
-  if (!listed) return listed.error();
-  std::map<std::string, std::optional<etcdserverpb::StatusResponse>> statuses;
-  std::vector<MemberAnswer> answers;
-  for (const ListedMember& member : *listed) {
-    if (!except.empty() && member.name == except) continue;
-    MemberAnswer& answer = answers.emplace_back(
-        MemberAnswer{printable(member.name.empty() ? joined(member.peer_urls, ",") : member.name)});
-    // The workstation may reach a member only through a forwarded port.
-    std::vector<std::string> urls = member.client_urls;
-    for (const std::string& endpoint : issuer.site.endpoints()) urls.push_back(endpoint);
-    for (const std::string& url : urls) {
-      const auto [place, is_new] = statuses.try_emplace(url);
-      std::optional<etcdserverpb::StatusResponse>& status = place->second;
-      if (is_new) {
-        const auto reply =
-            client::call_at<api::StatusCall>(client, url, {}, {.timeout = kReportTimeout});
-        if (reply) status = *reply;
-      }
-      if (!status || status->header().member_id() != member.id) continue;
-      answer.has_answered = true;
-      answer.report = api::revocation_report_of(*status);
-      break;
-    }
-  }
-  return answers;
-}
 
 Result<void> write_crl(Issuer& issuer) {
   std::vector<std::string> revoked;
@@ -87,16 +34,36 @@ Result<void> write_crl(Issuer& issuer) {
   return issuer.write({WriteFile{issuer.directory / kCrlFile, *list}});
 }
 
+// For a cluster that the flags name. Under Kubernetes, the workstation reaches only one member,
+// through a forwarded port. Nothing if no member confirms, or if one that answers has a fault.
+std::optional<Error> partial_confirmation(const std::vector<MemberAnswer>& answers,
+                                          const tls::RevocationList& revocations) {
+  std::vector<std::string> confirming;
+  std::vector<std::string> silent;
+  for (const MemberAnswer& answer : answers) {
+    if (answer.has_answered && !answer.fault(revocations).empty()) return std::nullopt;
+    (answer.has_answered ? confirming : silent).push_back(answer.member);
+  }
+  if (confirming.empty()) return std::nullopt;
+  return refusal("the cluster has stored the revocations, and they are confirmed by " +
+                 joined(confirming, ", ") + ", but this machine cannot reach " +
+                 joined(silent, ", ") +
+                 "; to check such a member, forward the port to it, and run conclave setup revoke "
+                 "without a name");
+}
+
 // `except` is a member whose own certificates are revoked, and which therefore cannot confirm.
 Result<void> verify_members(Issuer& issuer, Client& client, const std::string& except) {
+  if (issuer.withdrawn_count > 0)
+    return refusal("a revocation was withdrawn; the warning above says why");
   if (issuer.is_dry_run || issuer.revocations.entries().empty()) return issuer.finish({}, "");
   const auto is_behind = [&](const MemberAnswer& one) { return one.is_behind(issuer.revocations); };
   const auto end = std::chrono::steady_clock::now() + kSpreadingTime;
-  Result<std::vector<MemberAnswer>> answers = ask_members(issuer, client, except);
+  Result<std::vector<MemberAnswer>> answers = ask_members(client, issuer.site, except);
   while (answers && std::ranges::any_of(*answers, is_behind) &&
          std::chrono::steady_clock::now() < end) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    answers = ask_members(issuer, client, except);
+    answers = ask_members(client, issuer.site, except);
   }
   if (!answers) return answers.error();
   std::vector<std::string> faults;
@@ -107,6 +74,10 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
   if (faults.empty()) {
     tell(false, "Every member refuses the revoked certificates.");
     return issuer.finish({}, "");
+  }
+  if (issuer.is_site_from_endpoints()) {
+    if (const std::optional<Error> partial = partial_confirmation(*answers, issuer.revocations))
+      return *partial;
   }
   std::string cure = "To check again, run conclave setup revoke without a name";
   if (std::ranges::any_of(*answers, &MemberAnswer::is_without_revocations)) {
@@ -143,38 +114,82 @@ Result<void> take_rights(Issuer& issuer, Client& client, const std::string& name
 }
 
 // The hosts at which this machine is or was a member.
-std::vector<std::string> member_hosts(const Issuer& issuer, const std::string& name) {
+std::vector<std::string> member_hosts(const Issuer& issuer, const std::string& name,
+                                      bool spares_listed_member) {
   std::vector<std::string> hosts;
-  for (const std::vector<Member>* members : {&issuer.site.members, &issuer.site.former_members}) {
-    for (const Member& member : *members) {
-      if (member.name == name) hosts.push_back(normalized_host(member.host));
-    }
-  }
   for (const IssuedCertificate& one : issuer.record) {
     if (one.machine == name)
       hosts.insert(hosts.end(), one.facts.hosts.begin(), one.facts.hosts.end());
+  }
+  if (const Member* const listed = issuer.site.find(name)) {
+    std::erase(hosts, normalized_host(listed->host));
+    if (!spares_listed_member) hosts.push_back(normalized_host(listed->host));
+  }
+  for (const Member& former : issuer.site.former_members) {
+    if (former.name == name) hosts.push_back(normalized_host(former.host));
   }
   std::ranges::sort(hosts);
   hosts.erase(std::ranges::unique(hosts).begin(), hosts.end());
   return hosts;
 }
 
-Result<void> check_members_keep_theirs(const Issuer& issuer, Client& client,
-                                       const tls::RevocationList& planned) {
-  const Result<std::vector<MemberAnswer>> answers = ask_members(issuer, client, "");
-  if (!answers) return answers.error();
-  for (const MemberAnswer& answer : *answers) {
-    if (!answer.report) continue;
-    for (const std::string& certificate : answer.report->own_certificates) {
-      const std::optional<tls::CertificateFacts> facts = tls::facts_in(certificate);
-      if (!facts || planned.covering(*facts).empty() ||
-          !issuer.revocations.covering(*facts).empty())
-        continue;
-      return refusal("that would revoke the certificate with which the member " + answer.member +
-                     " runs; stop or remove that member first");
+// Whether the request means only former members, although a listed member has the same name.
+// Errors: refused: the request may mean the listed member, which may still be in use.
+Result<bool> means_predecessor(const Site& site, const RevocationRequest& request,
+                               bool is_connected, bool is_forced) {
+  const std::string& name = request.machine;
+  const Member* const member = site.find(name);
+  if (member == nullptr) return false;
+  const std::vector<std::string> former = hosts_of_predecessors(site, *member, request.hosts);
+  if (!request.hosts.empty() && std::ranges::count(former, request.hosts.front()) > 0) return true;
+  if (is_open(member->client_url())) {
+    if (request.hosts.empty() && !former.empty()) return true;
+    return refusal("nothing is revoked, because " + name +
+                   " is a running member; stop it, or run conclave setup remove " + name +
+                   ". For a former member of that name, write " + name + "=ADDRESS");
+  }
+  if (is_forced) return false;
+  if (request.hosts.empty() && !former.empty()) {
+    return refusal("nothing is revoked, because " + name +
+                   " is the name of a former member and of a listed one; write " + name + "=" +
+                   former.back() + " for the former member, or add --force to revoke both");
+  }
+  if (is_connected) return false;
+  return refusal("nothing is revoked, because the cluster does not answer, and its member " + name +
+                 " may be running; if that member is lost, add --force");
+}
+
+// The recorded certificates that a request covers. It leaves out the members' certificates for
+// other hosts, and those of a successor.
+std::vector<IssuedCertificate> record_for(const Issuer& issuer, const RevocationRequest& request,
+                                          const std::vector<MemberAnswer>& answers) {
+  std::vector<std::string> spared_serials;
+  if (request.spares_listed_member) {
+    const std::string& listed_host = issuer.site.find(request.machine)->host;
+    for (const MemberAnswer& answer : answers) {
+      for (const auto& facts : answer.own_certificates()) spared_serials.push_back(facts.serial);
+    }
+    // The successor may not have installed its latest bundle yet.
+    for (const Bundle& bundle : issuer.bundles) {
+      const auto facts = tls::facts_in(bundle.own.certificate);
+      if (facts && bundle.name == request.machine && bundle.host() == listed_host)
+        spared_serials.push_back(facts->serial);
     }
   }
-  return {};
+  std::vector<IssuedCertificate> record = issuer.record;
+  std::erase_if(record, [&](const IssuedCertificate& one) {
+    const std::vector<std::string>& hosts = one.facts.hosts;
+    return std::ranges::count(spared_serials, one.facts.serial) > 0 ||
+           (!hosts.empty() && std::ranges::find_first_of(hosts, request.hosts) == hosts.end());
+  });
+  return record;
+}
+
+bool is_users_authority(const Issuer& issuer) {
+  // The directory of `setup certificate` has no site, so only the CA's name tells who has made it.
+  const Result<std::string> signer = signing_certificate(issuer.authority);
+  const auto facts = tls::facts_in(signer ? *signer : "");
+  return !issuer.site.has_own_authority && !(facts && facts->name == kAuthorityName);
 }
 
 // Decides on the entries, and writes them into the directory. `client` is null if the cluster does
@@ -182,18 +197,18 @@ Result<void> check_members_keep_theirs(const Issuer& issuer, Client& client,
 Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest request,
                                bool is_forced) {
   const std::string& name = request.machine;
-  const Member* const member = issuer.site.find(name);
-  if (member != nullptr && is_open(member->client_url())) {
-    return refusal("nothing is revoked, because " + name +
-                   " is a running member; stop it, or run conclave setup remove " + name);
-  }
+  const Result<bool> spares = means_predecessor(issuer.site, request, client != nullptr, is_forced);
+  if (!spares) return spares.error();
+  request.spares_listed_member = *spares;
+  request.is_users_authority = is_users_authority(issuer);
+  if (request.hosts.empty()) request.hosts = member_hosts(issuer, name, *spares);
+  Result<std::vector<MemberAnswer>> answers = std::vector<MemberAnswer>();
+  if (client != nullptr) answers = ask_members(*client, issuer.site);
+  if (!answers) return answers.error();
   if (client != nullptr && name != kAdministratorName) {
     const auto roles = roles_of(*client, name);
     if (!roles) return roles.error();
     request.has_user = roles->has_value();
-  }
-  for (const std::string& host : member_hosts(issuer, name)) {
-    if (std::ranges::count(request.hosts, host) == 0) request.hosts.push_back(host);
   }
   const bool is_known = request.has_user || !request.hosts.empty() || name == kAdministratorName ||
                         revokes_name(issuer.revocations, name) ||
@@ -202,27 +217,38 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
     return refusal("no certificate, user or member with the name " + name +
                    " is known; if the name is right, add --force");
   }
-  const Result<RevocationPlan> plan =
-      plan_revocation(request, issuer.site, issuer.record, issuer.revocations);
+  const Result<RevocationPlan> plan = plan_revocation(
+      request, issuer.site, record_for(issuer, request, *answers), issuer.revocations);
   if (!plan) return plan.error();
-  if (client != nullptr) {
-    if (Result<void> good = check_members_keep_theirs(issuer, *client, plan->revocations); !good)
-      return good;
+  for (const std::string& entry : plan->revocations.missing_from(issuer.revocations)) {
+    if (const std::string objection = objection_to(entry, *answers); !objection.empty())
+      return refusal(objection);
   }
   for (const std::string& line : plan->remarks) remark(line);
+  if (*spares) {
+    remark("the present member " + name +
+           " keeps its certificate; to revoke that too, first run conclave setup remove " + name);
+    if (request.has_user)
+      remark("the client " + name + " is revoked too; make a new one with conclave setup client");
+  }
   issuer.revocations = plan->revocations;
   return issuer.write_revocations();
 }
 
-// A member refuses an entry that would do harm, such as one from a wrong clock. In a bundle, that
-// entry would be enforced without such a check.
-void withdraw_refused_entries(Issuer& issuer, Client& client, const tls::RevocationList& earlier) {
-  issuer.revocations = earlier;
-  Result<void> done = issuer.write_revocations();
-  // The entries that the cluster has taken come back here.
-  if (done) static_cast<void>(issuer.learn_revocations(client));
-  if (done) done = issuer.update_member_bundles();
-  if (!done) remark("warning: " + done.error().message);
+// The workstation's own certificate is among the administrator's, and connect() renews it. If this
+// machine's clock is far ahead, the members find the new certificate not yet valid. The revocation
+// is then taken back, so that the administrator is not locked out.
+Result<Client> reconnect_as_administrator(Issuer& issuer, const tls::RevocationList& earlier) {
+  Result<Client> client = issuer.connect();
+  if (client) return client;
+  Result<void> done = issuer.withdraw_revocations(issuer.revocations.missing_from(earlier));
+  issuer.is_only_if_needed = false;
+  if (done) done = issuer.write_key_pair(kAdministratorName, kAdministratorName, {});
+  if (!done) return done.error();
+  return Error{client.error().code,
+               "nothing is revoked, because the administrator's new certificate does not work; "
+               "check this machine's clock, and repeat this command: " +
+                   client.error().message};
 }
 
 Result<RevocationRequest> request_for(const std::string& machine) {
@@ -240,8 +266,8 @@ Result<RevocationRequest> request_for(const std::string& machine) {
   return request;
 }
 
-void remark_on_next_steps(const Issuer& issuer, const std::string& name) {
-  if (issuer.site.find(name) != nullptr)
+void remark_on_next_steps(const Issuer& issuer, const std::string& name, bool has_successor) {
+  if (issuer.site.find(name) != nullptr && !has_successor)
     remark(name + " is still listed as a member; replace it, remove it, or renew its bundle");
   const auto is_administrators = [&](const Bundle& one) {
     return one.kind == Bundle::Kind::administrator;
@@ -265,30 +291,38 @@ Result<void> revoke_machine(const IssuingOptions& options, const std::string& ma
   Result<Client> client = issuer->connect_and_reconcile();
   if (!client && (issuer->site.members.empty() || issuer->authority.certificate.empty()))
     return client.error();
+  // An entry that an earlier command has left behind must not make this revocation fail.
+  issuer->withdrawn_count = 0;
   const tls::RevocationList earlier = issuer->revocations;
+  const bool is_skipped = options.is_only_if_needed && revokes_name(earlier, name);
   Result<void> done;
-  if (!options.is_only_if_needed || !revokes_name(issuer->revocations, name))
+  if (!is_skipped)
     done = record_revocation(*issuer, client ? &*client : nullptr, *request, is_forced);
   if (done) done = issuer->update_member_bundles();
   if (!done) return done;
-  // The workstation's own certificate is among the administrator's, and connect() renews it.
-  if (client && name == kAdministratorName && !issuer->is_dry_run) client = issuer->connect();
+  if (is_skipped && has_unrevoked_certificate(name, issuer->record, earlier)) {
+    remark("warning: " + name +
+           " has got a certificate since its revocation, and that certificate stays valid; to "
+           "revoke it too, run this command without --if-needed");
+  }
+  if (client && name == kAdministratorName && !is_skipped && !issuer->is_dry_run) {
+    client = reconnect_as_administrator(*issuer, earlier);
+    if (!client) return client.error();
+  }
   if (!client) {
     return Error{client.error().code,
                  "the revocation is only in " + issuer->directory.string() +
                      " so far, so repeat this command: " + client.error().message};
   }
-  // The rights go even if the cluster does not take the revocation. With --if-needed, they may be
-  // a successor's, and then stay.
-  const Result<void> shared = issuer->share_revocations(*client);
+  // With --if-needed, the rights may be a successor's, and then stay. Otherwise they go, even if
+  // the cluster does not take the revocation.
+  const bool keeps_rights = has_unrevoked_login(name, issuer->record, issuer->revocations);
   const bool has_successor = has_unrevoked_certificate(name, issuer->record, issuer->revocations);
-  if (name != kAdministratorName && !has_successor) done = take_rights(*issuer, *client, name);
-  if (!shared) {
-    if (shared.error().code == Errc::refused) withdraw_refused_entries(*issuer, *client, earlier);
-    return shared;
-  }
+  const Result<void> shared = issuer->share_revocations(*client);
+  if (name != kAdministratorName && !keeps_rights) done = take_rights(*issuer, *client, name);
+  if (!shared) return shared;
   if (!done) return done;
-  if (!has_successor || name == kAdministratorName) remark_on_next_steps(*issuer, name);
+  if (!is_skipped || !has_successor) remark_on_next_steps(*issuer, name, has_successor);
   return verify_members(*issuer, *client, has_successor ? "" : name);
 }
 
@@ -300,12 +334,21 @@ Result<void> confirm_revocations(const IssuingOptions& options) {
   return verify_members(*issuer, *client, "");
 }
 
-void warn_of_unenforced_revocation(const Issuer& issuer, Client& client, const std::string& name) {
-  if (!revokes_name(issuer.revocations, name)) return;
-  const Result<std::vector<MemberAnswer>> answers = ask_members(issuer, client, "");
-  if (!answers)
-    return remark("warning: the revocation of " + name +
-                  " cannot be checked: " + answers.error().message);
+Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::string& name,
+                                    bool must_hold) {
+  if (!revokes_name(issuer.revocations, name)) return {};
+  const Result<std::vector<MemberAnswer>> answers = ask_members(client, issuer.site);
+  if (!answers) return answers.error();
+  const auto unaware = std::ranges::find_if(*answers, &MemberAnswer::is_without_revocations);
+  if (must_hold && unaware != answers->end()) {
+    if (Result<void> written = write_crl(issuer); !written) return written;
+    return refusal("the revoked keys of " + name + " would get these rights too, because " +
+                   unaware->fault(issuer.revocations) +
+                   ". Choose another name, or upgrade the members. If they have loaded " +
+                   (issuer.directory / kCrlFile).string() +
+                   ", and release 0.5 has not renewed a certificate of " + name +
+                   ", add --crl-installed");
+  }
   for (const MemberAnswer& answer : *answers) {
     if (const std::string fault = answer.fault(issuer.revocations); !fault.empty())
       remark(std::string("warning: a revoked key of ")
@@ -313,6 +356,7 @@ void warn_of_unenforced_revocation(const Issuer& issuer, Client& client, const s
                  .append(" may work again, because ")
                  .append(fault));
   }
+  return {};
 }
 
 }  // namespace conclave::setup

@@ -36,6 +36,13 @@ class Workstation(SetupRig):
                 self.shown_certificate(machine, stem, self.ports[name] + offset)
             self.assertNotIsInstance(caught.exception, (ConnectionRefusedError, FileNotFoundError, TimeoutError))
 
+    def setup_with_clock(self, ahead_s: int, line: str, status: int = 0, timeout: str = "60s") -> str:
+        """Runs a step on a workstation whose clock is ahead of the members' clocks."""
+        (self.folder / "clock.c").write_text("#include <time.h>\ntime_t time(time_t* copy) { struct timespec now; clock_gettime(CLOCK_REALTIME, &now);"
+                                             f"now.tv_sec += {ahead_s}; if (copy) *copy = now.tv_sec; return now.tv_sec; }}\n")
+        return self.run_line("cc -shared -fPIC -o clock.so clock.c && LD_PRELOAD=$PWD/clock.so ASAN_OPTIONS=verify_asan_link_order=0 "
+                             f"conclave setup {line} --command-timeout {timeout}", status)
+
     def expect_nothing_to_do(self, line: str) -> None:
         before = self.files("conclave-ca")
         self.assertIn(NOTHING, self.setup(f"{line} --if-needed"))
@@ -63,6 +70,18 @@ class Authority(Workstation):
                     self.assertEqual((self.folder / name).read_text(), expected)
                 [kept] = self.folder.glob("pods/ca.pem.original-*")
                 self.assertEqual((kept.read_text(), kept.stat().st_mode & 0o777), (original, 0o600))
+
+    def test_a_linked_file_keeps_its_key(self) -> None:
+        self.run_line("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 999 -subj /CN=own -keyout key -out certificate")
+        certificate, key = ((self.folder / name).read_text() for name in ("certificate", "key"))
+        for links in ("ln -s ../both ca.pem; ln -s ../both ca.key", "ln -s ../both ca.pem; ln -s ca.pem ca.key",
+                      "cp ../both ca.pem; ln -s ca.pem ca.key", "cp ../both ca.key; ln -s ca.key ca.pem", "ln ../both ca.pem; ln ../both ca.key"):
+            with self.subTest(links):
+                self.run_line(f"rm -rf conclave-ca; cat certificate key > both; mkdir conclave-ca; cd conclave-ca; {links}")
+                self.setup("certificate a")
+                self.setup("certificate a")
+                self.assertEqual((self.folder / "both").read_text(), certificate + key)
+                self.assertEqual((self.folder / "conclave-ca/ca.pem").read_text(), certificate)
 
     def test_the_manuals_steps_replace_a_lost_folder(self) -> None:
         self.make_site("abc")
@@ -102,6 +121,7 @@ class Revoking(Workstation):
         self.setup("client app --for 'lock deploy'")
         self.install("app", flags="--force")
         self.expect_nothing_to_do("revoke app")
+        self.assertRegex(self.setup("revoke app --if-needed"), "stays valid.*without --if-needed")
         self.run_line("conclave lock deploy -- true", machine="app")
         for machine in "first", "second":
             self.expect_refused(machine, "client", "abc")
@@ -124,6 +144,74 @@ class Revoking(Workstation):
         self.setup("revoke")
         for offset in 0, 1:
             self.expect_refused("stolen", "member", "abc", offset)
+
+    def replace_stolen_member(self, former_host: str) -> None:
+        self.ports = {name: self.three_ports() for name in "abc"}
+        self.setup(f"cluster a=127.0.0.1:{self.ports['a']} b=127.0.0.1:{self.ports['b']} c={former_host}:{self.ports['c']}")
+        self.members = {name: self.start_member(name) for name in "ab"}
+        self.install("c", "stolen")
+        self.setup("client app --for services")
+        self.install("app", flags="--force")
+        self.setup(f"member c=127.0.0.1:{self.ports['c']} --replaces c")
+        self.assertIn(f"write c={former_host}", self.setup("revoke c", 1))
+        self.start_member("c")
+        self.await_healthy(3)
+        self.assertTrue(self.shown_certificate("stolen", "member", self.ports["a"] + 1))
+
+    def expect_only_the_successor(self) -> None:
+        self.expect_refused("stolen", "member", "abc", 1)
+        self.assertTrue(self.shown_certificate("c", "member", self.ports["a"] + 1))
+        self.await_healthy(3)
+
+    def test_a_former_member_whose_name_and_address_a_successor_has(self) -> None:
+        self.replace_stolen_member("127.0.0.1")
+        self.setup("cluster")
+        self.setup("client c --for services")
+        self.assertIn("keeps its certificate", self.setup("revoke c"))
+        self.assertNotIn("c", self.admin("user list").split())
+        self.expect_only_the_successor()
+        self.assertIn(NOTHING, self.setup("revoke c"))
+        self.assertNotIn("write conclave-ca/c.bundle", self.setup("cluster --if-needed").replace(f"{self.folder}/", ""))
+
+    def test_a_former_member_without_a_record_whose_name_a_successor_has(self) -> None:
+        self.replace_stolen_member("127.0.0.3")
+        self.run_line("rm -r conclave-ca/issued; sed -i /^former/d conclave-ca/cluster")
+        self.assertIn("c=ADDRESS", self.setup("revoke c", 1))
+        self.setup("revoke c=127.0.0.3")
+        self.expect_only_the_successor()
+
+    def test_a_revocation_without_a_connection_cuts_off_no_running_member(self) -> None:
+        self.make_site("abc")
+        for name in "abc":
+            self.stop(name)
+        before = self.files("conclave-ca")
+        self.assertIn("--force", self.run_line("conclave setup revoke a --command-timeout 1s", 1))
+        self.assertEqual(self.files("conclave-ca"), before)
+        self.run_line("conclave setup revoke a --force --command-timeout 1s", 122)
+        # The members start with their former settings, which know no revocation.
+        for name in "abc":
+            self.start("/bin/sh", "-ac", f". {name}/etc/default/conclaved; exec {BIN}/conclaved")
+        self.await_healthy(3)
+        self.assertRegex(self.setup("client app"), "serial/.* is withdrawn.*the member a runs")
+        self.assertNotIn("serial", self.bundle("b")["revocations"] + self.admin("role list"))
+        self.assertTrue(self.shown_certificate("a", "member", self.ports["b"] + 1))
+
+    def test_an_entry_that_the_members_refuse_blocks_no_later_step(self) -> None:
+        self.make_site()
+        for line, status in ("client other --for services", 0), ("revoke", 1), ("revoke app", 0):
+            self.run_line("echo +revoked:name/4000000000/old >> conclave-ca/revocations")
+            self.assertRegex(self.setup(line, status), "is withdrawn.*clocks")
+            self.assertNotIn("/old", self.bundle("a").get("revocations", "") + (self.folder / "conclave-ca/revocations").read_text())
+        self.expect_refused("app", "client", "a")
+        self.assertIn("withdrawn", self.setup_with_clock(1800, "revoke other", 1))
+
+    def test_a_forwarded_port_confirms_only_its_member(self) -> None:
+        self.make_site("abc")
+        self.await_healthy(3)
+        self.stop("c")
+        said = self.run_line("rm conclave-ca/cluster; . conclave-ca/admin.env; conclave setup revoke app --command-timeout 60s", 1)
+        self.assertRegex(said, "has stored the revocations, and they are confirmed by (a, b|b, a), but this machine cannot reach c; .*forward the port")
+        self.expect_refused("app", "client", "ab")
 
     def test_a_former_member_without_a_record(self) -> None:
         self.ports = {name: self.three_ports() for name in "abc"}
@@ -148,6 +236,18 @@ class Revoking(Workstation):
         self.assertNotIn(NOTHING, self.setup("admin --if-needed"))
         self.install("root", "backup")
 
+    def test_the_administrator_with_a_clock_that_is_ahead(self) -> None:
+        self.run_line("mkdir conclave-ca; cd conclave-ca; "
+                      "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 999 -subj /CN=own -keyout ca.key -out ca.pem")
+        self.make_site(flags="--enable-auth")
+        self.setup("admin")
+        self.install("root", "stolen")
+        self.assertIn("this machine's clock", self.setup_with_clock(1800, "revoke root", 122, "5s"))
+        self.admin("put key value")
+        self.assertIn("last five minutes", self.setup_with_clock(120, "revoke root"))
+        self.admin("put key value")
+        self.expect_refused("stolen", "root", "a")
+
     def test_a_wiped_cluster_gets_the_revocations_before_the_rights(self) -> None:
         self.make_site()
         self.stop("a")
@@ -165,11 +265,13 @@ class Revoking(Workstation):
         self.make_site(program=PEERS / "etcd")
         self.assertIn("revoked.crl", self.setup("revoke app", 1))
         self.assertNotIn("write", self.setup("revoke app", 1))
-        self.assertIn("may work again", self.setup("client app --for 'lock deploy'"))
+        self.assertIn("--crl-installed", self.setup("client app --for 'lock deploy'", 1))
+        self.assertIn("permission denied", self.run_line("conclave lock deploy -- true", 1, "app"))
         self.stop("a")
         self.run_line("echo CONCLAVE_CLIENT_CRL_FILE=conclave-ca/revoked.crl >> a/etc/default/conclaved")
         self.start_member("a", PEERS / "etcd")
         self.admin("get key")
+        self.assertIn("may work again", self.setup("client app --for 'lock deploy' --crl-installed"))
         self.expect_refused("app", "client", "a")
         self.install("app")
 

@@ -16,6 +16,7 @@ constexpr BooleanFlag kDryRunFlag{"dry-run"};
 constexpr TextFlag kDirFlag{"dir", ValueKind::path};
 constexpr NumberFlag kDaysFlag{"days"};
 constexpr BooleanFlag kEnableAuthFlag{"enable-auth"};
+constexpr BooleanFlag kCrlInstalledFlag{"crl-installed"};
 constexpr TextFlag kReplacesFlag{"replaces", ValueKind::word};
 constexpr BooleanFlag kSetupForceFlag{"force"};
 constexpr BooleanFlag kIfNeededFlag{"if-needed"};
@@ -34,6 +35,7 @@ Result<void> issue_client(setup::IssuingOptions options, const Arguments& argume
   const auto rights = rights_for(arguments.get(kForFlag));
   if (!rights) return rights.error();
   options.enables_authentication = arguments.get(kEnableAuthFlag);
+  options.is_crl_installed = arguments.get(kCrlInstalledFlag);
   return setup::set_up_client(options, arguments.operands.front(),
                               arguments.has(kForFlag) ? std::optional(*rights) : std::nullopt);
 }
@@ -93,11 +95,15 @@ constexpr auto kSetupClusterFlags = concatenated(
       {.help = "the cluster is gone, and will be restored on the members that you name"}}},
     kIssuerFlags);
 constexpr auto kSetupRevokeFlags = concatenated(
-    {{kSetupForceFlag, {.help = "revoke a name that neither the directory nor the cluster knows"}}},
+    {{kSetupForceFlag,
+      {.help = "revoke a name that nobody knows, or a listed member that cannot be reached"}}},
     kIssuerFlags);
 constexpr auto kSetupClientFlags = concatenated(
     {kForRow,
-     {kEnableAuthFlag, {.help = "turn authentication on, also if you have made the CA yourself"}}},
+     {kEnableAuthFlag, {.help = "turn authentication on, also if you have made the CA yourself"}},
+     {kCrlInstalledFlag,
+      {.help = "use a revoked name again; the members that run etcd or release 0.5 have loaded "
+               "revoked.crl"}}},
     kIssuerFlags);
 constexpr auto kSetupMemberFlags =
     concatenated({{kReplacesFlag, {.help = "name of the member that goes"}}}, kIssuerFlags);
@@ -161,8 +167,8 @@ constexpr Verb kSetupVerbs[] = {
      .operand_kinds = {ValueKind::word},
      .summary = "revoke all certificates of a machine, and take its rights away",
      .details = "NAME is a client, a member that is stopped or removed, or root for the "
-                "administrator. Write NAME=ADDRESS for a former member whose address the directory "
-                "does not know. The command fails unless every member confirms that it refuses the "
+                "administrator. Write NAME=ADDRESS for the former member at that address. The "
+                "command fails unless every member confirms that it refuses the "
                 "certificates. Without NAME, it gives the cluster any earlier revocation that it "
                 "lacks, and checks the members again.",
      .example = "  conclave setup revoke db-1\n"
