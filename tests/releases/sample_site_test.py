@@ -53,7 +53,9 @@ class SiteOfRelease05(Rig):
             now = self.files_in(f"{machine}/etc")
             for name, recorded in self.files_in(f"former-{machine}/etc").items():
                 with self.subTest(machine=machine, file=name):
-                    self.assertLessEqual(set(recorded.splitlines()), set(now[name].splitlines()))
+                    # Under `existing`, the fresh members of a changed cluster could never start.
+                    expected = recorded.replace(b"CLUSTER_STATE=existing", b"CLUSTER_STATE=auto")
+                    self.assertLessEqual(set(expected.splitlines()), set(now[name].splitlines()))
 
     def test_the_authority_renews_the_certificates_of_its_members_and_clients(self) -> None:
         self.site.start(*"abd")
