@@ -17,7 +17,7 @@ struct InstallPlanTest : testing::Test {
     Bundle bundle{kind, name, *Site::of({"a=10.0.0.1"}), authority.certificate};
     std::vector<std::string> hosts;
     if (kind == Bundle::Kind::member) hosts.push_back(bundle.host());
-    bundle.own = *issue(authority, bundle.common_name(), hosts, 1);
+    bundle.own = *issue(authority, bundle.common_name(), hosts, 1, {});
     return plan_install(bundle, machine, is_forced);
   }
   std::string refusal(Bundle::Kind kind, const std::string& name, bool is_forced = false) const {
