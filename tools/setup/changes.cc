@@ -48,9 +48,14 @@ Result<void> sync_directory_of(const std::filesystem::path& path) {
   return wal::PosixDisk().sync_directory(path.has_parent_path() ? path.parent_path() : ".");
 }
 
+bool has_link_to_replace(const WriteFile& file) {
+  std::error_code absent;
+  return file.replaces_link && std::filesystem::is_symlink(file.path, absent);
+}
+
 bool is_needed(const WriteFile& file) {
   const Result<std::string> before = read_file(file.path);
-  return !before || *before != file.text;
+  return !before || *before != file.text || has_link_to_replace(file);
 }
 
 bool is_needed(const MoveFile& /*move*/) {
@@ -76,12 +81,13 @@ Result<void> make(const WriteFile& file, bool is_dry_run) {
     ::chmod(file.path.parent_path().c_str(), file.mode == kPrivate ? 0700 : 0755);
   }
   if (error) return failure_of("make " + file.path.parent_path().string(), error.value());
-  const Result<FilePlace> place = find_place(file.path);
+  const bool is_link = has_link_to_replace(file);
+  const Result<FilePlace> place = is_link ? FilePlace{file.path} : find_place(file.path);
   if (!place) return place.error();
   if (place->in_place) return Error{Errc::io, file.path.string() + " is no regular file"};
   const std::filesystem::path fresh = successor_path(place->path);
   struct stat former {};
-  const bool keeps_access = ::stat(place->path.c_str(), &former) == 0 &&
+  const bool keeps_access = !is_link && ::stat(place->path.c_str(), &former) == 0 &&
                             (file.mode == kPublic || (former.st_mode & S_IRWXO) == 0);
   Result<void> done =
       keeps_access ? write_successor(fresh, place->path, file.text) : write_fresh(fresh, file);

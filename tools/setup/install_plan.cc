@@ -107,7 +107,8 @@ Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const Machin
     return refusal("its CA is not in " + authority.string() +
                    " yet; append it there on all machines first");
   } else if (holds_private_key(machine.authority)) {
-    changes.emplace_back(WriteFile{authority, certificates_of(machine.authority)});
+    changes.emplace_back(WriteFile{
+        .path = authority, .text = certificates_of(machine.authority), .replaces_link = true});
   }
   for (const auto& [path, text] : machine.missing_units)
     changes.emplace_back(WriteFile{path, text});

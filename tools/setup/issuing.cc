@@ -87,16 +87,6 @@ Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bo
       "change them, --for-restore if that cluster is gone, or another --dir for a new cluster");
 }
 
-// If the path is a symbolic link, this replaces the link, and does not change the file behind it.
-void add_own_file(std::vector<Change>& changes, WriteFile file) {
-  const std::filesystem::path path = file.path;
-  std::error_code absent;
-  const bool is_link = std::filesystem::is_symlink(path, absent);
-  if (is_link) file.path += ".new";
-  changes.emplace_back(file);
-  if (is_link) changes.emplace_back(MoveFile{file.path, path});
-}
-
 // The members get ca.pem itself, so it must hold nothing but certificates. The user's own text may
 // have the only copy of a key, and is kept.
 Result<void> make_authority_file_public(Issuer& issuer) {
@@ -109,8 +99,10 @@ Result<void> make_authority_file_public(Issuer& issuer) {
   // If ca.key is a link to ca.pem, it would lose the key together with that file.
   std::error_code absent;
   if (std::filesystem::equivalent(key, certificate, absent))
-    add_own_file(changes, {key, issuer.authority.key, kPrivate});
-  add_own_file(changes, {certificate, certificates_of(text)});
+    changes.emplace_back(WriteFile{
+        .path = key, .text = issuer.authority.key, .mode = kPrivate, .replaces_link = true});
+  changes.emplace_back(
+      WriteFile{.path = certificate, .text = certificates_of(text), .replaces_link = true});
   return issuer.write(changes);
 }
 

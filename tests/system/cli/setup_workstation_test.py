@@ -83,6 +83,14 @@ class Authority(Workstation):
                 self.assertEqual((self.folder / "both").read_text(), certificate + key)
                 self.assertEqual((self.folder / "conclave-ca/ca.pem").read_text(), certificate)
 
+    def test_install_takes_no_key_out_of_a_linked_file(self) -> None:
+        self.setup(f"cluster a=127.0.0.1:{self.three_ports()}")
+        self.run_line("cat conclave-ca/ca.pem conclave-ca/ca.key > both; mkdir -p a/etc/conclave; ln -s $PWD/both a/etc/conclave/ca.pem")
+        both = (self.folder / "both").read_text()
+        self.install("a")
+        self.assertEqual((self.folder / "both").read_text(), both)
+        self.assertEqual((self.folder / "a/etc/conclave/ca.pem").read_text(), (self.folder / "conclave-ca/ca.pem").read_text())
+
     def test_the_manuals_steps_replace_a_lost_folder(self) -> None:
         self.make_site("abc")
         self.run_line("cp -r app former; rm -r conclave-ca")
