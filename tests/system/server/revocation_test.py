@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import socket
 import ssl
@@ -114,8 +115,26 @@ class Site(Rig):
     def connect(self, port, context=None, session=None):
         return self.enterContext((context or self.context()).wrap_socket(socket.create_connection(("127.0.0.1", port), 60), session=session))
 
-    def send(self, connection, path, body):
-        connection.sendall(f"POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    def send(self, connection, path, body, token=""):
+        login = f"Authorization: {token}\r\n" if token else ""
+        connection.sendall(f"POST {path} HTTP/1.1\r\nHost: localhost\r\n{login}Content-Length: {len(body)}\r\n\r\n{body}".encode())
+
+    def receive(self, connection, pattern):
+        received = b""
+        while not (found := re.search(pattern, received)):
+            piece = connection.recv(4096)
+            self.assertTrue(piece, f"the connection has ended after {received}")
+            received += piece
+        return found
+
+    def watch(self, port, context):
+        """Returns a connection on which the user ann watches the key x."""
+        connection = self.connect(port, context)
+        self.send(connection, "/v3/auth/authenticate", '{"name":"ann","password":"secret"}')
+        token = self.receive(connection, rb'"token":"([^"]+)"')[1].decode()
+        self.send(connection, "/v3/watch", '{"create_request":{"key":"eA=="}}', token)
+        self.receive(connection, b'"created":true')
+        return connection
 
     def is_served(self, port, context=None, session=None, request=b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n"):
         """Raises ConnectionRefusedError while nobody listens."""
@@ -150,18 +169,16 @@ class OneMember(Site):
 
     def test_open_connections_watches_and_sessions_end(self):
         port = self.ports["a"]
+        self.admin("user add ann --new-user-password secret")
+        self.admin("user grant-role ann machine-app")
         context = self.context()
-        watch = self.connect(port, context)
-        self.send(watch, "/v3/watch", '{"create_request":{"key":"eA=="}}')
-        self.assertIn(b"200 OK", watch.recv(4096))
+        watch = self.watch(port, context)
         session = watch.session
         self.assertTrue(self.connect(port, context, session).session_reused)
         grpc = self.connect(port, self.context(protocol="h2"))
         grpc.sendall(HTTP2_PREFACE)
         self.assertTrue(grpc.recv(100))
-        bystander = self.connect(port, self.context("conclave-ca/root"))
-        self.admin("user add ann --new-user-password secret")
-        self.admin("user grant-role ann machine-app")
+        bystander = self.watch(port, self.context("conclave-ca/root"))
         with_token = self.login_line("ann:secret", "app/etc/conclave/client", "a")
         self.shell(f"{with_token} put y 1")
 
@@ -174,8 +191,7 @@ class OneMember(Site):
         for command in "conclave", with_token:
             self.assertNotEqual(self.attempt(f"{command} --command-timeout 1s put y 2", "app").returncode, 0)
         self.assertIn('a certificate for "app", which is revoked by +revoked:name/', self.recent().replace('\\"', '"'))
-        self.send(bystander, "/v3/auth/status", "{}")
-        self.assertIn(b"200 OK", bystander.recv(4096))
+        self.receive(bystander, b'"events"')
 
         self.shell("conclave setup client app")
         self.install("app", "successor")
