@@ -78,7 +78,7 @@ const std::vector<HelpOutline>& help_outlines() {
         {"Serving and access", ""}}},
       {"setup",
        "cluster client install member admin",
-       {{"On your workstation", ""}, {"On each machine", "install"}},
+       {{"On your workstation", ""}, {"On each machine", "install restore"}},
        "make a cluster with TLS, and give machines access to it"},
       {"setup cluster", "dir days dry-run"},
       {"setup client", "for dir dry-run"},
