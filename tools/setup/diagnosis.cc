@@ -51,7 +51,7 @@ bool leaves_majority(const Site& site, const std::vector<std::string>& closed) {
 
 constexpr char kOtherCauses[] =
     "check that the members reach each other's peer port, that all clocks are right, and that all "
-    "bundles are from one directory; journalctl -u conclaved on a member says more";
+    "bundles are from one directory and not revoked; journalctl -u conclaved on a member says more";
 
 void print_server_log(std::time_t since) {
   // A machine without a journal still gets the error that follows.

@@ -116,6 +116,8 @@ Result<void> remove_member(const IssuingOptions& options, const std::string& nam
   if (done) done = issuer->write_site();
   if (done) done = issuer->update_member_bundles();
   if (done) remark_on_addresses(before, issuer->site);
+  if (done && plan->leaving && issuer->site.members.size() == 2)
+    remark("warning: two members remain, and the cluster stops if either of them fails");
   return issuer->finish(
       done, "To make the key of " + name + " useless, run: conclave setup revoke " + name);
 }

@@ -75,7 +75,10 @@ Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target
   std::string line = "conclave setup restore " + shell_word(options.snapshot_path);
   if (!options.bundle_path.empty()) line += " " + shell_word(options.bundle_path);
   if (!target.machine.is_live()) line += " --root " + shell_word(options.root.string());
-  tell(false, "To discard all that was written since, run this on every member within an hour:");
+  tell(false,
+       std::string(
+           "To discard all that was written since, run this on every member within an hour") +
+           (options.bundle_path.empty() ? ":" : ", each with its own bundle:"));
   tell(false, "  " + line + (options.is_forced ? " --force" : "") + " --id " + id);
   if (options.is_dry_run) return {};
   return with_nothing_changed(refusal("--id is missing"));
@@ -139,8 +142,10 @@ Result<void> try_server(const RestoreTarget& target) {
 
 Result<void> restore_member(const RestoreOptions& options, const MachineFacts& former,
                             const RestoreTarget& target) {
-  const Result<RestoreFacts> facts = gather_restore_facts(options, former, target);
+  Result<RestoreFacts> facts = gather_restore_facts(options, former, target);
   if (!facts) return with_nothing_changed(facts.error());
+  // The run that only offers an id touches no data, so the server may go on serving.
+  if (options.id.empty()) facts->is_server_running = false;
   // A new id must be later than the last one, even within the same second.
   std::time_t time = std::max(former.now, facts->forced_at + 1);
   for (const std::string& earlier : {facts->recorded_id, facts->marked_id})

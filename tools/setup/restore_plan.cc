@@ -120,7 +120,8 @@ std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
   }
   if (may_have_stale_members(target, facts.snapshot)) {
     risks.push_back("the snapshot has other members than this machine's settings, " +
-                    target.members() + ", so name this member's renewed bundle after the snapshot");
+                    target.members() +
+                    ", so add this member's renewed bundle as a second argument");
   }
   if (facts.snapshot.revision / 1'000'000 > time) {
     risks.emplace_back(
@@ -146,6 +147,14 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& m
   std::string& settings = target.machine.server_settings;
   if (bundle != nullptr) {
     if (bundle->kind != Bundle::Kind::member) return refusal("the bundle is not a member's");
+    // The printed command names one member's bundle, and may be pasted on another member. --force
+    // does not pass this check, because a site with forwarded addresses needs that flag everywhere.
+    const std::string own_name = machine.server_setting("NAME");
+    if (own_name != bundle->name && bundle->site.find(own_name) != nullptr &&
+        !machine.server_setting("INITIAL_CLUSTER").empty()) {
+      return refusal("this machine is the member " + own_name + ", but the bundle is for " +
+                     bundle->name + "; give each member its own bundle");
+    }
     Result<std::vector<Change>> files = plan_member_files(*bundle, machine, is_forced);
     if (!files) return refusal("the bundle does not fit: " + files.error().message);
     target.files = *std::move(files);

@@ -354,7 +354,8 @@ Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::s
       remark(std::string("warning: a revoked key of ")
                  .append(name)
                  .append(" may work again, because ")
-                 .append(fault));
+                 .append(fault)
+                 .append("; to check again, run conclave setup revoke without a name"));
   }
   return {};
 }

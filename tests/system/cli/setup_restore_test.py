@@ -89,9 +89,9 @@ class Restore(SetupRig):
         self.admin("auth disable")
         self.save("open")
         self.run_line("head -c 500 backup > cut; : > empty; conclave setup cluster --dir second a=127.0.0.1")
-        self.assertIn("is running", self.run_line("conclave setup restore backup --root a", 1))
-        self.stop("a")
         restore_id = self.new_id("backup")
+        self.assertIn("is running", self.restore("backup", "a", restore_id, 1))
+        self.stop("a")
         before = self.files("a")
         for operands, cause in {"cut": "cut short", "empty": "empty", "absent": "absent", "other": "another snapshot",
                                 "backup second/a.bundle": "another cluster", "backup conclave-ca/app.bundle": "not a member's"}.items():
@@ -106,6 +106,15 @@ class Restore(SetupRig):
         self.assertIn("bundle", self.restore("backup", "fresh", restore_id, 1))
         self.assertIn("would move", self.restore("backup --dry-run", "a", restore_id))
         self.assertEqual(self.files("a"), before)
+
+    def test_a_member_refuses_another_members_bundle(self) -> None:
+        self.make_site("abc")
+        self.save("backup")
+        self.stop("abc")
+        restore_id = self.new_id("backup conclave-ca/a.bundle")
+        before = self.files("b")
+        self.assertIn("is the member b, but the bundle is for a", self.restore("backup conclave-ca/a.bundle --force", "b", restore_id, 1))
+        self.assertEqual(self.files("b"), before)
 
     def test_a_finished_restore_is_not_repeated(self) -> None:
         self.make_site()
