@@ -172,8 +172,12 @@ void Change::apply_budget(std::int64_t budget, const std::string& latest) {
                    (failures_.count == 1 ? " failure" : " failures") + latest;
 }
 
+// An attempt that misses its deadline and then fails is one failure. But if an operator has
+// forgiven the delay in between, the failure is new.
 void Change::count_failure(const Holder& holder, const std::string& why) {
-  if (holder.is_counted()) return;
+  const bool is_delay_counted = std::ranges::count(failures_.overdue, holder.id) > 0 ||
+                                CONCLAVE_PLANTED(forgive_covers_later_failure);
+  if (!holder.failure.empty() || (holder.overdue && is_delay_counted)) return;
   announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
@@ -186,6 +190,14 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
   }
   apply_budget(snapshot_.plan.value().terms.failure_budget,
                ", last " + holder.id + " (" + why + ")");
+}
+
+void Change::count_delay(const Holder& holder, const std::string& why) {
+  if (holder.is_counted()) return;
+  count_failure(holder, why);
+  if (is_current(holder) && std::ranges::count(failures_.overdue, holder.id) == 0) {
+    failures_.overdue.push_back(holder.id);
+  }
 }
 
 void Change::record(const Holder& holder, HostState state, const std::string& reason) {
@@ -270,10 +282,12 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
               result.reason);
 }
 
-void Change::count_recheck_failure(const std::string& id, const std::string& why) {
-  const std::string& version = snapshot_.plan.value().terms.version;
-  count_failure({.id = id, .version = version, .round = round_, .first_wave = !tally_.past_first},
-                why);
+Holder Change::as_permit(const Holder& owed_recheck) const {
+  return {.id = owed_recheck.id,
+          .version = snapshot_.plan.value().terms.version,
+          .round = round_,
+          .first_wave = !tally_.past_first,
+          .overdue = owed_recheck.overdue};
 }
 
 void Change::settle_overdue(const Holder& holder) {
@@ -282,9 +296,9 @@ void Change::settle_overdue(const Holder& holder) {
     txn_.compares.push_back(modified_at(key, holder.mod_revision));
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     put(key, "overdue=1\n");
-    return count_recheck_failure(holder.id, kLateRecheckReason);
+    return count_delay(as_permit(holder), kLateRecheckReason);
   }
-  count_failure(holder, kOverdueReason);
+  count_delay(holder, kOverdueReason);
   if (snapshot_.plan.value().terms.release_overdue && holder.is_counted()) {
     announce({"release", holder.id, holder.version, kOverdueReason});
     return free_permit(holder, HostState::failed,
@@ -316,14 +330,14 @@ void Change::end_recheck(const std::string& failure) {
     // A health check that passes after its deadline still counts as a failure, because the
     // rollout's status has been showing that failure since the deadline.
     if (!owed->overdue && are_rechecks_late(snapshot_, now_ms_)) {
-      return count_recheck_failure(snapshot_.id, kLateRecheckReason);
+      return count_failure(as_permit(*owed), kLateRecheckReason);
     }
     return announce({"recheck", snapshot_.id, version, ""});
   }
   Record record = snapshot_.record;
   record.state = HostState::failed;
   record.reason = "its recheck has failed: " + failure;
-  if (!owed->overdue) count_recheck_failure(snapshot_.id, record.reason);
+  count_failure(as_permit(*owed), record.reason);
   announce({"failure", snapshot_.id, version, record.reason});
   reopen(record);
 }

@@ -69,7 +69,9 @@ class Change {
   bool is_current(const Holder& holder) const;
   bool is_canary(const std::string& id) const;
   void count_failure(const Holder& holder, const std::string& why);
-  void count_recheck_failure(const std::string& id, const std::string& why);
+  void count_delay(const Holder& holder, const std::string& why);
+  // Returns the permit under which a host's second health check counts as a failure.
+  Holder as_permit(const Holder& owed_recheck) const;
   void count_begun(Holder& holder);
   void record(const Holder& holder, RolloutHost::State state, const std::string& reason);
 

@@ -139,6 +139,9 @@ struct Tally {
 struct Failures {
   std::int64_t count = 0;
   std::string stop{};  // Why failures have stopped the rollout. Empty if they have not.
+  // The hosts whose missed deadline is part of `count`. If such a host then fails, it is not
+  // counted again. `forgive` empties the list, so that a later failure counts.
+  std::vector<std::string> overdue{};
 
   void describe(session::FieldCodec& codec);
   std::string encode(std::int64_t round) const;

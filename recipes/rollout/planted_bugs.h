@@ -20,6 +20,8 @@ struct PlantedBugs {
   bool canaries_ignored = false;
   bool first_wave_bears_failure = false;  // A failure in the first wave does not force a stop.
   bool resume_forgives = false;           // `resume` also clears a stop after failures.
+  // A host whose missed deadline was forgiven can fail without being counted.
+  bool forgive_covers_later_failure = false;
   bool window_ignored = false;
   bool night_goes_by_next_day = false;  // An overnight maintenance window uses the wrong day.
   bool old_result_counts = false;       // Success with the old version counts for the new one.

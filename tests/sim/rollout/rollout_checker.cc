@@ -76,11 +76,6 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
         key == rollout::Keys::of(keys_.rechecks, news.host)) {
       known_.round.unchecked.erase(news.host);
     }
-    if (key.starts_with(keys_.rechecks)) {
-      const std::string id = rollout::Keys::id_in(keys_.rechecks, key);
-      known_.round.overdue.erase(id);
-      if (!event.kv.value.empty()) known_.round.overdue.insert(id);
-    }
     if (key == keys_.failures) known_.stored_failures = event.kv.value;
     if (!key.starts_with(keys_.holds)) continue;
     const std::string id = rollout::Keys::id_in(keys_.holds, key);
@@ -129,18 +124,23 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
   if (news.kind == "forgive") {
     round.failures = 0;
     round.stopped = false;
+    round.overdue.clear();
   }
   if (news.kind == "recheck") check_soak(news.host + " has passed its recheck");
   if (news.kind == "recheck" || news.kind == "skip") round.unchecked.erase(news.host);
   if (news.kind == "retry") {
+    round.overdue.erase(news.host);
     std::erase_if(round.done_machines,
                   [&news](const auto& done) { return done.first == news.host; });
   }
   const auto holder = known_.holders.find(news.host);
-  const bool counts = holder == known_.holders.end()
-                          ? !round.overdue.contains(news.host)
-                          : holder->second.round == plan.round && !holder->second.is_counted();
+  const bool is_delay = news.reason.find("deadline") != std::string::npos &&
+                        !news.reason.starts_with("its instance");
+  const bool counts = (holder == known_.holders.end() ||
+                       (holder->second.round == plan.round && holder->second.failure.empty())) &&
+                      !round.overdue.contains(news.host);
   if (news.kind == "failure" && counts) {
+    if (is_delay) round.overdue.insert(news.host);
     ++round.failures;
     const bool first =
         !plan.terms.wave_sizes().empty() && !round.past_first_wave && !round.restored;
@@ -165,6 +165,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
   if (event.type != Event::Type::put) {
     const rollout::Holder gone = known_.holders.at(id);
     known_.holders.erase(id);
+    known_.round.overdue.erase(id);
     freed_.insert(gone.token);
     if (news.kind != "release" || news.reason == "order") return;
     simulation_.count("released at the deadline");
@@ -179,6 +180,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
       !is_past_deadline(id))
     fail(id + " is overdue before its deadline");
   if (tokens_.insert(holder.token).second) {
+    known_.round.overdue.erase(id);
     check_admission(holder);
   } else if (event.kv.version == 1) {
     simulation_.count("put back");

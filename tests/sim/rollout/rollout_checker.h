@@ -41,8 +41,10 @@ class RolloutChecker {
       Instant last_end{};
       std::set<std::pair<std::string, std::string>> done_machines{};  // id and machine
       std::set<std::string> unchecked{};  // done, and not checked again since
-      std::set<std::string> overdue{};    // those of them whose delay has counted as their failure
-      bool restored = false;              // permits that were put back may overfill a wave
+      // The hosts whose present attempt has been late since the last `forgive`. That delay and a
+      // failure of the same attempt are one failure.
+      std::set<std::string> overdue{};
+      bool restored = false;  // permits that were put back may overfill a wave
     } round{};
   };
 

@@ -82,6 +82,7 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, canaries_ignored)},
       {PLANTED_BUG(rollout, first_wave_bears_failure)},
       {PLANTED_BUG(rollout, resume_forgives)},
+      {PLANTED_BUG(rollout, forgive_covers_later_failure), "nobody has forgiven"},
       {PLANTED_BUG(rollout, window_ignored)},
       {PLANTED_BUG(rollout, night_goes_by_next_day)},
       {PLANTED_BUG(rollout, old_result_counts)},

@@ -443,7 +443,7 @@ TEST_F(RolloutTest, ACanaryWhoseRecheckFailsAfterAForgivenDelayHoldsTheOthersBac
   EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
   order(Order::forgive);
   report("a", ask("a").recheck, "unhealthy");
-  EXPECT_EQ(ask("b").refusal.reason, Reason::canaries_first);
+  EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
 }
 
 TEST_F(RolloutTest, AListGivesTheFleetAndTheZonesAndRefusesOthers) {
