@@ -21,6 +21,10 @@ std::string Drain::permit_key() const {
   return Keys::of(Keys(rollout).holders, id);
 }
 
+std::string Drain::plan_key() const {
+  return Keys(rollout).plan;
+}
+
 bool Drain::is_attended(const KeyValue& permit) const {
   if (permit.value.empty()) return false;
   const Holder holder = Holder::decode(id, permit.value, permit.mod_revision);

@@ -12,6 +12,10 @@
 // reports (registry/entries.h). The new value embeds the old one, like a stack, so an operator's
 // own setting comes back unchanged, even after a reboot or a failure. An election's candidate is
 // drained in the same way, in the key election::Keys::drain().
+//
+// A drain belongs to the rollout that made it. Each rollout adds and removes its own layer of the
+// stack, so an instance serves again only when no rollout holds it drained. Readers that know
+// nothing of rollouts see the top layer as an ordinary override.
 namespace conclave::rollout {
 
 struct Drain {
@@ -19,11 +23,11 @@ struct Drain {
   std::string rollout{};
   std::string id{};  // The id under which the machine takes part in the rollout.
   // True if the upgrade need not wait for this service instance to come back. That is the case if
-  // the instance registered after the machine was taken out of service. It is also the case if the
-  // instance was not up at that time, while another instance of its service on the machine was up.
+  // the instance registered after the machine was taken out of service, or was not up at that time.
   bool is_late = false;
 
   std::string permit_key() const;
+  std::string plan_key() const;
   // Whether the upgrade that took this machine out of service still holds its permit and has not
   // failed. `permit` is the result of reading permit_key(), with an empty value if it is absent.
   bool is_attended(const KeyValue& permit) const;

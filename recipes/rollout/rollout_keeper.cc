@@ -23,6 +23,13 @@ std::string RolloutKeeper::stop() const {
   return found.empty() ? "" : found.front().text;
 }
 
+// The snapshot is older than the result, if this keeper has written that.
+bool RolloutKeeper::is_host_cleared() const {
+  const Holder* own = snapshot_.own();
+  if (own == nullptr) return snapshot_.record.state != RolloutHost::State::failed;
+  return own->token == permit_.holder.token && result_.kind == RolloutResult::Kind::postponed;
+}
+
 Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(machine::Clocks clocks,
                                                              const TxnResult& answer) {
   Result<Snapshot> snapshot =

@@ -29,11 +29,14 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
                 result.warning.substr(0, kLongestReason)},
         has_gone_back_(was_recorded) {}
 
-  // Call plan(), stop() and has_yielded() only after this state machine has ended.
+  // Call the next four functions only after this state machine has ended.
   const std::optional<StoredPlan>& plan() const { return snapshot_.plan; }
   // Returns why the host should not begin its upgrade, or "" if it can begin. The possible reasons
   // are too many failures, a pause, or an operator's hold on the host. Valid only after `confirm`.
   std::string stop() const;
+  // Whether the host has neither a permit nor a failure that awaits an operator's `retry`. Valid
+  // only after `record`.
+  bool is_host_cleared() const;
   // Whether the keeper has given up the permit because a later version has started.
   bool has_yielded() const { return has_yielded_; }
 

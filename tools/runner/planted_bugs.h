@@ -46,10 +46,18 @@ struct PlantedBugs {
   bool begins_after_stop = false;
   // It does not drain an instance that registers during the upgrade.
   bool misses_late_instance = false;
-  // Its success leaves the drain of another rollout, in which the host has failed.
+  // Its success leaves the drain of a rollout that was deleted.
   bool leaves_earlier_drains = false;
   // Its success ends the drain of another upgrade that is still running.
   bool ends_running_drain = false;
+  // Its success ends the drain of another rollout, in which the host has failed.
+  bool ends_drain_of_other_plan = false;
+  // An instance that returns under a new id escapes the drain of another rollout.
+  bool successor_escapes_drain = false;
+  // It stays drained after an operator's retry, because a standing plan has no more work for it.
+  bool stays_drained_after_retry = false;
+  // It waits for an instance that was not up before the drain.
+  bool awaits_idle_instance = false;
   // A demotion that has failed counts as done.
   bool failed_demotion_counts = false;
   // A candidate whose demotion still fails exits as if it had succeeded.

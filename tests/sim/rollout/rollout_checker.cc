@@ -134,8 +134,8 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
                   [&news](const auto& done) { return done.first == news.host; });
   }
   const auto holder = known_.holders.find(news.host);
-  const bool is_delay = news.reason.find("deadline") != std::string::npos &&
-                        !news.reason.starts_with("its instance");
+  const bool is_delay =
+      news.reason.find("deadline") != std::string::npos && !news.reason.starts_with("its instance");
   const bool counts = (holder == known_.holders.end() ||
                        (holder->second.round == plan.round && holder->second.failure.empty())) &&
                       !round.overdue.contains(news.host);

@@ -10,9 +10,26 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/drains.h"
+#include "conclave/rollout/entries.h"
 
 namespace conclave::console {
 namespace {
+
+// Says how an operator can make the rollout end its drain. The text leads up to the other way, which
+// is to clear the override.
+std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& drain) {
+  const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
+  if (!plan) return "that rollout is deleted, so ";
+  if (plan->aborted) return "start that rollout again, or ";
+  const std::string& result =
+      keys.entry(rollout::Keys::of(rollout::Keys(drain.rollout).records, drain.id)).value;
+  const bool is_due = keys.entry(drain.permit_key()).value.empty() &&
+                      (result.empty() || rollout::Record::decode(result, plan->round).state ==
+                                             RolloutHost::State::due);
+  if (is_due) return "let the host run again, or ";
+  return "repair the host and use conclave rollout retry " + shell_word(drain.rollout) + " " +
+         shell_word(drain.id) + ", or ";
+}
 
 // The drains of one service or election whose permits are gone, or cannot be seen.
 class UnattendedDrains {
@@ -36,9 +53,9 @@ class UnattendedDrains {
     if (left_.count > 0) {
       const std::string text = left_text +
                                summary::first_and_more(left_.subject, left_.count, "was", "were") +
-                               " left drained by the rollout " + left_.drain.rollout +
-                               "; let the host run again, or use conclave override --host " +
-                               left_.drain.host + " --clear";
+                               " left drained by the rollout " + left_.drain.rollout + "; " +
+                               how_the_rollout_ends(keys_, left_.drain) +
+                               "use conclave override --host " + left_.drain.host + " --clear";
       found.push_back({{true, "left_drained", text}, section, name});
     }
     if (unknown_.count > 0) {

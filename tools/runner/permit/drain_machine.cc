@@ -17,6 +17,9 @@ constexpr std::int64_t kDrainPageKeys = 2000;
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(250);
 constexpr Duration kDrainWatchInterval = std::chrono::seconds(1);
 constexpr Duration kLongestHandOver = std::chrono::minutes(5);
+// A host that passes its check only after its deadline gives its instances this long to come up, or
+// the length of the deadline if that is shorter.
+constexpr Duration kOverdueGrace = std::chrono::minutes(1);
 
 // A key that is absent has no value, and its revisions are 0.
 KeyValue key_in(const TxnResult& answer, const std::string& key) {
@@ -48,6 +51,14 @@ bool takes_out_of_service(const KeyValue& override_kv) {
 
 bool is_out_by_operator(const KeyValue& override_kv) {
   return registry::host_mark_of(override_kv).owner.empty() && takes_out_of_service(override_kv);
+}
+
+// Returns the layer of the override that belongs to the same run as `wanted`.
+std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollout::Drain& wanted) {
+  for (const rollout::Drain& drain : rollout::drains_in(override_kv)) {
+    if (drain.is_same_run(wanted)) return drain;
+  }
+  return std::nullopt;
 }
 
 std::string right_text(const char* right, const std::string& prefix) {
@@ -107,6 +118,10 @@ void DrainMachine::proceed(Instant now) {
   }
   if (drains()) watch_sources();
   const std::vector<DrainTarget>& targets = survey_.targets();
+  for (; inherited_ < targets.size() && !CONCLAVE_PLANTED(successor_escapes_drain); ++inherited_) {
+    const DrainTarget& target = targets[inherited_];
+    if (!survey_.drains_to_inherit(target).empty()) return read_other_drains(now, target);
+  }
   const bool awaits = config_.goal == Goal::put_back && !CONCLAVE_PLANTED(puts_back_before_up);
   if (awaits && awaited_ < targets.size()) {
     return read_target(now, Request::await, targets[awaited_]);
@@ -156,7 +171,9 @@ void DrainMachine::read_target(Instant now, Request request, const DrainTarget& 
   if (request == Request::await) {
     keys.push_back(leader_key_for(name));
   } else {
-    for (const rollout::Drain& drain : target.earlier_drains) keys.push_back(drain.permit_key());
+    for (const rollout::Drain& drain : target.earlier_drains) {
+      keys.insert(keys.end(), {drain.permit_key(), drain.plan_key()});
+    }
   }
   Txn txn;
   for (std::string& key : keys) {
@@ -168,6 +185,16 @@ void DrainMachine::read_target(Instant now, Request request, const DrainTarget& 
     txn.success.emplace_back(Get{.key = queue, .range_end = prefix_end(queue), .count_only = true});
   }
   send(now, request, std::move(txn));
+}
+
+void DrainMachine::read_other_drains(Instant now, const DrainTarget& target) {
+  Txn txn{.success = {Get{.key = target.key}, Get{.key = drain_.permit_key()}}};
+  for (const OtherDrain& other : survey_.drains_to_inherit(target)) {
+    for (const std::string& key : {other.key, other.drain.permit_key(), other.drain.plan_key()}) {
+      txn.success.emplace_back(Get{.key = key});
+    }
+  }
+  send(now, Request::other_drains, std::move(txn));
 }
 
 void DrainMachine::watch_sources() {
@@ -220,7 +247,7 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     return;
   }
   // A full store answers the read before each write.
-  if (request != Request::target) {
+  if (request != Request::target && request != Request::other_drains) {
     backoff_.reset();
     if (std::exchange(in_outage_, false)) actions_.emplace_back(Fact(machine::OutageOver{}));
   }
@@ -230,6 +257,8 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     on_page(std::get<GetResult>(answer->results.at(0)));
   } else if (request == Request::write) {
     if (answer->succeeded) note_edit();
+  } else if (request == Request::inheritance) {
+    if (answer->succeeded) ++inherited_;
   } else if (request == Request::election) {
     return on_election(clocks, *answer);
   } else if (request == Request::leaders) {
@@ -268,6 +297,13 @@ bool DrainMachine::bears_refusal(Request request) {
     drop_source();
     return true;
   }
+  if (request == Request::other_drains || request == Request::inheritance) {
+    note(survey_.targets().at(inherited_++).text() +
+             " may escape the drain of another rollout, because the user may not read that "
+             "rollout or drain this instance",
+         true);
+    return true;
+  }
   if (request != Request::target && request != Request::write) return false;
   DrainTarget& target = survey_.targets().at(edited_);
   if (request == Request::target && !drains()) {
@@ -276,7 +312,7 @@ bool DrainMachine::bears_refusal(Request request) {
     };
     const auto unknown = std::ranges::find_if(target.earlier_drains, is_of_other_rollout);
     if (unknown == target.earlier_drains.end()) return false;
-    note("cannot tell whether the rollout " + unknown->rollout + " still works on this machine; " +
+    note("cannot tell whether the rollout " + unknown->rollout + " still needs its drain; " +
              right_text("read", rollout::Keys(unknown->rollout).root),
          true);
     target.earlier_drains.erase(unknown);
@@ -352,7 +388,8 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& ans
     proceed_at_ = now + kDrainPollInterval;
     return;
   }
-  if (request == Request::await) return await(now, answer, holder.overdue);
+  if (request == Request::other_drains) return inherit(now, answer);
+  if (request == Request::await) return await(now, answer, holder);
   if (request == Request::target) return edit(now, answer);
   // A wiped store can hand out the same revision again, but its receipt has never been rewritten.
   const KeyValue receipt = key_in(answer, receipt_key_);
@@ -361,25 +398,50 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& ans
   proceed_at_ = now + kDrainWatchInterval;
 }
 
-std::optional<rollout::Drain> DrainMachine::own_drain_in(const KeyValue& stored) const {
-  for (const rollout::Drain& drain : rollout::drains_in(stored)) {
-    if (drain.is_same_run(drain_)) return drain;
+// An upgrade that is still running drains new instances itself, and may be ending its drain right
+// now. So only the drain of a failed upgrade is inherited, and only while that drain exists.
+void DrainMachine::inherit(Instant now, const TxnResult& answer) {
+  const DrainTarget& target = survey_.targets().at(inherited_);
+  const KeyValue stored = key_in(answer, target.key);
+  KeyValue next = stored;
+  std::vector<Compare> compares;
+  for (OtherDrain& other : survey_.drains_to_inherit(target)) {
+    const KeyValue source = key_in(answer, other.key);
+    const KeyValue permit = key_in(answer, other.drain.permit_key());
+    if (!drain_in(source, other.drain) || drain_in(stored, other.drain) ||
+        other.drain.is_attended(permit) || key_in(answer, other.drain.plan_key()).value.empty()) {
+      continue;
+    }
+    other.drain.is_late = true;
+    next.value = rollout::with_drain(next, other.drain);
+    compares.push_back(modified_at(source.key, source.mod_revision));
+    compares.push_back(modified_at(permit.key, permit.mod_revision));
   }
-  return std::nullopt;
+  if (compares.empty() || is_out_by_operator(stored)) {
+    ++inherited_;
+    return proceed(now);
+  }
+  Txn txn = registry::replace_override(stored, next.value);
+  txn.compares.insert(txn.compares.end(), compares.begin(), compares.end());
+  send(now, Request::inheritance, std::move(txn));
 }
 
-void DrainMachine::await(Instant now, const TxnResult& answer, bool is_overdue) {
+void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Holder& permit) {
+  const Duration grace =
+      std::min<Duration>(kOverdueGrace, std::chrono::milliseconds(permit.timer_ms));
+  const Instant awaits_until = awaits_until_.value_or(permit.overdue ? now + grace : now);
+  awaits_until_ = awaits_until;
+  const bool is_overdue = permit.overdue && now >= awaits_until;
   const DrainTarget& target = survey_.targets().at(awaited_);
-  const std::optional<rollout::Drain> own = own_drain_in(key_in(answer, target.key));
+  const std::optional<rollout::Drain> own = drain_in(key_in(answer, target.key), drain_);
   if (target.election.empty()) {
     const KeyValue instance = instance_in(answer, target.instance);
     const bool is_up = reports_itself_up(answer, target.instance);
-    if (!is_up && !instance.value.empty() && (own || !target.earlier_drains.empty())) {
-      return wait_for(now, target.text(), is_overdue);
-    }
+    const bool is_missed = !is_up && own && !own->is_late;
+    if (is_missed && !instance.value.empty()) return wait_for(now, target.text(), is_overdue);
     Turnover& turnover = turnover_[target.instance.service];
     // If an instance is gone for good, an operator ends the wait by lifting its drain.
-    if (!is_up && own && !own->is_late) turnover.gone.push_back(target.text());
+    if (is_missed) turnover.gone.push_back(target.text());
     // An instance that an operator has taken out of service has no drain, however old it is.
     const bool is_new = own ? own->is_late : !is_out_by_operator(key_in(answer, target.key));
     if (is_up && is_new && survey_.is_own_instance(target.instance, instance)) {
@@ -425,7 +487,7 @@ std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValu
   if (is_out_by_operator(stored)) return stored.value;
   rollout::Drain drain = drain_;
   drain.is_late = target.is_late;
-  return rollout::with_drain(stored, own_drain_in(stored).value_or(drain));
+  return rollout::with_drain(stored, drain_in(stored, drain_).value_or(drain));
 }
 
 // Adds the compares which hold as long as no other upgrade begins under a drain that is ended.
@@ -437,6 +499,12 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
   for (const rollout::Drain& drain : target.earlier_drains) {
     const KeyValue permit = key_in(answer, drain.permit_key());
     if (drain.is_attended(permit) && !CONCLAVE_PLANTED(ends_running_drain)) continue;
+    // Another rollout's drain stays as long as that rollout exists, because this run's check does
+    // not show that the other upgrade has been repaired.
+    if (drain.rollout != drain_.rollout && !CONCLAVE_PLANTED(ends_drain_of_other_plan)) {
+      if (!key_in(answer, drain.plan_key()).value.empty()) continue;
+      compares.push_back(absent(drain.plan_key()));
+    }
     compares.push_back(modified_at(permit.key, permit.mod_revision));
     stored.value = rollout::without_drain(stored, drain);
   }

@@ -24,8 +24,11 @@ namespace conclave::runner {
 // A leader that sees the drain hands over by itself (election/failover/rules/drain.h). The drain
 // time begins when it has, or when it is clear that it will not.
 //
-// The drain belongs to the machine, whose instances may get new ids at each start. So an instance
-// that has gone counts as up if a new instance of its service is up on the machine, one for one.
+// Only the instances that were up before the drain have to be up afterwards.
+//
+// A drain covers the machine, whose instances may get new ids at each start. So an instance that
+// has gone counts as up if a new instance of its service is up on the machine, one for one. For the
+// same reason, a new instance inherits the drain that another rollout has left on its service.
 //
 // Each operation first rewrites the permit's receipt, and all its writes compare that key. A
 // delayed request of an earlier operation therefore has no effect.
@@ -37,7 +40,7 @@ class DrainMachine {
  public:
   enum class Goal : std::uint8_t {
     drain,     // ends when the instances have been out of service for the drain time
-    put_back,  // first waits until all of them report themselves up
+    put_back,  // first waits until those that were up report themselves up again
     undo,      // puts them back at once, and needs no permit
     keep,      // drains what appears, and what the store has lost; see keeper()
   };
@@ -47,7 +50,8 @@ class DrainMachine {
     std::string host{};  // the machine's name in the instances' addresses, in its canonical form
     Goal goal = Goal::drain;
     Duration drain_time{};
-    // The machine has passed a check, so `put_back` also ends the drains of earlier runs.
+    // The machine has passed a check, so `put_back` also ends the drains that were left by
+    // this rollout under another id, and by rollouts that are deleted.
     bool is_proven = false;
     bool awaits_hand_over = false;  // for the goal `drain`
     std::string host_name{};        // see DrainSurvey
@@ -87,6 +91,7 @@ class DrainMachine {
   std::string instances() const;
   // Whether the machine has anything to drain, or to move to another machine.
   bool has_found_anything() const { return !survey_.targets().empty(); }
+  bool finds_only_others() const { return survey_.finds_only_others(); }
   // Whether something stays in service because the user lacks a right.
   bool lacks_right() const { return lacks_right_; }
 
@@ -95,6 +100,8 @@ class DrainMachine {
     none,
     fence,
     page,
+    other_drains,
+    inheritance,
     await,
     target,
     write,
@@ -120,6 +127,7 @@ class DrainMachine {
   void finish_drain(Instant now);
   void send(Instant now, Request request, Txn txn);
   void read_target(Instant now, Request request, const DrainTarget& target);
+  void read_other_drains(Instant now, const DrainTarget& target);
   void watch_sources();
   void drop_source();
   bool bears_refusal(Request request);
@@ -128,13 +136,13 @@ class DrainMachine {
   void on_election(machine::Clocks clocks, const TxnResult& answer);
   void on_leaders(const TxnResult& answer);
   void on_reading(Instant now, Request request, const TxnResult& answer);
-  void await(Instant now, const TxnResult& answer, bool is_overdue);
+  void inherit(Instant now, const TxnResult& answer);
+  void await(Instant now, const TxnResult& answer, const rollout::Holder& permit);
   void wait_for(Instant now, const std::string& instance, bool is_overdue);
   void edit(Instant now, const TxnResult& answer);
   std::string drained_value(const DrainTarget& target, const KeyValue& stored) const;
   std::string restored_value(const DrainTarget& target, const TxnResult& answer,
                              std::vector<Compare>& compares) const;
-  std::optional<rollout::Drain> own_drain_in(const KeyValue& stored) const;
   void note_edit();
   void note(std::string text, bool is_warning = false);
   void end(Result<void> result);
@@ -149,11 +157,13 @@ class DrainMachine {
   // The steps in their order. Each is taken again if something makes it due again.
   std::optional<std::int64_t> fenced_at_{};  // the receipt's revision, once it has been rewritten
   bool is_surveyed_ = false;                 // all sources have been read once
-  std::size_t awaited_ = 0;                  // the number of targets that are up
-  std::size_t edited_ = 0;                   // and of those that have their final value
-  std::size_t settled_ = 0;  // and of those that are known not to lead, or to stay leader
+  std::size_t inherited_ = 0;  // the number of targets that have the drains of other rollouts
+  std::size_t awaited_ = 0;    // the number of targets that are up
+  std::size_t edited_ = 0;     // and of those that have their final value
+  std::size_t settled_ = 0;    // and of those that are known not to lead, or to stay leader
   std::optional<Instant> settled_by_{};         // the end of the wait for that
   std::optional<Instant> drained_at_{};         // the end of the drain time
+  std::optional<Instant> awaits_until_{};       // the wait for instances does not end earlier
   std::map<std::string, Turnover> turnover_{};  // by service, among the first `awaited_` targets
 
   Request pending_ = Request::none;

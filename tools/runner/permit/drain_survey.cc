@@ -7,6 +7,7 @@
 
 #include "conclave/election/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/runner/planted_bugs.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::runner {
@@ -45,6 +46,7 @@ void DrainSurvey::take(const KeyValue& kv) {
   if (kv.key.starts_with(roots::kElections)) return take_of_election(kv);
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   if (!name) return;
+  if (name->kind == registry::EntryName::Kind::instance) has_instances_ = true;
   if (is_own_leader(*name, kv)) elected_services_.insert(name->service);
   if (const std::string service = elected_service_of(*name); !service.empty()) {
     const bool is_here =
@@ -65,10 +67,9 @@ void DrainSurvey::take(const KeyValue& kv) {
 void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue& kv) {
   if (is_own_instance(name, kv)) {
     DrainTarget target = target_of(name.service, name.id);
-    if (const Result<Instance> instance = registry::decode_instance(name, kv); !is_late_) {
-      const bool is_up = instance && instance->status == InstanceStatus::up;
-      is_up ? served_services_.insert(name.service) : idle_keys_.insert(target.key);
-    }
+    const Result<Instance> instance = registry::decode_instance(name, kv);
+    const bool is_up = instance && instance->status == InstanceStatus::up;
+    if (!is_late_ && !is_up) idle_keys_.insert(target.key);
     add(std::move(target));
   }
   if (!is_own_leader(name, kv)) return;
@@ -111,6 +112,9 @@ void DrainSurvey::add_namesakes() {
   }
 }
 
+// Marks the instances that need not be up after the upgrade. An instance that is not up now, such
+// as a standby, is one of them, unless an earlier process has drained it while it was up.
+//
 // An instance that an earlier process has not drained is newer than that drain, if the upgrade has
 // begun. Otherwise it has to outlast the upgrade, unless it replaces a drained one that is not up.
 void DrainSurvey::mark_newcomers(bool has_begun) {
@@ -125,26 +129,17 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
   for (DrainTarget& target : targets_) {
     if (!target.election.empty()) continue;
     const auto drained = own_drains_.find(target.key);
+    const bool is_idle = idle_keys_.contains(target.key) && !CONCLAVE_PLANTED(awaits_idle_instance);
     target.is_late = drained != own_drains_.end()
                          ? drained->second.is_late
-                         : has_begun || vacancies[target.instance.service]-- > 0;
-    target.is_optional = target.is_optional || target.is_late;
-  }
-}
-
-// An application that has moved to another port leaves its former entry with an agent, as down or
-// as starting. Nothing will replace that entry. A machine on which no instance of a service is up
-// is different, because its upgrade is meant to repair them.
-void DrainSurvey::mark_leftovers() {
-  for (DrainTarget& target : targets_) {
-    target.is_late =
-        idle_keys_.contains(target.key) && served_services_.contains(target.instance.service);
+                         : has_begun || is_idle || vacancies[target.instance.service]-- > 0;
+    target.is_optional = target.is_optional || (target.is_late && has_own_drain());
   }
 }
 
 void DrainSurvey::end_first_pass(bool has_begun) {
   add_namesakes();
-  has_own_drain() ? mark_newcomers(has_begun) : mark_leftovers();
+  mark_newcomers(has_begun && has_own_drain());
   is_late_ = true;
 }
 
@@ -154,13 +149,27 @@ void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
     if (drain.is_same_run(drain_)) {
       is_own = true;
       own_drains_.insert_or_assign(target.key, target).first->second.is_late = drain.is_late;
-    } else if (drain.host == drain_.host && wanted_ == Wanted::all_drains) {
-      target.earlier_drains.push_back(drain);
+    } else if (std::ranges::count(hosts_, drain.host) > 0) {
+      if (wanted_ == Wanted::all_drains) target.earlier_drains.push_back(drain);
+      if (drain.rollout == drain_.rollout || !target.election.empty()) continue;
+      std::erase_if(other_drains_, [&](const OtherDrain& known) {
+        return known.service == target.instance.service && known.drain.is_same_run(drain);
+      });
+      other_drains_.push_back({target.instance.service, target.key, drain});
     }
   }
   if (wanted_ != Wanted::in_service && (is_own || !target.earlier_drains.empty())) {
     add(std::move(target));
   }
+}
+
+std::vector<OtherDrain> DrainSurvey::drains_to_inherit(const DrainTarget& target) const {
+  if (!target.is_late && !target.is_undrained) return {};
+  std::vector<OtherDrain> drains = other_drains_;
+  std::erase_if(drains, [&](const OtherDrain& other) {
+    return other.service != target.instance.service || other.key == target.key;
+  });
+  return drains;
 }
 
 void DrainSurvey::add(DrainTarget target) {

@@ -29,6 +29,13 @@ struct DrainTarget {
   std::string text() const;  // "web/web-3", "the candidate of db"
 };
 
+// Another rollout's drain of an instance on this machine.
+struct OtherDrain {
+  std::string service{};
+  std::string key{};  // which has the drain as a layer
+  rollout::Drain drain{};
+};
+
 // Picks the targets of one run's drain out of the keys of the registry and of elections. Pure.
 class DrainSurvey {
  public:
@@ -62,6 +69,11 @@ class DrainSurvey {
   const std::vector<DrainTarget>& targets() const { return targets_; }
   // Whether this run, or an earlier one with its rollout and id, has drained something already.
   bool has_own_drain() const { return !own_drains_.empty(); }
+  // Whether the registry has instances, although nothing in the store belongs to this machine.
+  bool finds_only_others() const { return has_instances_ && targets_.empty() && !has_own_drain(); }
+  // The drains that `target` may have to take over, because it is new and may replace an instance
+  // that another rollout has drained. There is one for each run of another rollout.
+  std::vector<OtherDrain> drains_to_inherit(const DrainTarget& target) const;
   // The services whose election this machine has been seen to lead. A drain would also hide the
   // next leader, so their shared entries are no targets.
   const std::vector<std::string>& led_services() const { return led_services_; }
@@ -73,7 +85,6 @@ class DrainSurvey {
   void take_of_election(const KeyValue& kv);
   void add_namesakes();
   void mark_newcomers(bool has_begun);
-  void mark_leftovers();
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
@@ -82,12 +93,11 @@ class DrainSurvey {
   Wanted wanted_;
   std::vector<std::string> hosts_;
   bool is_late_ = false;
+  bool has_instances_ = false;
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
-  // As the first pass has found the machine: the keys of the targets that are not up,
-  // and the services with an instance that is up.
-  std::set<std::string> idle_keys_{};
-  std::set<std::string> served_services_{};
+  std::vector<OtherDrain> other_drains_{};
+  std::set<std::string> idle_keys_{};  // of the targets that were not up in the first pass
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};
   // Candidates with the machine's host name count only in elections where no VALUE names the

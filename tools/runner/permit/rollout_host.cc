@@ -78,8 +78,9 @@ RolloutHostMachine::RolloutHostMachine(Host host, RolloutHostOptions options, st
 }
 
 HostStep RolloutHostMachine::start(const std::optional<RolloutRun>& saved) {
-  if (!saved || (saved->phase == RunPhase::ended && options_.resume_only)) return acquire();
+  if (!saved) return acquire();
   run_ = *saved;
+  if (run_.phase == RunPhase::ended && options_.resume_only && !has_left_drain()) return acquire();
   const Result<bool> checkpoint = has_checkpoint();
   if (!checkpoint) return exit(checkpoint.error());
   run_.resume(boot(), *checkpoint);
@@ -163,9 +164,23 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
 
 HostStep RolloutHostMachine::on_rechecked(std::string failure, int signal) {
   if (signal != 0) return exit(Outcome{.signal = signal});
+  if (recheck_ticket_ == 0) return end_left_drain(failure);
   if (failure.empty()) host_.tell(options_.request.id + " has passed its recheck");
   options_.request.rechecked = RolloutRecheck{recheck_ticket_, std::move(failure)};
   return Step::acquire;
+}
+
+// Under --resume a failed check is an error, so that systemd starts the line again.
+HostStep RolloutHostMachine::end_left_drain(const std::string& check_failure) {
+  if (check_failure.empty()) {
+    host_.tell(options_.request.id + " is healthy again, so its drain ends");
+    run_.may_undo_drain = true;
+    return Step::undo_drain;
+  }
+  const Error error{Errc::refused, options_.request.id + " stays drained: " + check_failure};
+  if (options_.resume_only) return exit(error);
+  host_.warn(error.message);
+  return outcome_ ? Step::exit : acquire();
 }
 
 HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
@@ -175,6 +190,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   run_ = run_.successor(given, options_.request.machine, options_.reboots,
                         keeps_checkpoint && checkpoint && *checkpoint);
   run_.reboots_if_needed = options_.reboots_if_needed;
+  has_tried_undo_ = false;
   plan_ = permit().plan;
   was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
   stop_.clear();
@@ -224,6 +240,7 @@ HostStep RolloutHostMachine::work() {
   const bool asks = is_new && options_.has_condition &&
                     std::exchange(condition_, Condition::before_work) != Condition::before_work;
   if (runs_command && !drains && !asks) run_.begin_command(boot());
+  if (drains && !asks) run_.is_drained = true;
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     outcome_.emplace(saved.error());
     run_.may_undo_drain = was_in_service_;
@@ -255,6 +272,9 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
   const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
   has_drained_ = true;
   if (drained && signal == 0 && !lost) {
+    if (drainer_->finds_only_others()) {
+      drain_warning_ = "nothing is drained, because no instance in the registry is this machine's";
+    }
     if (run_.phase != RunPhase::working) return work();
     tell_of_drain();
     // The drain has taken time, in which the version may have been withdrawn or stopped.
@@ -278,6 +298,9 @@ void RolloutHostMachine::tell_of_drain() {
     run_.warn(
         "it was not fully drained and protected, because its user lacks a right that its log "
         "names");
+  }
+  if (options_.drains_own_hosts && !drain_warning_.empty()) {
+    host_.warn(drain_warning_ + "; if one is, name its address with --drain-host");
   }
   if (drainer_->has_found_anything() || options_.drains_own_hosts) return;
   host_.warn("nothing is drained: no instance has an address at " + drain_host());
@@ -351,6 +374,7 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
   outcome_.emplace(Outcome{.signal = signal});
   if (done) {
     has_put_back_ = true;
+    run_.is_drained = false;
     const std::string instances = drainer_->instances();
     if (!instances.empty()) host_.tell("back in service: " + instances);
     run_.end_check(Settled::yes);
@@ -364,7 +388,11 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
 
 HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signal) {
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
-  if (done && std::exchange(run_.may_undo_drain, false)) save_or_warn();
+  has_tried_undo_ = true;
+  if (done && std::exchange(run_.may_undo_drain, false)) {
+    run_.is_drained = false;
+    save_or_warn();
+  }
   if (!done && done.error().code != Errc::permission_denied) {
     host_.warn("instances at " + drain_host() + " may stay drained: " + done.error().message);
   }
@@ -401,8 +429,7 @@ HostStep RolloutHostMachine::postpone(std::string why) {
 // A result that the store has had is recorded again, in case the store was restored from a backup.
 HostStep RolloutHostMachine::record() {
   if (run_.phase == RunPhase::ending) save_or_warn();
-  return run_.may_undo_drain && !std::exchange(has_tried_undo_, true) ? Step::undo_drain
-                                                                      : Step::record;
+  return run_.may_undo_drain && !has_tried_undo_ ? Step::undo_drain : Step::record;
 }
 
 HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signal) {
@@ -429,6 +456,12 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   if (outcome_ && recorded && is_success && !has_failed && may_owe_recheck()) {
     options_.request.rechecks_only = true;
     return acquire();
+  }
+  const bool is_interrupted = signal != 0 || (outcome_ && *outcome_ && (*outcome_)->signal != 0);
+  if (recorded && !is_interrupted && has_left_drain() && keeper_ && keeper_->is_host_cleared() &&
+      !std::exchange(has_checked_left_drain_, true)) {
+    recheck_ticket_ = 0;
+    return Step::recheck;
   }
   if (outcome_) return Step::exit;
   if (result.kind == RolloutResult::Kind::broken) {
@@ -495,6 +528,12 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() {
 std::string RolloutHostMachine::drain_host() const {
   const std::string admitted = permit().holder.drain_host;
   return registry::canonical_host(admitted.empty() ? options_.request.drain_host : admitted);
+}
+
+// Whether a run under a standing plan has ended with a drain that the host's check could end.
+bool RolloutHostMachine::has_left_drain() const {
+  return run_.phase == RunPhase::ended && run_.is_drained && run_.version.empty() &&
+         options_.has_check && !CONCLAVE_PLANTED(stays_drained_after_retry);
 }
 
 bool RolloutHostMachine::may_owe_recheck() const {

@@ -43,6 +43,9 @@ struct RolloutHostOptions {
 // plan with --recheck, a process that has recorded a success goes on as for a finished run, but
 // takes no other permit. With --only-if, `ask_condition` comes before `acquire`, and again before
 // the work. With --reboot-if-needed, `reboot` follows the command's success.
+//
+// A standing plan may have no more work for a host that has failed and stays drained. So once an
+// operator has used `retry`, `record` leads to `recheck`, and from there to `undo_drain`.
 class RolloutHostMachine {
  public:
   enum class Step : std::uint8_t {
@@ -102,6 +105,8 @@ class RolloutHostMachine {
   std::string drain_host() const;
   // Why the host has declined its turn in this process. Empty: it has not.
   const std::string& declined() const { return declined_; }
+  // A warning about the drain, which belongs into each report of the host's phase. Empty: none.
+  const std::string& drain_warning() const { return drain_warning_; }
   const RolloutRun& run() const { return run_; }
   const PermitFiles& files() const { return files_; }
   const std::string& what() const { return what_; }
@@ -112,6 +117,7 @@ class RolloutHostMachine {
   rollout::SavedPermit permit() const { return rollout::SavedPermit::decode(run_.permit).value(); }
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
+  bool has_left_drain() const;
   Result<bool> has_checkpoint() const;
   void save_or_warn();
   void tell_of_drain();
@@ -119,6 +125,7 @@ class RolloutHostMachine {
   Step begin(const RolloutPermit& given, int signal);
   Step work();
   Step end_work(bool lost);
+  Step end_left_drain(const std::string& check_failure);
   Step postpone(std::string why);
   Step record();
   void note_recorded(bool is_held);
@@ -139,10 +146,12 @@ class RolloutHostMachine {
   enum class Condition : std::uint8_t { unasked, before_queue, before_work };
   Condition condition_ = Condition::unasked;  // when it was last asked
   std::string declined_{};
+  std::string drain_warning_{};
   bool was_reinstated_ = false;  // the store had lost the permit when this process started
   bool has_drained_ = false;
   bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started
   bool has_tried_undo_ = false;
+  bool has_checked_left_drain_ = false;
   bool has_put_back_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // during the work

@@ -205,7 +205,9 @@ class RolloutPolicy {
 
   void report(const char* phase, const char* text) const {
     const auto permit = rollout::SavedPermit::decode(machine_.run().permit);
-    reporter_.report({phase, text, permit.value().holder.token});
+    const std::string& warning = machine_.drain_warning();
+    reporter_.report(
+        {phase, text + (warning.empty() ? "" : "; " + warning), permit.value().holder.token});
   }
 
   // A host in a queue is known by its key there.

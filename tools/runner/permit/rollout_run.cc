@@ -125,7 +125,8 @@ RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& 
           .machine_id = on_host,
           .needs_reboot = reboots && !booted,
           .has_booted = booted,
-          .phase = is_done ? Phase::ending : Phase::working};
+          .phase = is_done ? Phase::ending : Phase::working,
+          .is_drained = is_drained};
 }
 
 std::string RolloutRun::encode() const {
@@ -142,6 +143,7 @@ std::string RolloutRun::encode() const {
   fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
   fields.set("reason", result.reason);
   if (may_undo_drain) fields.set("may_undo_drain", 1);
+  if (is_drained) fields.set("is_drained", 1);
   if (is_retry) fields.set("is_retry", 1);
   if (reboots_if_needed) fields.set("reboots_if_needed", 1);
   if (not_now_ms != 0) fields.set("not_now_ms", not_now_ms);
@@ -169,7 +171,8 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .is_retry = fields->has("is_retry"),
       .warnings = fields->lines("warnings"),
       .reboots_if_needed = fields->has("reboots_if_needed"),
-      .not_now_ms = fields->bounded_number("not_now_ms")};
+      .not_now_ms = fields->bounded_number("not_now_ms"),
+      .is_drained = fields->has("is_drained")};
 }
 
 }  // namespace conclave::runner

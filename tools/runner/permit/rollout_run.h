@@ -54,6 +54,8 @@ struct RolloutRun {
   std::vector<std::string> warnings{};  // for the operator, together with a success
   bool reboots_if_needed = false;       // Conclave reboots the host, after the command's success
   std::int64_t not_now_ms = 0;          // see rollout::GroupSurvey
+  // This run or an earlier one has drained the host, and none has ended that drain since.
+  bool is_drained = false;
 
   // A new process has found the run.
   void resume(const Boot& now, bool has_checkpoint);
