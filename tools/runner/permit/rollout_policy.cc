@@ -38,8 +38,23 @@ constexpr int kNoRebootNeededStatus = 3;
 // conclave-reboot.service. On Debian, only a hook of some package makes /run/reboot-required for a
 // new kernel, so without such a hook the system cannot tell. The exit status of dnf is the same for
 // "needed" and for a missing plugin, so its words count.
+//
+// needrestart also knows of old microcode, and of processes that use replaced libraries. It only
+// lists them here. Conclave's own units do not count, because they are about to end. A reboot does
+// not cure everything that needrestart reports, such as a newer kernel that is not the default.
+// A version reboots a host at most once, but a standing plan would do so for ever. So there the
+// verdict counts only if dpkg has changed a package since the boot.
 constexpr const char* kRebootIfNeededLine = R"sh(
-if ! test -e /run/reboot-required; then
+is_outdated() {
+  verdict=$(timeout 45 needrestart -b -r l 2>/dev/null </dev/null)
+  echo "$verdict" | grep -Ev ': conclave-(rollout@|reboot)' |
+    grep -Eq '^NEEDRESTART-(KSTA: [23]|UCSTA: 2|SVC:|SESS:)' || return
+  test -n "$CONCLAVE_ROLLOUT_VERSION" ||
+    find /var/lib/dpkg/info -maxdepth 0 -newermt "@$(sed -n 's/^btime //p' /proc/stat)" \
+      ! -newermt now 2>/dev/null | grep -q .
+}
+if ! test -e /run/reboot-required && ! is_outdated; then
+  test -d /var/lib/dpkg/info && echo "$verdict" | grep -q '^NEEDRESTART-KSTA: [123]' && exit 3
   grep -qs reboot-required /etc/kernel/postinst.d/* && exit 3
   LC_ALL=C dnf needs-restarting -r 2>/dev/null | grep -q '^Reboot should not be' && exit 3
   zypper needs-rebooting >/dev/null 2>&1 && exit 3
@@ -239,10 +254,11 @@ class RolloutPolicy {
     report(rollout::kRebootingActivity, "it waits for a reboot");
     const HeldTurn turn = keep();
     const std::jthread drain_keeper = keep_drain();
+    const Variables variables{{"CONCLAVE_ROLLOUT_VERSION", machine_.run().version}};
     int status = -1;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
-        status = status_of_line(lines_.reboot, {}, stop);
+        status = status_of_line(lines_.reboot, variables, stop);
         if (status != kNotNowStatus) break;
         report(rollout::kRebootingActivity,
                "its reboot waits for an update or for a program that blocks shutdowns");
