@@ -120,6 +120,48 @@ class Agent(Rig):
         self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
         self.comes_to(a="up", b="up", c="draining")
 
+    def test_a_restart_keeps_an_instance_whose_check_outlasts_the_lease(self) -> None:
+        answers = threading.Event()
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                answers.wait()
+                self.send_response(200)
+                self.end_headers()
+
+            def log_message(self, *words: object) -> None:
+                pass
+
+        def lease() -> int:
+            found = json.loads(self.output("get", "--prefix", "+svc/", "-w", "json")).get("kvs")
+            return int(found[0]["lease"]) if found else 0
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        self.addCleanup(answers.set)
+        answers.set()
+        agent = self.start_agent("--ttl", "1h")
+        self.register("a", Check={"HTTP": f"http://127.0.0.1:{server.server_port}/", "Interval": "1h", "Timeout": "5m"})
+        self.comes_to(a="up")
+        answers.clear()
+        former = lease()
+        agent.kill()
+        agent.wait()
+        agent = self.start_agent("--ttl", "1h")
+        self.until("the takeover", lambda: lease() not in (0, former))
+        self.do("lease", "revoke", f"{former:x}")
+        self.comes_to(a="up")
+        # An agent that has been away for longer than its lease does not trust the saved result.
+        agent.kill()
+        agent.wait()
+        self.do("lease", "revoke", f"{lease():x}")
+        self.start_agent()
+        self.register("b")
+        self.comes_to(b="up")
+        answers.set()
+        self.comes_to(a="up", b="up")
+
     def test_an_unreadable_file_costs_only_its_service(self) -> None:
         agent = self.start_agent()
         for name in "ab":

@@ -270,6 +270,27 @@ TEST_F(AgentTest, SaysWhyACheckHasNeverPassedAndKeepsItsCountOverARestart) {
   EXPECT_EQ(web().status, InstanceStatus::down);
 }
 
+TEST_F(AgentTest, ARestartTakesOverAListedInstanceBeforeAnyKindOfProbeHasEnded) {
+  for (const std::string target : {R"("HTTP":"http://h/")", R"("TCP":":80")", R"("GRPC":"h:80")"}) {
+    for (const Result<void>& result : {Result<void>(), Result<void>(Error{Errc::io, "slow"})}) {
+      EXPECT_EQ(enroll(R"("Check":{"Interval":"1s",)" + target + "}"), "200");
+      end_probes(result);
+      Instance listed = web();
+      restart();
+      EXPECT_EQ(agent_.value().unprobed_instances().size(), 1U);
+      const InstanceStatus saved = listed.status;
+      listed.status = result ? InstanceStatus::down : InstanceStatus::up;
+      agent_.value().on_still_listed(now_, listed);
+      EXPECT_TRUE(instances_.empty()) << "the registry contradicts the file: " << target;
+      listed.status = saved;
+      agent_.value().on_still_listed(now_, listed);
+      EXPECT_EQ(web().status, saved) << target;
+      end_probes(Error{Errc::io, "it fails"});
+      EXPECT_EQ(web().status, InstanceStatus::down) << target;
+    }
+  }
+}
+
 TEST_F(AgentTest, AFieldWithOneAllowedWordMayBeEmptyInAnyType) {
   for (const std::string field : {R"("Kind":)", R"("Namespace":)", R"("Partition":)"}) {
     for (const char* empty : {"\"\"", "null", "false", "0", "{}", "[]"}) {

@@ -491,6 +491,30 @@ void Agent::deregister_if_overdue(Instant now, const Service& service, const Che
   static_cast<void>(deregister_service(now, id));
 }
 
+std::vector<Instance> Agent::unprobed_instances() const {
+  std::vector<Instance> instances;
+  for (const auto& [id, service] : services_) {
+    if (service.announced || service.is_dormant || service.definition.port == 0) continue;
+    instances.push_back(instance_of(service));
+  }
+  return instances;
+}
+
+// The saved results count only if the registry agrees with them. A full disk may have kept a result
+// from being saved, and a reboot makes all checks critical.
+void Agent::on_still_listed(Instant now, const Instance& listed) {
+  const auto id = listed.metadata.find(marks::kId);
+  const auto found = id == listed.metadata.end() ? services_.end() : services_.find(id->second);
+  if (found == services_.end() || found->second.announced) return;
+  Service as_saved = found->second;
+  for (Check& check : as_saved.checks) check.is_known = true;
+  const Instance saved = instance_of(as_saved);
+  if (saved.service != listed.service || saved.id != listed.id || saved.status != listed.status) {
+    return;
+  }
+  publish(now, found->second = std::move(as_saved));
+}
+
 void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result) {
   const auto [service, check] = find_check(id.check_id);
   if (check == nullptr ||

@@ -62,9 +62,10 @@ struct AgentConfig {
 //   has a check with a warning       up, with the weight for warnings
 //   otherwise                        up
 //
-// A restarted agent announces a service only when its probes have run. Until then the key of the
-// former process stands, so a restart changes nothing for the gateways. A TTL check gets a whole
-// TTL again, because the application could not report meanwhile; after a reboot it is critical.
+// A restarted agent may have been away for long, so it announces a service only when the service's
+// probes have run. But if the key of the former process still stands, the agent takes that key over
+// at once, because a slow probe could outlast the key's lease. A TTL check gets a whole TTL again,
+// because the application could not report meanwhile; after a reboot it is critical.
 //
 // An application that crashes does not deregister, and its checks would pass again when another one
 // listens on its port. So a service that comes to an address casts doubt on those there whose
@@ -129,6 +130,10 @@ class Agent {
 
   // Replaces these two fields of the configuration.
   void on_addresses(Instant now, std::string host, std::set<std::string> own_hosts);
+  // The instances of restored services that are not announced before their probes have run.
+  std::vector<Instance> unprobed_instances() const;
+  // The registry still has this instance from the agent's former process.
+  void on_still_listed(Instant now, const Instance& listed);
   void on_probed(Instant now, const ProbeId& id, const Result<void>& result);
   void on_timer(Instant now);
   Instant timer() const;

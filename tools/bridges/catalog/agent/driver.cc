@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <set>
+#include <span>
 #include <stop_token>
 #include <thread>
 #include <utility>
@@ -15,14 +16,17 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/text/text.h"
 #include "conclave/election/failover/host/machine_identity.h"
 #include "conclave/http/thread_pool.h"
+#include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/registry_core.h"
 #include "conclave/runner/permit/own_address.h"
 #include "conclave/runner/permit/state_directory.h"
 #include "conclave/session/queue.h"
+#include "conclave/session/store_calls.h"
 
 namespace conclave::catalog {
 namespace {
@@ -31,6 +35,8 @@ namespace {
 constexpr std::size_t kProbeThreadsMax = 1024;
 constexpr std::size_t kQueuedProbesMax = 8192;
 constexpr Duration kReviewInterval = std::chrono::seconds(2);
+constexpr std::size_t kReadsInTxn = 128;  // as many as a store takes by default
+constexpr Duration kReadRetryPause = std::chrono::milliseconds(200);
 
 // Empty unless the machine has exactly one IPv4 address apart from loopback.
 std::string only_own_address() {
@@ -57,7 +63,8 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   RunningAgent(Store& store, const session::SessionConfig& session, AgentConfig config,
                runner::StateDirectory directory, const http::OperatorLog& log,
                std::string advertised)
-      : executor_(store.executor()),
+      : store_(store),
+        executor_(store.executor()),
         log_(log),
         advertised_(std::move(advertised)),
         directory_(std::move(directory)),
@@ -68,6 +75,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   RunningAgent& operator=(const RunningAgent&) = delete;
 
   ~RunningAgent() override {
+    takeover_ = {};
     thread_ = {};
     probes_stop_.request_stop();
     // Otherwise the end of the client would revoke the lease.
@@ -77,6 +85,12 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   Result<void> begin() {
     executor_.post([registry = registry_] { registry->start(); });
     if (Result<void> started = agent_.start(BootClock::now()); !started) return started;
+    takeover_ =
+        std::jthread([this, all = agent_.unprobed_instances()](const std::stop_token& stop) {
+          for (std::size_t at = 0; at < all.size(); at += kReadsInTxn) {
+            find_listed(std::span(all).subspan(at, std::min(kReadsInTxn, all.size() - at)), stop);
+          }
+        });
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
     return {};
   }
@@ -114,6 +128,29 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
                             local_hosts());
         review();
         review_at = taken_at + kReviewInterval;
+      }
+    }
+  }
+
+  // Tells the agent which of these instances the registry still has from its former process.
+  void find_listed(std::span<const Instance> instances, const std::stop_token& stop) {
+    Txn reads;
+    for (const Instance& instance : instances) {
+      reads.success.emplace_back(Get{registry::instance_key(instance.service, instance.id)});
+    }
+    const session::ScopedCallLimit limit(std::nullopt, stop);
+    Result<TxnResult> answer = session::commit(store_, reads);
+    while (!answer && machine::is_transient(answer.error().code) &&
+           sleep_for(kReadRetryPause, stop)) {
+      answer = session::commit(store_, reads);
+    }
+    if (!answer) return;
+    for (const OpResult& result : answer->results) {
+      for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
+        const Result<Instance> listed =
+            registry::decode_instance(registry::parse_key(kv.key).value(), kv);
+        if (!listed) continue;
+        post([listed](Agent& agent, Instant now) { agent.on_still_listed(now, *listed); });
       }
     }
   }
@@ -183,6 +220,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   void forget_probe(const ProbeId& id) override { probes_.erase(id.number); }
   void warn(const std::string& line) override { log_.warn(line); }
 
+  Store& store_;
   Executor& executor_;
   const http::OperatorLog& log_;
   const std::string advertised_;
@@ -202,6 +240,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   std::vector<std::function<void(Agent&, Instant)>> tasks_;  // under mutex_
   std::stop_source probes_stop_;
   http::ThreadPool pool_{kProbeThreadsMax, kQueuedProbesMax};  // after what its jobs use
+  std::jthread takeover_;
   std::jthread thread_;
 };
 
