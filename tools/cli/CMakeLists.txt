@@ -35,7 +35,7 @@ conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc
   DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
           pipe console setup
-  LIBRARIES Boost::program_options OpenSSL::Crypto)
+  LIBRARIES Boost::program_options OpenSSL::Crypto PkgConfig::UTF8PROC)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc)
 include(ConclaveArchives)

@@ -69,6 +69,28 @@ TEST(HostsFile, SaysWhatItAssumed) {
   }
 }
 
+TEST(HostsFile, JoinsZonesThatDifferInAFinalDotOrInTheirUnicodeForm) {
+  const auto file_of = [](const std::string& one, const std::string& other) {
+    return parse_hosts_file("host,zone\na," + one + "\nb," + other + "\n").value();
+  };
+  for (const auto& [one, other] : {std::pair("east", "east."),
+                                   {"rack-01.", "Rack 1"},
+                                   {"Z\u00fcrich", "Zu\u0308rich"},
+                                   {"K\u00d6LN", "ko\u0308ln."},
+                                   {"\uc11c", "\u1109\u1165"},
+                                   {"rack1", "rack\uff11"}}) {
+    const HostsFile file = file_of(one, other);
+    EXPECT_EQ(file.hosts.at(1).zone, one);
+    EXPECT_THAT(file.warnings, testing::ElementsAre(testing::HasSubstr("is read as the zone")));
+  }
+  for (const auto& [one, other] : {std::pair("a.b", "ab"),
+                                   {"Z\u00fcrich", "Zurich"},
+                                   {"\u00c4", "O\u0308"},
+                                   {"\ubd80", "\u1109\u1165"}}) {
+    EXPECT_THAT(file_of(one, other).warnings, testing::IsEmpty()) << one;
+  }
+}
+
 TEST(HostsFile, ReadsAnInventoryAndTheSpellingsOfAZone) {
   EXPECT_EQ(hosts_read_from("a ansible_host=192.0.2.1\nb ansible_port=22 zone=r1\nc rack='r2'\n"),
             "a/ b/r1 c/r2");

@@ -1,11 +1,15 @@
 #include "conclave/cli/rollout/listed_zones.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+
+#include <utf8proc.h>
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/letter_case.h"
@@ -32,10 +36,19 @@ std::string about_zone(std::size_t line, const std::string& zone, const std::str
   return "line " + std::to_string(line) + ": '" + printable(zone) + "' " + text;
 }
 
-// The same for "rack-1", "Rack 1" and "RACK_01".
+// Returns the text in lower case and in one Unicode form (NFKC), without invisible characters. Text
+// that is not UTF-8 only has its ASCII letters folded.
+std::string unicode_folded(const std::string& text) {
+  const std::unique_ptr<utf8proc_uint8_t, void (*)(void*)> folded(
+      utf8proc_NFKC_Casefold(reinterpret_cast<const utf8proc_uint8_t*>(text.c_str())), std::free);
+  return folded ? reinterpret_cast<const char*>(folded.get()) : lower_cased(text);
+}
+
+// The same for "rack-1", "Rack 1", "RACK_01" and "rack-1.".
 std::string zone_without_spelling(const std::string& zone) {
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  const std::string text = lower_cased(zone);
+  std::string text = unicode_folded(zone);
+  text.erase(text.find_last_not_of(". ") + 1);
   std::string plain;
   bool is_in_number = false;
   for (std::size_t at = 0; at < text.size(); ++at) {
