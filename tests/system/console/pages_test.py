@@ -215,6 +215,24 @@ class Pages(Acting):
         self.act("Release", "onerror", ["rollout", "release", "reboots", MARKUP])
         self.assertEqual(self.item("rollouts", "reboots")["running"], 0)
 
+    def test_a_dead_host_is_retired_with_its_drains(self) -> None:
+        self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80")})
+        self.do("rollout", "start", "reboots", "--deadline", "1h")
+        host = self.conclave("rollout", "run", "reboots", "--id", MARKUP, "--state-dir", "host", "--drain-host", "10.0.0.1",
+                             "--drain-time", 0, "--", "sleep", 600)
+        self.visit("rollout?name=reboots")
+        self.sees("its command runs; deadline in")
+        host.kill()
+        self.fits_narrow_screens()
+        self.begin("Retire", "onerror", ["rollout", "retire", "reboots", MARKUP])
+        self.do("rollout", "hold", "reboots", MARKUP)
+        self.is_refused_as_changed()
+        self.sees("Held")
+        self.assertIn("draining", self.output("discover", "web"))
+        self.act("Retire", "onerror", ["rollout", "retire", "reboots", MARKUP])
+        self.assertEqual(self.output("discover", "web", "-w", "addr"), "10.0.0.1:80\n")
+        self.assertEqual(json.loads(self.output("rollout", "status", "reboots", "-w", "json"))["hosts"], [])
+
     def test_a_rollout_names_silent_hosts_and_the_service_that_it_keeps_up(self) -> None:
         (self.folder / "hosts").write_text("web-1\nweb-2\n")
         self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80")})

@@ -17,10 +17,11 @@ namespace {
 using ActionKind = Action::Kind;
 
 // In the order of Action::Kind.
-constexpr std::array<std::string_view, 21> kActionNames{
-    "break_lock", "hand_over",    "release", "forget",     "set_limit", "freeze",     "unfreeze",
-    "pause",      "abort",        "resume",  "forgive",    "hold",      "unhold",     "skip",
-    "retry",      "release_host", "drain",   "set_weight", "clear",     "drain_host", "clear_host"};
+constexpr std::array<std::string_view, 22> kActionNames{
+    "break_lock", "hand_over", "release",    "forget",       "set_limit", "freeze",
+    "unfreeze",   "pause",     "abort",      "resume",       "forgive",   "hold",
+    "unhold",     "skip",      "retry",      "release_host", "retire",    "drain",
+    "set_weight", "clear",     "drain_host", "clear_host"};
 
 // A holder or a leader stays the same while its key exists, whatever it writes there.
 bool is_about_turn(const Action& action) {
@@ -110,6 +111,11 @@ std::vector<std::string> prefixes_of(const Action& action) {
   if (action.kind == ActionKind::break_lock) return kLockRecipe.prefixes_of(action.name);
   if (action.kind == ActionKind::hand_over) return kElectionRecipe.prefixes_of(action.name);
   if (action.kind <= ActionKind::unfreeze) return kSemaphoreRecipe.prefixes_of(action.name);
+  if (action.kind == ActionKind::retire) {
+    // The host's drains may be in any service or election.
+    return {rollout::Keys(action.name).root, registry::registry_prefix(),
+            std::string(roots::kElections)};
+  }
   if (action.kind < ActionKind::drain) return kRolloutRecipe.prefixes_of(action.name);
   if (action.is_about_host()) return {registry::registry_prefix()};
   return {registry::instance_prefix(action.name, action.target)};

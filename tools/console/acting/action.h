@@ -33,6 +33,7 @@ struct Action {
     skip,
     retry,
     release_host,
+    retire,
     drain,
     set_weight,
     clear,

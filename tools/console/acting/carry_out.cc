@@ -190,6 +190,8 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return order(RolloutOrder::Kind::retry);
     case Kind::release_host:
       return order(RolloutOrder::Kind::release);
+    case Kind::retire:
+      return order(RolloutOrder::Kind::retire);
     case Kind::drain:
       return without_value(Registry::decide(store, name, action.target, draining));
     case Kind::set_weight:

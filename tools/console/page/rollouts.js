@@ -65,7 +65,7 @@ function rolloutButtons({ name, may, seen, seen_plan, paused, failures, outcome 
 }
 
 /** @param {Rollout} rollout @param {Host} host */
-function hostRow({ name, may, version }, host) {
+function hostRow({ name, may, may_retire, version }, host) {
   const { id } = host;
   /** @param {string} kind */
   const action = (kind) => ({ kind, name, target: id, seen: host.seen });
@@ -74,7 +74,7 @@ function hostRow({ name, may, version }, host) {
     stacked(host.address ? `${id} (${host.address})` : id, host.zone),
     h(".badges", null, badge(host.state), host.held && badge("held")),
     [host.note || (host.never_asked && "Has never asked"),
-      isAtWork && host.deadline_ms > 0 && [host.note ? "; due " : "due ", time(host.deadline_ms)]],
+      isAtWork && host.deadline_ms > 0 && [host.note ? "; deadline " : "deadline ", time(host.deadline_ms)]],
     time(host.since_ms),
     [
       ["failed", "overdue", "skipped", "done"].includes(host.state) && actionButton(may, {
@@ -97,6 +97,11 @@ function hostRow({ name, may, version }, host) {
         action: action("skip"), verb: "Skip", title: `Skip ${id}?`, done: `Skipped ${id}`, field: REASON, dangerous: isAtWork,
         text: `It does without ${version}.${isAtWork ? " It loses its permit, and its command is killed." : ""}`,
       }),
+      (host.state !== "skipped" || host.held) && actionButton(may_retire, {
+        action: action("retire"), verb: "Retire", title: `Retire ${id}?`, done: `Retired ${id}`, field: REASON, dangerous: true,
+        text: "For a host that is gone for good. Its permit, its hold and its drains end, and the rollout goes on without it. " +
+          "If it is alive after all, its command is killed, and its instances get requests again.",
+      }),
     ],
   ];
 }
@@ -113,7 +118,8 @@ function waves({ plan, wave, outcome }) {
 /** @param {Rollout} rollout */
 function planFacts(rollout) {
   const { plan, obstacles } = rollout;
-  const waitsFor = obstacles.map((one) => h("", null, capital(one.text)));
+  const stop = obstacles.find((one) => one.reason === "stopped");
+  const waitsFor = (stop ? [stop] : obstacles).map((one) => h("", null, capital(one.text)));
   const otherwise = rollout.findings.some((one) => one.kind === "unknown") ? "Unknown" : "Nothing holds it up";
   return facts([
     ["Why it waits", rollout.outcome !== "succeeded" && (waitsFor.length > 0 ? waitsFor : otherwise)],

@@ -61,7 +61,7 @@ interface Host {
 }
 interface Rollout extends RolloutSummary {
   may: boolean; seen: string; seen_plan: string; failures: number; started_ms: number; estimated_end_ms: number;
-  successes: { host: string; ended_ms: number }[];
+  may_retire: boolean; successes: { host: string; ended_ms: number }[];
   plan: {
     waves: number[]; limit: number; zone_limit: number; soak_ms: number; failure_budget: number; windows: string[];
     keep_up: { service: string; instances: number }[]; recheck: boolean; listed: number;

@@ -147,6 +147,7 @@ Json rollout_page(const Model& model, const PageQuery& query) {
   Json out = rollout_summary(rollout);
   out.update({{"name", page_text(query.name)},
               {"may", may_do(model, {Action::Kind::pause, query.name})},
+              {"may_retire", may_do(model, {Action::Kind::retire, query.name})},
               {"seen_plan", seen(Action::Kind::pause)},
               {"seen", seen(Action::Kind::resume)},
               {"findings", findings_json(model, Section::rollouts, query.name)},
