@@ -75,6 +75,11 @@ groups:
         expr: conclave_rollout_stopped == 1
         labels: {severity: warning}
         annotations: {summary: "Failures have stopped {{ $labels.name }}; see conclave rollout status."}
+      - alert: ConclaveRolloutHostSilent
+        expr: conclave_rollout_silent_hosts > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "A host of {{ $labels.name }} has stopped asking; see conclave rollout status."}
       - alert: ConclaveHolderOverdue
         expr: conclave_rollout_overdue_holders > 0 or conclave_semaphore_overdue_holders > 0
         labels: {severity: warning}

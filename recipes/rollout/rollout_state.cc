@@ -30,6 +30,8 @@ constexpr int kMostWindowsAhead = 2000;
 // How long a host has to repeat its health check after a wave, if the plan has no deadline. This
 // exceeds the 10 minutes of the systemd timer, because some hosts check only when that timer fires.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
+// How long a refusal that cannot be verified is shown. The packaged timers ask again sooner.
+constexpr std::int64_t kPastRefusalShownMs = 2 * 3'600'000LL;
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
 struct HostTable {
@@ -153,45 +155,145 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
   }
 }
 
-void add_report(RolloutHost& host, const HostReport& report, bool is_postponement) {
-  host.never_asked = false;
-  if (is_postponement) host.postponed_since_ms = report.since_ms;
-  const bool is_idle = host.state == ShownState::due;
-  if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
-  // A host updates its report only when it runs, so the report may still say "held" after an
-  // operator has lifted the hold. Ignore such a report.
-  if (report.kind == name_of(RolloutReason::held) && !host.held) return;
-  host.activity = report.kind;
-  host.activity_since_ms = report.since_ms;
-  if (is_idle) host.since_ms = report.since_ms;
-  if (is_idle ? !host.held : host.note.empty()) host.note = report.text;
+// What is known about the cause of a refusal that a host has reported.
+enum class Cause : std::uint8_t { holds, gone, unknown };
+
+// Judges a refusal whose host may have stopped waiting, and so cannot withdraw it.
+Cause cause_of(const HostReport& refusal, const RolloutState& state, const RolloutHost& host) {
+  using enum RolloutReason;
+  const auto is = [&refusal](auto... reasons) {
+    return ((refusal.kind == name_of(reasons)) || ...);
+  };
+  const auto holds_if = [](bool holds) { return holds ? Cause::holds : Cause::gone; };
+  const auto may_hold_if = [](bool may) { return may ? Cause::unknown : Cause::gone; };
+  const RolloutPlan& plan = state.plan;
+  if (is(held)) return holds_if(host.held);
+  if (std::ranges::any_of(state.obstacles, is, &RolloutRefusal::reason)) return Cause::holds;
+  if (is(not_listed)) return holds_if(!is_in_plan(plan, host.id));
+  if (is(no_drain_host)) return holds_if(!plan.keep_up.empty());
+  // These depend on the host's instances, zone or local time, which the report does not have.
+  if (is(keep_up)) return may_hold_if(!plan.keep_up.empty());
+  if (is(zone_full, queued)) return may_hold_if(state.running + state.waiting > 0);
+  if (is(window_closed)) {
+    const auto windows = Windows::parse(plan.windows, plan.blackouts);
+    return may_hold_if(windows && windows->is_local());
+  }
+  // Only the host can judge its groups. Every other reason would be among the obstacles.
+  return may_hold_if(
+      !is(stopped, paused, canaries_first, wave_at_work, soaking, waves_over, full, rechecking));
 }
 
-// Adds what each host has reported about its own activity. These reports are only for display, so
-// call this after the counts and the outcome have been computed.
-void add_reports(RolloutState& state, const Keys& keys, const Snapshot& snapshot,
-                 const std::vector<KeyValue>& kvs) {
-  std::map<std::string, std::size_t> places;
-  for (const RolloutHost& host : state.hosts) places.emplace(host.id, places.size());
-  for (const KeyValue& kv : kvs) {
-    const std::string prefix = kv.key.substr(0, keys.reports.size());
-    if (prefix != keys.reports && prefix != keys.postponements && prefix != keys.successes)
-      continue;
-    const std::string id = Keys::id_in(prefix, kv.key);
-    const auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
-    if (prefix == keys.successes) {
-      if (state.plan.is_standing()) state.successes.push_back({id, report.since_ms});
-      continue;
-    }
-    const auto permit = std::ranges::find(snapshot.holders, report.token, &Holder::token);
-    if (!report.token.empty() && permit == snapshot.holders.end()) continue;
-    const auto [place, is_new] = places.emplace(id, state.hosts.size());
-    if (is_new) state.hosts.push_back({.id = id});
-    add_report(state.hosts[place->second], report, prefix == keys.postponements);
+// Adds what each host has reported about itself. That is only for display, so use this class after
+// the counts and the outcome have been computed.
+class ReportReader {
+ public:
+  ReportReader(RolloutState& state, const Snapshot& snapshot, std::int64_t now_ms)
+      : state_(state), snapshot_(snapshot), now_ms_(now_ms) {
+    for (const RolloutHost& host : state.hosts) places_.emplace(host.id, places_.size());
   }
-  std::ranges::stable_sort(state.hosts, {}, &RolloutHost::state);
-  std::ranges::stable_sort(state.successes, std::greater(), &RolloutState::Success::ended_ms);
-}
+
+  // `kvs` must be sorted by key, so that a host's check-in is judged after its reports.
+  void read(const Keys& keys, const std::vector<KeyValue>& kvs) {
+    for (const KeyValue& kv : kvs) {
+      const std::string prefix = kv.key.substr(0, keys.reports.size());
+      if (prefix == keys.check_ins) {
+        add_check_in(Keys::id_in(prefix, kv.key),
+                     session::decode_record<CheckIn>(session::Fields::of(kv.value)));
+      }
+      if (prefix != keys.reports && prefix != keys.postponements && prefix != keys.successes)
+        continue;
+      const std::string id = Keys::id_in(prefix, kv.key);
+      const auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
+      if (prefix == keys.successes) {
+        if (state_.plan.is_standing()) state_.successes.push_back({id, report.since_ms});
+      } else if (prefix == keys.postponements) {
+        listed(id).postponed_since_ms = report.since_ms;
+        show(listed(id), report);
+      } else if (report.token.empty()) {
+        add_refusal(id, report, /*still_waits=*/kv.lease != 0);
+      } else if (std::ranges::count(snapshot_.holders, report.token, &Holder::token) > 0) {
+        show(listed(id), report);
+      }
+    }
+    std::ranges::stable_sort(state_.hosts, {}, &RolloutHost::state);
+    std::ranges::stable_sort(state_.successes, std::greater(), &RolloutState::Success::ended_ms);
+  }
+
+ private:
+  // Returns the host, after adding it to the state's hosts if needed.
+  RolloutHost& listed(const std::string& id) {
+    const auto [place, is_new] = places_.emplace(id, state_.hosts.size());
+    if (is_new) state_.hosts.push_back({.id = id});
+    return state_.hosts[place->second];
+  }
+  RolloutHost copy_of(const std::string& id) const {
+    const auto place = places_.find(id);
+    return place == places_.end() ? RolloutHost{.id = id} : state_.hosts[place->second];
+  }
+  bool has_ended() const {
+    return state_.outcome != RolloutState::Outcome::under_way &&
+           state_.outcome != RolloutState::Outcome::stopped;
+  }
+
+  static void show(RolloutHost& host, const HostReport& report) {
+    host.never_asked = false;
+    const bool is_idle = host.state == ShownState::due;
+    if (!host.activity.empty() || (report.token.empty() && !is_idle)) return;
+    host.activity = report.kind;
+    host.activity_since_ms = report.since_ms;
+    if (is_idle) host.since_ms = report.since_ms;
+    if (is_idle ? !host.held : host.note.empty()) host.note = report.text;
+  }
+
+  void add_refusal(const std::string& id, HostReport refusal, bool still_waits) {
+    if (still_waits) waiting_.insert(id);
+    // A plan with a version waits for the host, so the host stays listed without its reason.
+    if (!state_.plan.is_standing() && is_in_plan(state_.plan, id)) listed(id).never_asked = false;
+    const RolloutHost host = copy_of(id);
+    const Cause cause = still_waits ? Cause::holds : cause_of(refusal, state_, host);
+    const bool is_old =
+        now_ms_ - std::max(refusal.since_ms, refusal.repeated_ms) >= kPastRefusalShownMs;
+    if (host.state != ShownState::due || cause == Cause::gone ||
+        (cause == Cause::unknown && is_old)) {
+      return;
+    }
+    if (cause == Cause::unknown) {
+      refusal.text = "not admitted at its last request; its log has the reason";
+    }
+    // The details may have changed since the host reported them. Those of a stop are shown once.
+    for (const RolloutRefusal& now : state_.obstacles) {
+      if (refusal.kind != name_of(now.reason)) continue;
+      refusal.text =
+          "not admitted: " + (now.reason == RolloutReason::stopped ? "stopped" : now.text);
+    }
+    show(listed(id), refusal);
+    listed(id).is_reason_current = cause == Cause::holds;
+  }
+
+  // A host may miss one run, because it may be rebooting, or the store may be unreachable just then.
+  // While a host waits or works, its timer starts no further run.
+  void add_check_in(const std::string& id, const CheckIn& check_in) {
+    if (check_in.every.count() <= 0 || (now_ms_ - check_in.time_ms) / 2 < check_in.every.count())
+      return;
+    const RolloutHost known = copy_of(id);
+    if (known.state != ShownState::due || known.held || waiting_.contains(id) ||
+        !is_in_plan(state_.plan, id) || has_ended()) {
+      return;
+    }
+    RolloutHost& host = listed(id);
+    host.since_ms = host.silent_since_ms = check_in.time_ms;
+    host.note = "it has stopped asking";
+    host.activity.clear();
+    host.activity_since_ms = 0;
+    host.is_reason_current = false;
+  }
+
+  RolloutState& state_;
+  const Snapshot& snapshot_;
+  const std::int64_t now_ms_;
+  std::map<std::string, std::size_t> places_{};  // The index of each host in `state_.hosts`.
+  std::set<std::string> waiting_{};              // The hosts that are waiting for their groups.
+};
 
 std::vector<RolloutState::Warning> warnings_in(const Keys& keys, const std::vector<KeyValue>& kvs,
                                                std::int64_t round) {
@@ -531,7 +633,7 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
     const std::int64_t took_ms = std::max<std::int64_t>(table.took_ms / state.done, 1);
     state.estimated_end_ms = estimate_end(state, snapshot, *windows, took_ms, now_ms);
   }
-  add_reports(state, keys, snapshot, kvs);
+  ReportReader(state, snapshot, now_ms).read(keys, kvs);
   return state;
 }
 

@@ -96,6 +96,12 @@ struct RolloutHost {
   std::int64_t activity_since_ms = 0;
   // When the host first postponed its upgrade since its last success.
   std::int64_t postponed_since_ms = 0;
+  // True if `activity` is a reason for waiting that still holds. False if the reason only applied
+  // to the host's last request, and may have gone since.
+  bool is_reason_current = false;
+  // When the host last ran, if it has promised to run regularly (`conclave rollout run --every`)
+  // and has not done so for twice that time.
+  std::int64_t silent_since_ms = 0;
 };
 std::string_view name_of(RolloutHost::State state);
 

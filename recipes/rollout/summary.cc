@@ -25,8 +25,12 @@ void if_any_host(const RolloutState& state, const auto& matches, const auto& rep
   if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, matches));
 }
 
-// Reports hosts that are blocked, have postponed their upgrade, or have held a permit without a
-// deadline for more than a day.
+bool is_silent(const RolloutHost& host) {
+  return host.silent_since_ms != 0;
+}
+
+// Reports hosts that are blocked, have postponed their upgrade, have stopped asking, or have held a
+// permit without a deadline for more than a day.
 void add_host_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
   const auto holds_long = [now_ms](const RolloutHost& host) {
     return host.state == RolloutHost::State::running && host.deadline_ms == 0 &&
@@ -41,6 +45,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   });
   const auto is_blocked = [&state](const RolloutHost& host) {
     return state.outcome == RolloutState::Outcome::under_way && !host.held &&
+           host.is_reason_current &&
            (host.activity == name_of(RolloutReason::group_short) ||
             host.activity == name_of(RolloutReason::no_drain_host));
   };
@@ -50,6 +55,12 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
     out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
                             summary::first_and_more(host.id, count, "is", "are") + " " + host.note,
                             host.activity_since_ms});
+  });
+  if_any_host(state, is_silent, [&](const RolloutHost& host, std::int64_t count) {
+    out.problem("silent",
+                summary::first_and_more(host.id, count, "has", "have") + " stopped asking" +
+                    remedy("if it is gone for good", "retire", state, host.id),
+                host.silent_since_ms);
   });
   const auto postpones = [](const RolloutHost& host) {
     return host.postponed_since_ms != 0 && host.state < RolloutHost::State::skipped;
@@ -78,7 +89,8 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
     if (obstacle.reason == RolloutReason::not_listed) out.problem("list_lost", obstacle.text);
     if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);
     if (obstacle.reason == RolloutReason::aborted) out.notice("aborted", obstacle.text);
-    if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0) {
+    if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0 &&
+        state.outcome != RolloutState::Outcome::stopped) {
       out.problem("waves_over",
                   obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
     }
@@ -157,6 +169,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
   const RolloutPlan& plan = state.plan;
   const std::string done = ": " + std::to_string(state.done) +
                            (plan.fleet > 0 ? " of " + std::to_string(plan.fleet) : "") + " done";
+  const std::int64_t silent = std::ranges::count_if(state.hosts, is_silent);
   summary::Summary out{
       .line = {summary::Name{plan.version}, plan.is_standing() ? "standing" : done,
                Count{state.running, "running"}, Count{state.waiting, "waiting"},
@@ -170,9 +183,10 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                  {"waiting", state.waiting},
                  {"failed", state.failed},
                  {"skipped", state.skipped},
-                 {"overdue", rollout.overdue()}},
+                 {"overdue", rollout.overdue()},
+                 {"silent", silent}},
       .gauges = {rollout.overdue(), state.outcome == Outcome::stopped ? 1 : 0, state.paused ? 1 : 0,
-                 state.failed, state.done},
+                 state.failed, state.done, silent},
       // Refresh even if the rollout's keys do not change. The estimated end moves with time, and
       // the service instances that the plan requires can go up or down.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};

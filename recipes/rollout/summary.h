@@ -39,7 +39,8 @@ inline constexpr summary::Gauge kRolloutGauges[] = {
     {"conclave_rollout_stopped", "1 while failures stop it."},
     {"conclave_rollout_paused", "1 while an operator or a restore pauses it."},
     {"conclave_rollout_failed_hosts", "Hosts that wait for a retry."},
-    {"conclave_rollout_done_hosts", "Hosts that have the version."}};
+    {"conclave_rollout_done_hosts", "Hosts that have the version."},
+    {"conclave_rollout_silent_hosts", "Hosts that have stopped asking."}};
 
 inline constexpr summary::Recipe kRolloutRecipe{
     .plural = "rollouts",

@@ -31,6 +31,8 @@ tests:
       - {series: 'conclave_problems{instance="sick"}', values: 2x120}
       - {series: 'conclave_problems{instance="healthy"}', values: 0x115 1x5}
       - {series: 'conclave_rollout_stopped{instance="sick"}', values: 1x120}
+      - {series: 'conclave_rollout_silent_hosts{instance="sick"}', values: 1x120}
+      - {series: 'conclave_rollout_silent_hosts{instance="healthy"}', values: 0x115 1x5}
       - {series: 'conclave_rollout_overdue_holders{instance="sick"}', values: 0x120}
       - {series: 'conclave_semaphore_overdue_holders{instance="sick"}', values: 1x120}
       - {series: 'conclave_semaphore_frozen{instance="sick"}', values: 1x120}
@@ -42,4 +44,4 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 18}]
+        exp_samples: [{labels: '{instance="sick"}', value: 19}]

@@ -9,7 +9,9 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/host_reports.h"
 #include "conclave/rollout/plan_change.h"
+#include "conclave/rollout/summary.h"
 #include "conclave/rollout/time_zones.h"
 #include "conclave/rollout/windows.h"
 #include "conclave/session/store_calls.h"
@@ -578,6 +580,93 @@ TEST(RolloutWindows, SayHowADoubtfulTextIsRead) {
                       "Fri 22:00-00:00 local", "second,last Tue 00:00-24:00 UTC"},
                      {"2026-12-24"}),
             "");
+}
+
+class RolloutReportsTest : public RolloutTest {
+ protected:
+  void report_refusal(const std::string& id) {
+    const RolloutRefusal why = ask(id).refusal;
+    rollout::HostReporter(store, "r", id)
+        .report({std::string(name_of(why.reason)), "not admitted: " + why.text});
+  }
+  std::string ago(std::chrono::milliseconds age) {
+    return std::to_string(store.executor().wall_clock_ms() - age.count());
+  }
+  void check_in(const std::string& id, std::chrono::minutes age) {
+    apply(Put{.key = keys.check_ins + id, .value = "time_ms=" + ago(age) + "\nevery_ms=3600000\n"});
+  }
+  // The idle hosts with their notes, and then the kinds of the problems.
+  std::string shown() {
+    const RolloutState state = rollout.status().value();
+    std::string text;
+    for (const RolloutHost& host : state.hosts) {
+      if (host.state == RolloutHost::State::due) text += host.id + " (" + host.note + ")";
+    }
+    const auto item = summarize(RolloutRecord{state}, store.executor().wall_clock_ms());
+    for (const summary::Finding& finding : item.findings) {
+      if (finding.is_problem) text += " !" + finding.kind;
+    }
+    return text;
+  }
+};
+
+TEST_F(RolloutReportsTest, AReasonGoesWithItsCause) {
+  start({});
+  order(Order::pause);
+  report_refusal("a");
+  EXPECT_EQ(shown(), "a (not admitted: paused)");
+  order(Order::resume);
+  EXPECT_EQ(shown(), "");
+  const RolloutPermit permit = ask("b").permit.value();
+  report_refusal("a");
+  EXPECT_EQ(shown(), "a (not admitted: the limit of 1 at once is reached)");
+  rollout.finish(permit, {}).value();
+  EXPECT_EQ(shown(), "");
+  rollout.order({.kind = Order::set, .plan = {.hosts = {{"b"}}}}).value();
+  report_refusal("a");
+  EXPECT_TRUE(shown().starts_with("a (not admitted: a is not in the list"));
+  rollout.order({.kind = Order::set, .plan = {.hosts = {{"a"}, {"b"}}}}).value();
+  EXPECT_EQ(shown(), "");
+}
+
+TEST_F(RolloutReportsTest, AReasonNamesOnlyTheCanariesThatAreStillDue) {
+  start({.version = "1", .canaries = {"x", "y"}});
+  report_refusal("a");
+  upgrade("x");
+  EXPECT_EQ(shown(), "a (not admitted: canaries have to succeed first: y)");
+  upgrade("y");
+  EXPECT_EQ(shown(), "a ()");
+}
+
+TEST_F(RolloutReportsTest, AGroupIsNotBlamedByAHostThatMayHaveStoppedWaiting) {
+  start({});
+  const std::string refusal =
+      "kind=group_short\ntext=until m3 is healthy\nsince_ms=" + ago(5h) + "\n";
+  apply(Put{.key = keys.reports + "a", .value = refusal});
+  EXPECT_EQ(shown(), "");
+  apply(Put{.key = keys.reports + "a", .value = refusal + "repeated_ms=" + ago(1h) + "\n"});
+  EXPECT_EQ(shown(), "a (not admitted at its last request; its log has the reason)");
+}
+
+TEST_F(RolloutReportsTest, OnlyAnIdleHostThatBreaksItsPromiseHasStoppedAsking) {
+  start({});
+  apply(Put{.key = keys.successes + "old", .value = "kind=done\nsince_ms=" + ago(9000h) + "\n"});
+  check_in("a", 119min);
+  EXPECT_EQ(shown(), "");
+  check_in("a", 121min);
+  EXPECT_EQ(shown(), "a (it has stopped asking) !silent");
+  EXPECT_EQ(summarize(RolloutRecord{rollout.status().value()}, 0).gauges.back(), 1);
+  order(Order::hold, "a");
+  EXPECT_EQ(shown(), "a ()");
+  order(Order::unhold, "a");
+  const RolloutPermit permit = ask("a").permit.value();
+  EXPECT_EQ(shown(), "");
+  rollout.finish(permit, {}).value();
+  order(Order::retire, "a");
+  EXPECT_EQ(shown(), "");
+  check_in("a", 121min);
+  rollout.order({.kind = Order::set, .plan = {.hosts = {{"b"}}}}).value();
+  EXPECT_EQ(shown(), "");
 }
 
 TEST(RolloutWindows, LocalCanStandForARecordedZone) {

@@ -344,6 +344,7 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a frozen semaphore\n"
     "  - a rollout that failures have stopped, or that --keep-up blocks\n"
     "  - a holder, host, recheck or job that is overdue or has failed\n"
+    "  - a host of a rollout that has stopped asking\n"
     "  - a service in which no instance can take requests\n"
     "  - an instance or a candidate that a rollout has left drained\n"
     "\n"
