@@ -394,7 +394,8 @@ class Files(Servers):
         self.addCleanup(os.close, terminal)
         self.addCleanup(os.close, its_device)
         exported = subprocess.run([CONCLAVE, "snapshot", "export", "-", "--to-etcd", "-"], input=SAMPLE.read_bytes(),
-                                  stdout=subprocess.PIPE, stderr=its_device, check=True).stdout
+                                  stdout=subprocess.PIPE, stderr=its_device, env={**os.environ, "TERM": "xterm"},
+                                  check=True).stdout
         shown = b""
         while b"revision 9" not in shown:
             shown += os.read(terminal, 10_000)

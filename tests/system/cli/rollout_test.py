@@ -446,12 +446,12 @@ class OnEtcd(OnConclaved):
 
 
 class Units(Fleet):
-    def unit(self, name: str, key: str = "ExecStart") -> Process:
+    def unit(self, name: str, key: str = "ExecStart", number: int = -1) -> Process:
         """Runs a line of a unit. Its PATH has stand-ins alone, so nothing can reach the real systemctl."""
         settings = dict(word.split("=", 1) for word in shlex.split((UNITS / "conclave-reboot.default").read_text(), True))
         text = (UNITS / f"{name}.service").read_text().replace("\\\n", " ").replace("/run/", f"{self.folder}/")
         text = text.replace("/proc/", f"{self.folder}/proc/").replace("$$", "$").replace("%%", "%")
-        [line] = re.findall(rf"^{key}=(.*)", text, re.MULTILINE)
+        line = re.findall(rf"^{key}=-?(.*)", text, re.MULTILINE)[number]
         line = line.replace("$OPTIONS", "--id a --state-dir a --boot-id-file a.boot")
         words = [settings[word[2:-1]] if word.startswith("${") else word for word in shlex.split(line)]
         return self.start("/usr/bin/env", f"PATH={self.folder}/bin", f"CONCLAVE_ENDPOINTS={self.endpoints}", *words)
@@ -504,6 +504,12 @@ class Units(Fleet):
         self.ends(done)
         self.ends(self.conclave(*other))
         self.assertEqual(self.lines().count("reboot"), 1)
+
+    def test_a_host_that_needs_no_reboot_checks_in(self) -> None:
+        self.do("rollout", "start", "reboots")
+        self.ends(self.unit("conclave-reboot", "ExecCondition", 0))
+        self.assertIn("every_ms=5400000", self.output("get", "+rollout/reboots/v/a"))
+        self.assertEqual(json.loads(self.output("rollout", "status", "reboots", "-w", "json"))["hosts"], [])
 
     def test_a_retry_after_a_reboot_by_hand_frees_the_permit(self) -> None:
         self.do("rollout", "start", "reboots")

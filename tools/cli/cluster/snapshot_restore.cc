@@ -12,8 +12,6 @@
 #include <utility>
 #include <vector>
 
-#include <unistd.h>
-
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/url.h"
@@ -21,6 +19,7 @@
 #include "conclave/cli/format/fields.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
+#include "conclave/cli/format/terminal_line.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/node/restore.h"
@@ -177,18 +176,16 @@ Result<ExportFlags> export_flags(const Arguments& arguments) {
   return flags;
 }
 
-// One line on standard error that shows how far a long pass over a file has come. Nothing is shown
-// unless that is a terminal, so logs and mails from cron stay clean.
+// Shows in a terminal how far a long pass over a file has come.
 class ProgressBar {
  public:
   // Cheap enough for every page. `total_bytes` is 0 if unknown.
   void show(std::string_view step, std::uint64_t bytes, std::uint64_t total_bytes) {
-    if (!is_terminal_) return;
     const auto now = std::chrono::steady_clock::now();
     if (step == step_ && now - drawn_ < kRedrawInterval) return;
     step_ = step;
     drawn_ = now;
-    std::string line = kEraseLine + step_ + " ";
+    std::string line = step_ + " ";
     if (total_bytes == 0) {
       line += human_size(bytes);
     } else {
@@ -197,21 +194,18 @@ class ProgressBar {
       line += "[" + std::string(filled, '#') + std::string(kBarColumns - filled, ' ') + "] " +
               std::to_string(percent) + "% of " + human_size(total_bytes);
     }
-    std::fputs(line.c_str(), stderr);
+    line_.show(line);
   }
 
   // Takes the line off, before something else is printed.
-  void clear() const {
-    if (!step_.empty()) std::fputs(kEraseLine, stderr);
-  }
+  void clear() { line_.clear(); }
 
  private:
   static constexpr std::chrono::milliseconds kRedrawInterval{100};
   static constexpr std::uint64_t kBarColumns = 25;
-  static constexpr char kEraseLine[] = "\r\033[K";
 
-  const bool is_terminal_ = ::isatty(STDERR_FILENO) == 1;
-  std::string step_;  // empty: no line is shown
+  TerminalLine line_;
+  std::string step_;
   std::chrono::steady_clock::time_point drawn_;
 };
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/cli/format/terminal_line.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
@@ -54,17 +55,23 @@ std::string shown_state(const RolloutState& state, bool json) {
   return json ? rollout_json(state).line() : rollout_text(state);
 }
 
-// Gives `show` the state about once a second, until it returns an exit status.
+// Gives `show` the state about once a second, until it returns an exit status. With `has_bar`, a
+// terminal shows the progress between those calls.
 int follow_rollout(const Arguments& arguments, const Rollout& rollout,
-                   const runner::PollOptions& options,
+                   const runner::PollOptions& options, bool has_bar,
                    const std::function<std::optional<int>(const RolloutState&)>& show) {
   std::string due_hosts;
+  TerminalLine bar;
   const auto ended = runner::poll_store(options, [&]() -> Result<std::optional<int>> {
     const Result<RolloutState> state = rollout.status();
+    bar.clear();
     if (!state) return state.error();
     due_hosts = due_hosts_text(*state);
-    return show(*state);
+    const std::optional<int> status = show(*state);
+    if (has_bar && !status) bar.show(rollout_progress_line(*state, bar.columns()));
+    return status;
   });
+  bar.clear();
   if (!ended) return fail(with_needed_rights(arguments, ended.error()));
   if (!ended->has_value()) say("timed out: " + rollout.name() + " is still under way" + due_hosts);
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
@@ -153,7 +160,7 @@ int run_rollout_status(const Arguments& arguments) {
     return query->watches && status == 0 ? std::nullopt : std::optional(status);
   };
   return follow_rollout(arguments, {*client, query->name.value()},
-                        {.subject = "the rollout", .say = say}, show);
+                        {.subject = "the rollout", .say = say}, /*has_bar=*/false, show);
 }
 
 // Says each new finding of `conclave status` that keeps the rollout waiting.
@@ -206,7 +213,8 @@ int run_rollout_wait(const Arguments& arguments) {
     return state.outcome == RolloutState::Outcome::succeeded ? status
                                                              : static_cast<int>(ExitStatus::failed);
   };
-  return follow_rollout(arguments, rollout, {.deadline = deadline, .say = say}, judge);
+  return follow_rollout(arguments, rollout, {.deadline = deadline, .say = say},
+                        /*has_bar=*/terminal_rows().has_value(), judge);
 }
 
 int run_rollout_watch(const Arguments& arguments) {
@@ -236,7 +244,9 @@ constexpr std::string_view kRolloutWaitDetails =
     "\n"
     "If no host is upgrading or waiting, the command names the hosts that still have to "
     "upgrade. If one of them is gone for good, use conclave rollout retire. It also says when "
-    "the rollout is paused or blocked, and when a host is overdue or has failed.";
+    "the rollout is paused or blocked, and when a host is overdue or has failed.\n"
+    "\n"
+    "In a terminal, a progress bar shows how many hosts are done, running and failed.";
 
 constexpr std::string_view kRolloutWatchDetails =
     "Prints a line for each event from now on. These are the events:\n"

@@ -38,18 +38,20 @@ std::string some_host_names(std::vector<std::string> ids) {
   return joined(ids, ", ") + (more > 0 ? " and " + std::to_string(more) + " more" : "");
 }
 
-std::string progress_bar(const RolloutState& state) {
-  const std::int64_t all =
-      std::max(state.plan.fleet, state.done + state.skipped + state.failed + state.running);
+std::int64_t host_total(const RolloutState& state) {
+  return std::max(state.plan.fleet, state.done + state.skipped + state.failed + state.running);
+}
+
+std::string progress_bar(const RolloutState& state, std::int64_t width) {
   std::string bar;
   std::int64_t sum = 0;
   for (const auto& [count, mark] : {std::pair(state.done + state.skipped, '#'),
                                     std::pair(state.failed, '!'), std::pair(state.running, '>')}) {
     sum += count;
-    bar.resize(static_cast<std::size_t>(sum * kProgressBarWidth / all), mark);
+    bar.resize(static_cast<std::size_t>(sum * width / host_total(state)), mark);
   }
-  bar.resize(kProgressBarWidth, '.');
-  return "[" + bar + "] " + std::to_string((state.done + state.skipped) * 100 / all) + "%";
+  bar.resize(static_cast<std::size_t>(width), '.');
+  return "[" + bar + "] ";
 }
 
 std::string plan_settings(const RolloutState& state) {
@@ -167,7 +169,9 @@ Json rollout_host_json(const RolloutHost& host) {
       .add("recheck_overdue", host.recheck_overdue)
       .add("activity", host.activity)
       .add("activity_since_ms", host.activity_since_ms)
-      .add("postponed_since_ms", host.postponed_since_ms);
+      .add("postponed_since_ms", host.postponed_since_ms)
+      .add("is_reason_current", host.is_reason_current)
+      .add("silent_since_ms", host.silent_since_ms);
 }
 
 Json rollout_success_json(const RolloutState::Success& success) {
@@ -214,7 +218,10 @@ std::string rollout_text(const RolloutState& state) {
   const auto add = [&text](std::string line) {
     text.append("  ").append(printable(std::move(line))).append("\n");
   };
-  if (!plan.is_standing() && plan.fleet > 0) add(progress_bar(state));
+  if (!plan.is_standing() && plan.fleet > 0) {
+    add(progress_bar(state, kProgressBarWidth) +
+        std::to_string((state.done + state.skipped) * 100 / host_total(state)) + "%");
+  }
   if (state.wave != 0) add(wave_settings(state));
   add(plan_settings(state));
   for (const RolloutPlan::KeepUp& kept : plan.keep_up) add(keep_up_line(state, kept));
@@ -224,7 +231,11 @@ std::string rollout_text(const RolloutState& state) {
     if (!state.obstacles.empty() && !state.admissible.empty()) {
       add("may start now: " + some_host_names(state.admissible));
     }
-    for (const RolloutRefusal& why : state.obstacles) add(obstacle_line(state, why));
+    for (const RolloutRefusal& why : state.obstacles) {
+      add(obstacle_line(state, why));
+      // A stop comes first. What else would delay a host does not matter until the stop has ended.
+      if (why.reason == RolloutReason::stopped) break;
+    }
   }
   if (state.estimated_end_ms != 0) {
     add("may end " + clock->text(state.estimated_end_ms) + ", if the hosts ask on time");
@@ -240,6 +251,18 @@ std::string rollout_text(const RolloutState& state) {
     add("warning  " + warning.host + ": " + warning.text);
   }
   return text;
+}
+
+std::string rollout_progress_line(const RolloutState& state, std::size_t columns) {
+  constexpr std::int64_t kNarrowestBar = 5;
+  std::string counts = std::to_string(state.done) + " of " + std::to_string(state.plan.fleet) +
+                       " done, " + std::to_string(state.running) + " running, " +
+                       std::to_string(state.failed) + " failed";
+  if (state.skipped > 0) counts += ", " + std::to_string(state.skipped) + " skipped";
+  const std::int64_t room =
+      static_cast<std::int64_t>(columns) - std::ssize(counts) - std::ssize(std::string_view("[] "));
+  if (room < kNarrowestBar) return counts;
+  return progress_bar(state, std::min(room, kProgressBarWidth)) + counts;
 }
 
 std::string due_hosts_text(const RolloutState& state) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,9 @@ std::string rollout_line(const RolloutState& state);
 // That line, a progress bar, the plan, the obstacles, and each host that is not done. Nothing in it
 // changes with the time alone.
 std::string rollout_text(const RolloutState& state);
+// "[####>>....] 4 of 10 done, 2 running, 0 failed", with as much of the bar as fits into `columns`.
+// The line has no text that a user has chosen. The plan must have a fleet size.
+std::string rollout_progress_line(const RolloutState& state, std::size_t columns);
 Json rollout_json(const RolloutState& state);
 // "; never asked: db-1, db-2; due, but not asking: web-3", or nothing.
 std::string due_hosts_text(const RolloutState& state);
