@@ -11,6 +11,7 @@ namespace {
 // Far above the numbers of etcd's own fields.
 constexpr int kServerField = 1000;
 constexpr int kLevelsField = 1001;          // cluster:u32 *( member:u64 level:u32 ), little-endian
+constexpr int kFingerprintField = 1002;
 constexpr int kWarningField = 1010;         // repeated
 constexpr int kEnforcerField = 1020;        // "member" or "proxy"
 constexpr int kRevocationField = 1021;      // repeated
@@ -76,6 +77,14 @@ void add_warning(const std::string& text, etcdserverpb::StatusResponse& status) 
 
 std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status) {
   return fields_of(status, kWarningField);
+}
+
+void set_fingerprint(const std::string& fingerprint, etcdserverpb::StatusResponse& status) {
+  add_field(status, kFingerprintField, fingerprint);
+}
+
+std::string fingerprint_of(const etcdserverpb::StatusResponse& status) {
+  return field_of(status, kFingerprintField);
 }
 
 void set_revocation_report(const RevocationReport& report, etcdserverpb::StatusResponse& status) {

@@ -33,4 +33,9 @@ StatusLevels levels_of(const etcdserverpb::StatusResponse& status);
 void add_warning(const std::string& text, etcdserverpb::StatusResponse& status);
 std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status);
 
+// The own_fingerprint() of the member's machine, in a further such field.
+void set_fingerprint(const std::string& fingerprint, etcdserverpb::StatusResponse& status);
+// Empty if the server states none.
+std::string fingerprint_of(const etcdserverpb::StatusResponse& status);
+
 }  // namespace conclave::api

@@ -18,6 +18,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/api/server_name.h"
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/program_start.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/unique_fd.h"
@@ -145,8 +147,9 @@ Result<void> make_own_certificates(Config& config) {
                           config.certificate_validity, config.node.peer_tls);
 }
 
+// A proxy passes on the status of a member, so its `fingerprint` must be empty.
 front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKeeper& revocations,
-                      Log& log) {
+                      const std::string& fingerprint, Log& log) {
   return {.warnings = [&certificates] { return certificates.warnings(); },
           .metrics = [&certificates] { return certificates.metrics(); },
           .on_lenient_json =
@@ -160,7 +163,8 @@ front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKe
               },
           .on_shortage = [&log](const std::string& text) { log.warn(text); },
           .describe =
-              [&certificates, &revocations](etcdserverpb::StatusResponse& status) {
+              [&certificates, &revocations, fingerprint](etcdserverpb::StatusResponse& status) {
+                if (!fingerprint.empty()) api::set_fingerprint(fingerprint, status);
                 revocations.describe(certificates.own_certificates(), status);
               }};
 }
@@ -388,7 +392,8 @@ int serve(Config config, int signal_fd) {
   if (Result<void> read = revocations.load(); !read) return cannot_start(read.error(), config);
   CertificateMonitor certificates(config, log);
   certificates.check(std::time(nullptr));
-  config.front.hooks = hooks_of(certificates, revocations, log);
+  config.front.hooks =
+      hooks_of(certificates, revocations, config.proxy ? "" : own_fingerprint(), log);
   if (config.proxy) return serve_as_proxy(config, signal_fd, log, certificates, revocations);
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
 

@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "conclave/base/backoff.h"
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/timeout.h"
@@ -456,7 +457,8 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .never_leads = options.never_lead,
                                    .max_lag = options.max_lag,
                                    .copies = options.copies,
-                                   .ttl = sessions->ttl};
+                                   .ttl = sessions->ttl,
+                                   .fingerprint = own_fingerprint()};
   if (options.copies != 0) config.service.follow_mode = election::FollowMode::informed;
   if (follows) config.service.follow_mode = election::FollowMode::hook;
   if (options.service_outlives_process) {

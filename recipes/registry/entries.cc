@@ -101,7 +101,7 @@ std::optional<EntryName> parse_key(std::string_view key) {
   };
 }
 
-std::string encode(const Instance& instance, const Announcer& announcer) {
+std::string encode(const Instance& instance, const Announcer& announcer, const Origin& origin) {
   Fields fields;
   fields.set("address", instance.address);
   fields.set("status", std::string(name_of(instance.status)));
@@ -121,6 +121,8 @@ std::string encode(const Instance& instance, const Announcer& announcer) {
   if (is_ill && !instance.check_failure.empty()) {
     fields.set("check_failure", as_utf8(instance.check_failure.substr(0, kCheckFailureBytesMax)));
   }
+  if (!origin.fingerprint.empty()) fields.set("fingerprint", origin.fingerprint);
+  if (origin.has_address) fields.set("own_address", "1");
   fields.set("process", std::to_string(announcer.began) + "-" + hex(announcer.nonce));
   return fields.encode();
 }
@@ -237,6 +239,11 @@ Announcer announcer_of(const KeyValue& kv) {
   const auto nonce = std::from_chars(text.data() + dash + 1, end, announcer.nonce, 16);
   if (began.ptr != text.data() + dash || nonce.ptr != end) return {};
   return announcer;
+}
+
+Origin origin_of(const KeyValue& kv) {
+  const Fields fields = fields_of(kv.value).value_or(Fields());
+  return {fields.text("fingerprint"), fields.has("own_address")};
 }
 
 }  // namespace conclave::registry

@@ -52,7 +52,13 @@ struct Announcer {
   friend auto operator<=>(const Announcer&, const Announcer&) = default;
 };
 
-std::string encode(const Instance& instance, const Announcer& announcer);
+// Says on which machine an instance was registered, which need not be the one where it runs.
+struct Origin {
+  std::string fingerprint{};  // see own_fingerprint(); empty if the record has none
+  bool has_address = false;   // the instance's address is on one of that machine's interfaces
+};
+
+std::string encode(const Instance& instance, const Announcer& announcer, const Origin& origin = {});
 std::string encode(const InstanceOverride& decided);
 
 // Errors: refused; the message names the key and what is wrong with its value.
@@ -85,5 +91,6 @@ Txn replace_override(const KeyValue& kv, const std::string& value);
 
 // Zeros if the value does not name one: a person or another client has written it.
 Announcer announcer_of(const KeyValue& kv);
+Origin origin_of(const KeyValue& kv);
 
 }  // namespace conclave::registry

@@ -11,12 +11,6 @@ bool has_address_on(const EntryName& name, const KeyValue& kv, const std::string
   return instance && canonical_host(parse_host_port(instance->address).value().host) == host;
 }
 
-// Whether `conclave elect --register` wrote this key. Other keys can have the id "leader" too, but
-// `conclave register` records its process in the value, and a key written by hand has no lease.
-bool is_election_entry(const EntryName& name, const KeyValue& kv) {
-  return name.id == "leader" && kv.lease != 0 && announcer_of(kv) == Announcer{};
-}
-
 }  // namespace
 
 std::string canonical_host(std::string host) {
@@ -30,6 +24,12 @@ Result<std::string> checked_host(const std::string& host) {
   if (at) return canonical_host(at->host);
   return Error{Errc::invalid_argument,
                "\"" + host + "\" is no host: it takes an IP address or a name, without a port"};
+}
+
+// Other keys can have the id "leader" too, but `conclave register` records its process in the
+// value, and a key written by hand has no lease.
+bool is_election_entry(const EntryName& name, const KeyValue& kv) {
+  return name.id == "leader" && kv.lease != 0 && announcer_of(kv) == Announcer{};
 }
 
 bool is_instance_on(const EntryName& name, const KeyValue& kv, const std::string& host) {

@@ -20,6 +20,8 @@ inline bool has_impossible_host(std::string_view address) {
   return address.find('%') != std::string_view::npos;
 }
 
+// Whether this is the key in which `conclave elect --register` publishes an election's leader.
+bool is_election_entry(const EntryName& name, const KeyValue& kv);
 // Whether the key is an instance whose address is on `host`, a result of canonical_host(). The key
 // that publishes an election's leader does not count, because it moves with the leadership.
 bool is_instance_on(const EntryName& name, const KeyValue& kv, const std::string& host);

@@ -63,6 +63,16 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted
   return names;
 }
 
+// Takes the top layer off an override of this host. Several rollouts may have drained the host, so
+// their layers below it go too.
+std::string cleared(KeyValue kv, const std::string& host) {
+  for (;;) {
+    kv.value = registry::without_host_decision(kv, host);
+    const registry::HostMark below = registry::host_mark_of(kv);
+    if (below.host != host || below.owner.empty()) return kv.value;
+  }
+}
+
 // Ends the drain that a rollout has put on this host's election candidates, and adds them to
 // `names`. If the user lacks permission to read the elections, it does nothing and succeeds.
 Result<void> undrain_candidates(Store& store, const std::string& host,
@@ -76,9 +86,8 @@ Result<void> undrain_candidates(Store& store, const std::string& host,
     for (const KeyValue& kv : page->kvs) {
       const std::size_t folder = kv.key.find(kDrainFolder);
       if (folder == std::string::npos || registry::host_mark_of(kv).host != host) continue;
-      const Result<void> done = edit_override(store, kv.key, [&host](const KeyValue& stored) {
-        return registry::without_host_decision(stored, host);
-      });
+      const Result<void> done = edit_override(
+          store, kv.key, [&host](const KeyValue& stored) { return cleared(stored, host); });
       if (!done) return done;
       names.push_back({kv.key.substr(0, folder), kv.key.substr(folder + kDrainFolder.size())});
     }
@@ -110,9 +119,8 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
   const auto is_marked = [](const EntryName& name, const KeyValue& kv, const std::string& at) {
     return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == at;
   };
-  auto names = edit_overrides(store, is_marked, *wanted, [&](const KeyValue& kv) {
-    return registry::without_host_decision(kv, *wanted);
-  });
+  auto names = edit_overrides(store, is_marked, *wanted,
+                              [&](const KeyValue& kv) { return cleared(kv, *wanted); });
   if (!names) return names;
   if (Result<void> done = undrain_candidates(store, *wanted, *names); !done) return done.error();
   return names;

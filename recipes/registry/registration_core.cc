@@ -4,12 +4,15 @@
 #include <utility>
 
 #include "conclave/machine/wait_until.h"
+#include "conclave/registry/own_origin.h"
 
 namespace conclave::registry {
 
 RegistrationCore::RegistrationCore(Store& store, Instance instance, std::uint64_t nonce,
                                    OtherForms forms)
-    : Driver(store), machine_(instance, nonce, std::move(forms)), instance_(std::move(instance)) {}
+    : Driver(store),
+      machine_(instance, nonce, std::move(forms), own_origin(instance)),
+      instance_(std::move(instance)) {}
 
 void RegistrationCore::start(LeaseId lease, std::function<void()> done) {
   done_ = std::move(done);
@@ -26,7 +29,8 @@ void RegistrationCore::on_lease(LeaseId lease, std::optional<Error> problem) {
 }
 
 void RegistrationCore::set(Instance instance, std::uint64_t change) {
-  machine_.set(executor().now(), std::move(instance), change);
+  Origin origin = own_origin(instance);
+  machine_.set(executor().now(), std::move(instance), change, std::move(origin));
   run();
 }
 

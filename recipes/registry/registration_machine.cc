@@ -22,11 +22,13 @@ machine::FollowOptions both_keys_of(const Instance& instance) {
 
 }  // namespace
 
-RegistrationMachine::RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms)
+RegistrationMachine::RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms,
+                                         Origin origin)
     : FollowingMachine(both_keys_of(instance)),
       key_(instance_key(instance.service, instance.id)),
       wanted_(std::move(instance)),
-      forms_(std::move(forms)) {
+      forms_(std::move(forms)),
+      origin_(std::move(origin)) {
   me_.nonce = nonce;
 }
 
@@ -40,7 +42,8 @@ void RegistrationMachine::on_lease(Instant now, LeaseId lease, std::optional<Err
   act(now);
 }
 
-void RegistrationMachine::set(Instant now, Instance instance, std::uint64_t change) {
+void RegistrationMachine::set(Instant now, Instance instance, std::uint64_t change, Origin origin) {
+  origin_ = std::move(origin);
   wanted_ = std::move(instance);
   change_ = change;
   // The store may have room again, so a new status is tried before the key is deleted.
@@ -185,7 +188,7 @@ Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
   Txn txn;
   if (!CONCLAVE_PLANTED(take_back)) compare_own(txn);
   writes_key_ = true;
-  next_own_ = KeyValue{.key = key_, .value = encode(instance, me_), .lease = lease};
+  next_own_ = KeyValue{.key = key_, .value = encode(instance, me_, origin_), .lease = lease};
   txn.success.emplace_back(Put{.key = key_, .value = next_own_->value, .lease = lease});
   txn.failure.emplace_back(Get{.key = key_});
   if (forms.empty()) {
@@ -309,7 +312,7 @@ bool RegistrationMachine::is_replaced() const {
   return own_ && !is_ours() && announcer_of(*own_) > me_ && !CONCLAVE_PLANTED(take_back);
 }
 bool RegistrationMachine::is_registered() const {
-  if (!own_ || own_->value != encode(wanted_, me_)) return false;
+  if (!own_ || own_->value != encode(wanted_, me_, origin_)) return false;
   if (own_->lease != lease_ && !CONCLAVE_PLANTED(stay_on_old_lease)) return false;
   return !forms_in_doubt_ && shown_forms_ == forms_to_show();
 }

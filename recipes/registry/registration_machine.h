@@ -39,12 +39,12 @@ class RegistrationMachine final
     : public machine::FollowingMachine<machine::SendTxn, RegistrationStatus> {
  public:
   // `nonce` is never the same for two machines.
-  RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms);
+  RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms, Origin origin = {});
 
   // Sets the lease of the current session. 0 means no session, and `problem` may say why.
   void on_lease(Instant now, LeaseId lease, std::optional<Error> problem = {});
   // `instance` has the same service and id as before. `change` grows with each call, from 1.
-  void set(Instant now, Instance instance, std::uint64_t change);
+  void set(Instant now, Instance instance, std::uint64_t change, Origin origin = {});
   // From now on it counts as older than every other process that announces the id.
   void step_aside(Instant now);
   void withdraw(Instant now);
@@ -92,6 +92,7 @@ class RegistrationMachine final
   Instance wanted_;
   std::uint64_t change_ = 0;
   OtherForms forms_;
+  Origin origin_;
   Announcer me_;
   LeaseId lease_ = 0;
   bool is_full_ = false;  // the store has refused the last write or lease for lack of space

@@ -2,6 +2,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/election/election.h"
 #include "conclave/election/failover/candidate/candidate_core.h"
@@ -195,7 +196,8 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
       .preempts = options.preempt,
       .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
       .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by),
-                         /*ends_after_restore=*/session_->is_lasting()}};
+                         /*ends_after_restore=*/session_->is_lasting()},
+      .fingerprint = own_fingerprint()};
   std::shared_ptr<election::Campaign> campaign;
   const session::SessionWait limits{wait.stop, wait.deadline.value_or(try_by),
                                     session::in_pause_for(options.only_if_free)};

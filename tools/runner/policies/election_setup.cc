@@ -4,8 +4,10 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/own_origin.h"
 #include "conclave/runner/policies/registration.h"
 
 namespace conclave::runner {
@@ -37,7 +39,7 @@ Result<election::Announcement> announcement_of(const std::string& service, const
                  "--register takes a service, and VALUE as its address: " + good.error().message};
   }
   return election::Announcement{registry::instance_key(service, id),
-                                registry::encode(instance, {})};
+                                registry::encode(instance, {}, registry::own_origin(instance))};
 }
 
 Result<std::vector<ServiceWatch>> prepare_watches(const ElectionRequest& request,
@@ -88,6 +90,7 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   election::CandidateConfig config = request.candidate;
   const bool has_hook_guardian = needs_hook_guardian(request);
   config.process = HolderInfo::of_this_process({});
+  config.fingerprint = own_fingerprint();
   config.rank_changes = !request.priority_from.empty();
   if (config.rank_changes) config.rank.reset();
   config.initial.healthy = !request.has_check();

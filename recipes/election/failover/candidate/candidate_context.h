@@ -133,6 +133,7 @@ struct CandidateConfig {
   // True for a `conclave elect` without hooks, a position, a priority or a command. Such a
   // candidate stays out of an election that judges positions; see rules/bystander.h.
   bool has_no_service = false;
+  std::string fingerprint{};  // see own_fingerprint()
 };
 
 // The actions that CandidateMachine asks its driver to carry out.

@@ -66,6 +66,7 @@ bool CandidateRole::runs_hook() const {
 
 Entry CandidateRole::entry(Entry entry) const {
   entry.process = context_.config.process;
+  entry.fingerprint = context_.config.fingerprint;
   entry.process.label = context_.config.value.substr(0, kLabelBytesMax);
   entry.rank = ranks_last_until_ ? std::nullopt : rank_;
   entry.settings.rank_changes = is_changing_;

@@ -191,6 +191,7 @@ struct Entry {
   std::vector<std::string> upstreams{};
   Alone alone{};
   bool is_stand_in = false;
+  std::string fingerprint{};  // see own_fingerprint(); unlike `runs_on`, every candidate has it
 
   // Snapshot::of() sets these four fields. They are not part of the stored value.
   std::string key{};

@@ -1,0 +1,28 @@
+#include "conclave/base/os/fingerprint.h"
+
+#include <array>
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/digest.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/address_spelling.h"
+
+namespace conclave {
+
+std::string own_fingerprint() {
+  const Result<std::string> boot_id = read_file("/proc/sys/kernel/random/boot_id");
+  struct stat network {};
+  if (!boot_id || ::stat("/proc/self/ns/net", &network) != 0) return "";
+  std::array<char, 256> buffer{};
+  if (::gethostname(buffer.data(), buffer.size() - 1) != 0) return "";
+  const std::string name = normalized_host(buffer.data());
+  const Result<std::string> machine_id = read_file("/etc/machine-id");
+  // The two ids should not leave the machine, so only their digests are published.
+  return hex(digest_of((machine_id ? *machine_id : "") + name.substr(0, name.find('.')))) + "/" +
+         hex(digest_of(*boot_id + std::to_string(network.st_ino)));
+}
+
+}  // namespace conclave
