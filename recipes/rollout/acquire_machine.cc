@@ -284,8 +284,14 @@ void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTi
   if (ticket.key.empty()) {
     ticket.key = ticket.queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
   }
-  const Waiter waiter{request_.id, request_.zone,       since_ms_,
-                      0,           request_.drain_host, request_.drain_aliases};
+  const Waiter waiter{request_.id,
+                      request_.zone,
+                      since_ms_,
+                      0,
+                      request_.drain_host,
+                      request_.drain_aliases,
+                      request_.fingerprint,
+                      request_.drain_names};
   send(clocks, Request::update,
        {.success = {Put{ticket.key, session::encode_record(waiter), lease_}}});
 }
@@ -401,6 +407,21 @@ void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
   actions_.emplace_back(Fact(SurveyWanted{}));
 }
 
+// Adds the names that the survey has found for this machine to the request. Returns whether any of
+// them is new.
+bool AcquireMachine::learn_names(const GroupSurvey& survey) {
+  bool has_learned = false;
+  for (const auto& [found, known] : {std::pair(&survey.aliases, &request_.drain_aliases),
+                                     std::pair(&survey.shared_names, &request_.drain_names)}) {
+    for (const std::string& name : *found) {
+      if (std::ranges::count(*known, name) > 0) continue;
+      known->push_back(name);
+      has_learned = true;
+    }
+  }
+  return has_learned;
+}
+
 void AcquireMachine::apply_survey(Clocks clocks) {
   if (!survey_) {
     read_at_ = clocks.now + kSurveyPollInterval;
@@ -410,6 +431,8 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   const Result<GroupSurvey> survey = std::exchange(survey_, std::nullopt).value();
   Reading reading = std::exchange(surveyed_, std::nullopt).value();
   if (!survey) return on_error(clocks, survey.error());
+  // Instances under a new name were counted as another machine's, so keep_up must be judged again.
+  if (learn_names(*survey) && reading.capacity) return read(clocks);
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
   const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
   if (!refusal) {

@@ -30,7 +30,7 @@ namespace conclave::rollout {
 //   first in a zone that is full            the permits of the zone
 //   first in the main queue                 all keys that an admission depends on
 //   on hold, or maintenance window closed   nothing; the host is in no queue and has no lease
-//   needed by the cluster or an election    nothing; the host polls their state (groups.h)
+//   needed by one of its groups             nothing; the host polls their state (groups.h)
 //   awaiting its second health check        Keys::soak_timer; the host is in no queue
 //
 // The queues only order the hosts and reduce contention. The compares of the admitting transaction
@@ -124,6 +124,7 @@ class AcquireMachine {
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
   void survey_groups(machine::Clocks clocks, const Reading& reading);
+  bool learn_names(const GroupSurvey& survey);
   void apply_survey(machine::Clocks clocks);
   void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,

@@ -7,7 +7,6 @@
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/registry/host_override.h"
 #include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
@@ -24,11 +23,24 @@ std::string machine_named(const std::string& drain_host) {
 
 }  // namespace
 
-void Aliases::add(const std::string& drain_host, const std::vector<std::string>& aliases) {
-  if (aliases.empty()) return;
-  const std::string machine = machine_named(drain_host);
-  machines_[machine] = machine;
-  for (const std::string& alias : aliases) machines_.emplace(machine_named(alias), machine);
+void Aliases::add(KnownMachine machine) {
+  if (machine.hosts.empty()) return;
+  for (const std::string& host : machine.hosts) indices_.emplace(host, machines_.size());
+  if (!machine.fingerprint.empty()) indices_.emplace(machine.fingerprint, machines_.size());
+  if (machine.hosts.size() > 1) with_aliases_.insert(machine.hosts.begin(), machine.hosts.end());
+  machines_.push_back(std::move(machine));
+}
+
+std::string Aliases::machine_of(const Location& instance) const {
+  for (const std::string& key : {instance.origin.fingerprint, instance.host}) {
+    for (auto [each, end] = indices_.equal_range(key); each != end; ++each) {
+      const KnownMachine& machine = machines_[each->second];
+      if (match(machine, instance) == Match::yes) return machine.hosts.front();
+    }
+  }
+  // The instance is on another machine that has the same address as a known one.
+  if (indices_.contains(instance.host)) return instance.host + " " + instance.origin.fingerprint;
+  return instance.host;
 }
 
 void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) {
@@ -40,7 +52,7 @@ void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) 
 
 Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
                    const std::vector<Holder>& holders, const TxnResult& answer, Aliases aliases) {
-  for (const Holder& holder : holders) aliases.add(holder.drain_host, holder.drain_aliases);
+  for (const Holder& holder : holders) aliases.add(KnownMachine::of_permit(holder));
   for (const RolloutPlan::KeepUp& term : terms) services_.push_back({term});
   for (const OpResult& result : answer.results) {
     if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs, aliases);
@@ -70,7 +82,7 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
         services_, [&name](const Service& one) { return one.term.service == name->service; });
     const Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (service == services_.end() || !instance) continue;
-    const std::string machine = aliases.machine_of(machine_of(*instance));
+    const std::string machine = aliases.machine_of(Location::of_instance(*name, *kv));
     known_machines_.insert(machine);
     UpInstance up{name->id, kv->mod_revision};
     std::optional<InstanceOverride> decided;
@@ -169,7 +181,8 @@ std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const Txn
     return std::nullopt;
   }
   Aliases aliases;
-  aliases.add(request.drain_host, request.drain_aliases);
+  aliases.add(KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint,
+                               request.drain_names));
   Capacity capacity(requested_, snapshot.holders, answer, std::move(aliases));
   known_ = requested_;
   own_instance_ = capacity.instance_on(request.drain_host);

@@ -8,20 +8,25 @@
 #include <vector>
 
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/location.h"
 
 namespace conclave::rollout {
 
-// Maps all addresses and names of a machine to one name. See RolloutRequest::drain_aliases.
+// Sorts instances by their machine. A machine goes by the name of its RolloutRequest::drain_host.
 class Aliases {
  public:
-  void add(const std::string& drain_host, const std::vector<std::string>& aliases);
-  bool has(const std::string& host) const { return machines_.contains(host); }
-  std::string machine_of(const std::string& host) const {
-    return has(host) ? machines_.at(host) : host;
-  }
+  void add(KnownMachine machine);
+  // Whether `host` is an address or a name of a machine that has named more than one.
+  bool has(const std::string& host) const { return with_aliases_.contains(host); }
+  // An instance on a machine that was not added goes by the host in its address.
+  std::string machine_of(const Location& instance) const;
 
  private:
-  std::map<std::string, std::string> machines_;
+  std::vector<KnownMachine> machines_;
+  // The index in `machines_` for each address, name and fingerprint, so that a large fleet needs no
+  // comparison of every instance with every machine.
+  std::multimap<std::string, std::size_t> indices_;
+  std::set<std::string> with_aliases_;
 };
 
 // Decides whether each service keeps its required minimum of instances up if a machine upgrades.

@@ -155,7 +155,9 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                 .drain_host = request.drain_host,
                 .address = request.address,
                 .drain_aliases = request.drain_aliases,
-                .groups = std::move(groups)};
+                .groups = std::move(groups),
+                .fingerprint = request.fingerprint,
+                .drain_names = request.drain_names};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
   start_deadline(holder, plan.deadline);
   admits_ = true;

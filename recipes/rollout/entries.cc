@@ -245,6 +245,8 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("serial", serial);
   codec.if_set("drain_host", drain_host);
   codec.if_set("drain_aliases", drain_aliases);
+  codec.if_set("drain_names", drain_names);
+  codec.if_set("fingerprint", fingerprint);
   codec.if_set("address", address);
   codec.if_set("groups", groups);
   codec.if_set("timer", timer);
@@ -301,6 +303,8 @@ void Waiter::describe(FieldCodec& codec) {
   codec.if_set("until_ms", until_ms);
   codec.if_set("drain_host", drain_host);
   codec.if_set("drain_aliases", drain_aliases);
+  codec.if_set("drain_names", drain_names);
+  codec.if_set("fingerprint", fingerprint);
 }
 
 void Warning::describe(FieldCodec& codec) {

@@ -178,6 +178,8 @@ struct Holder {
   bool is_recheck = false;     // A pending health check, not a real permit. Not stored.
   std::vector<std::string> drain_aliases{};
   std::vector<std::string> groups{};  // The cluster and elections that the host is a member of.
+  std::string fingerprint{};          // See KnownMachine::fingerprint.
+  std::vector<std::string> drain_names{};  // See KnownMachine::shared_names.
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,
@@ -222,6 +224,8 @@ struct Waiter {
   std::int64_t until_ms = 0;  // When the next maintenance window opens. It is 0 in a queue's key.
   std::string drain_host{};
   std::vector<std::string> drain_aliases{};
+  std::string fingerprint{};
+  std::vector<std::string> drain_names{};
 
   void describe(session::FieldCodec& codec);
 };

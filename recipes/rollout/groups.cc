@@ -93,6 +93,11 @@ std::string Group::text() const {
   return election.empty() ? "the cluster" : "the election " + election;
 }
 
+void Group::mark_own(const std::vector<Match>& matches) {
+  const Match best = std::ranges::count(matches, Match::yes) > 0 ? Match::yes : Match::namesake;
+  for (std::size_t i = 0; i < members.size(); ++i) members[i].is_own = matches.at(i) == best;
+}
+
 bool Group::cannot_spare_host() const {
   const auto could_lead = [](const Member& one) { return !one.is_own && one.may_lead; };
   return std::ranges::count(members, false, &Member::is_own) < needed ||
@@ -117,12 +122,19 @@ std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
   return names;
 }
 
+KnownMachine machine_guessed_from(const Holder& permit) {
+  KnownMachine machine = KnownMachine::of_permit(permit);
+  for (const std::string& name : {permit.address, permit.id}) {
+    if (const auto host = registry::checked_host(name)) machine.hosts.push_back(*host);
+  }
+  return machine;
+}
+
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
-  const auto is_among = [&hosts](const std::string& name) {
-    const Result<std::string> host = registry::checked_host(name);
-    return host && std::ranges::count(hosts, *host) > 0;
-  };
-  return is_among(permit.drain_host) || is_among(permit.address) || is_among(permit.id);
+  const KnownMachine machine = machine_guessed_from(permit);
+  return std::ranges::any_of(hosts, [&machine](const std::string& host) {
+    return match(machine, {.host = host}) == Match::yes;
+  });
 }
 
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
@@ -143,6 +155,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                " --ignore-groups";
     return refusal;
   }
+  if (auto refusal = service_obstacle(survey.services, permits, survey.machine)) return refusal;
   return leader_cooldown(keys, snapshot, survey, now_ms);
 }
 

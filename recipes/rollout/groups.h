@@ -6,8 +6,11 @@
 #include <vector>
 
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/location.h"
+#include "conclave/rollout/service_groups.h"
 
-// Decides whether the cluster and the elections stay available if a host upgrades. Does no I/O.
+// Decides whether the cluster, the elections and the services stay available if a host upgrades.
+// Does no I/O.
 namespace conclave::rollout {
 
 // The voting members of the cluster, or the candidates of one election.
@@ -33,6 +36,8 @@ struct Group {
   std::string text() const;  // Returns "the cluster" or "the election NAME".
   // Returns the text that is stored in a permit to say that its host runs `member`.
   std::string line_of(const Member& member) const { return election + "\t" + member.name; }
+  // Sets `is_own` for the members that match best. `matches` has one entry for each member.
+  void mark_own(const std::vector<Match>& matches);
   // Whether the group would be too small without the host, even if all members were healthy.
   bool cannot_spare_host() const;
 };
@@ -46,16 +51,27 @@ struct GroupSurvey {
   std::vector<Compare> guards{};  // These compares fail once another rollout admits a host.
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
+  std::vector<std::string> warnings{};  // To be shown if the host is admitted.
+  // The remaining fields are set only for a host that drains.
+  std::vector<ServiceGroup> services{};
+  // Names that lead to the host's machine, and that its request may lack. The permit gets them as
+  // RolloutRequest::drain_aliases and drain_names.
+  std::vector<std::string> aliases{};
+  std::vector<std::string> shared_names{};
+  KnownMachine machine{};  // The host's machine, including those names.
 
   // Returns one line for each group that this host belongs to. The lines are stored in its permit.
   std::vector<std::string> lines() const;
 };
 
 std::vector<std::string> elections_in(const std::vector<std::string>& lines);
+// Like KnownMachine::of_permit(), but the host's id and address also count as the machine's names.
+// FleetLock, the library and a host that does not drain may say nothing else about their machine.
+KnownMachine machine_guessed_from(const Holder& permit);
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts);
 
-// Returns why the host must wait, if the cluster or an election cannot do without it now. Returns
-// nullopt otherwise. The snapshot must have a plan.
+// Returns why the host must wait, if the cluster, an election or a service cannot do without it
+// now. Returns nullopt otherwise. The snapshot must have a plan.
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
                                              const GroupSurvey& survey, std::int64_t now_ms);
 

@@ -67,6 +67,10 @@ struct RolloutRequest {
   std::string address{};  // Displayed beside the id, and at most 256 bytes long.
   // Further addresses and names under which this machine's service instances may be registered.
   std::vector<std::string> drain_aliases{};
+  // `conclave rollout run` sets these two, to recognize the machine's instances behind NAT or under
+  // a DNS alias. Leave them empty.
+  std::string fingerprint{};
+  std::vector<std::string> drain_names{};
 };
 
 // A host's permission to upgrade. This is a plain value: destroying it does not release the permit.

@@ -126,7 +126,8 @@ void add_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>
     if (host.state != ShownState::due) continue;
     host.zone = std::move(waiter.zone);
     if (!waits) continue;
-    table.aliases.add(waiter.drain_host, waiter.drain_aliases);
+    table.aliases.add(KnownMachine::of(waiter.drain_host, waiter.drain_aliases, waiter.fingerprint,
+                                       waiter.drain_names));
     if (!note) table.drain_hosts[waiter.id] = std::move(waiter.drain_host);
     host.state = ShownState::waiting;
     host.since_ms = waiter.since_ms;
@@ -150,7 +151,7 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
     host.address = holder.address;
-    table.aliases.add(holder.drain_host, holder.drain_aliases);
+    table.aliases.add(KnownMachine::of_permit(holder));
     table.drain_hosts[holder.id] = holder.drain_host;
   }
 }

@@ -1,12 +1,17 @@
 #include "conclave/cli/rollout/group_survey.h"
 
 #include <algorithm>
+#include <chrono>
+#include <future>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/text/display.h"
 #include "conclave/client/api_call.h"
 #include "conclave/console/reading/store_reading.h"
@@ -19,33 +24,65 @@ namespace conclave::cli {
 namespace {
 
 using rollout::Group;
+using rollout::KnownMachine;
+using rollout::Location;
+using rollout::Match;
 
 // A member that is further behind in the log is still catching up.
 constexpr std::uint64_t kHealthyMemberLag = 5000;
 // etcd takes 128 compares in a transaction by default.
 constexpr std::size_t kMostGuardedRollouts = 96;
+// A member that does not answer delays each admission by this long.
+constexpr std::chrono::milliseconds kFingerprintTimeout(1000);
+
+bool has_item(const std::vector<std::string>& list, const std::string& item) {
+  return std::ranges::count(list, item) > 0;
+}
+
+// Whether a connection to `host` stays on the machine that opens it.
+bool leads_to_asker(const std::string& host) {
+  return host.starts_with("127.") || host == "::1" || host == "localhost" || host == "0.0.0.0" ||
+         host == "::";
+}
+
+std::string first_label(const std::string& host) {
+  return registry::canonical_host(host.substr(0, host.find('.')));
+}
 
 class GroupSurveyor {
  public:
   GroupSurveyor(Client& client, const runner::RolloutHostOptions& host, std::stop_token stop)
       : client_(client), host_(host), stop_(std::move(stop)) {
-    if (const auto named = registry::checked_host(host.request.drain_host)) own_.push_back(*named);
+    const RolloutRequest& request = host.request;
+    survey_.machine =
+        KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint, {});
+    whole_machine_ = KnownMachine::of(request.drain_host, own_hosts_, own_fingerprint(), {});
+    whole_machine_.host_name = host.host_name;
   }
 
   Result<rollout::GroupSurvey> run() {
-    Result<void> read = read_groups(/*with_health=*/false);
-    // Most hosts have no group, and need nothing more.
-    if (read && survey_.groups.empty()) return survey_;
+    Result<void> read;
+    if (!drains()) {
+      read = read_groups(/*with_health=*/false);
+      // Most hosts have no group, and need nothing more.
+      if (read && survey_.groups.empty()) return survey_;
+    }
     if (read) read = read_other_permits();
+    if (read && drains()) read = read_services();
     if (read) read = read_groups(/*with_health=*/true);
     if (!read) return read.error();
+    if (survey_.groups.empty() && survey_.services.empty()) survey_.guards.clear();
+    for (const Group& group : survey_.groups) {
+      if (group.cannot_spare_host()) warn_of_outage(group.text());
+    }
     return survey_;
   }
 
  private:
-  bool is_own(const std::string& host) const { return std::ranges::count(own_, host) > 0; }
-  bool has_own(const std::vector<std::string>& hosts) const {
-    return std::ranges::any_of(hosts, [this](const std::string& host) { return is_own(host); });
+  bool drains() const { return !host_.request.drain_host.empty(); }
+  void warn_of_outage(const std::string& group) {
+    survey_.warnings.push_back(group +
+                               " has no machine to spare, so it may be down during this upgrade");
   }
   const std::vector<std::string>& resolved(const std::string& host) {
     std::vector<std::string>& hosts = resolved_[host];
@@ -117,6 +154,64 @@ class GroupSurveyor {
     return hosts;
   }
 
+  // Asks the endpoints too, because what the members advertise may not be reachable from here.
+  std::map<std::uint64_t, std::string> read_fingerprints(
+      const etcdserverpb::MemberListResponse& list) {
+    std::vector<std::string> endpoints = client_.options().endpoints;
+    for (const etcdserverpb::Member& member : list.members()) {
+      if (member.clienturls().empty() || has_item(endpoints, member.clienturls(0))) continue;
+      endpoints.push_back(member.clienturls(0));
+    }
+    const auto ask = [this](const std::string& endpoint) {
+      return client::call_at<api::StatusCall>(client_, endpoint, {}, {kFingerprintTimeout, stop_});
+    };
+    std::vector<std::future<Result<etcdserverpb::StatusResponse>>> asked;
+    asked.reserve(endpoints.size());
+    for (const std::string& endpoint : endpoints) {
+      asked.push_back(std::async(std::launch::async, ask, endpoint));
+    }
+    std::map<std::uint64_t, std::string> fingerprints;
+    for (auto& each : asked) {
+      const auto status = each.get();
+      if (!status || status->header().cluster_id() != list.header().cluster_id()) continue;
+      fingerprints[status->header().member_id()] = api::fingerprint_of(*status);
+    }
+    return fingerprints;
+  }
+
+  // The addresses settle it if they name exactly one member. A cluster on loopback addresses is on
+  // one machine anyway. Otherwise the members are asked for their fingerprints. A member that has
+  // none, or does not answer, is recognized if it is named after its host.
+  void find_own_members(Group& group, const etcdserverpb::MemberListResponse& list,
+                        const std::vector<std::uint64_t>& ids) {
+    std::vector<Match> matches;
+    bool is_on_loopback = true;
+    for (const Group::Member& member : group.members) {
+      Match& best = matches.emplace_back(Match::no);
+      for (const std::string& host : member.hosts) {
+        best = std::max(best, match(whole_machine_, {.host = host}));
+        is_on_loopback = is_on_loopback && leads_to_asker(host);
+      }
+    }
+    group.mark_own(matches);
+    if (is_on_loopback) return;
+    for (Group::Member& member : group.members) {
+      member.hosts.push_back(registry::canonical_host(member.name));
+    }
+    if (std::ranges::count(matches, Match::yes) == 1) return;
+    if (!fingerprints_) fingerprints_ = read_fingerprints(list);
+    const KnownMachine machine{.fingerprint = whole_machine_.fingerprint,
+                               .host_name = first_label(host_.host_name)};
+    std::vector<Match> identified;
+    for (std::size_t i = 0; i < ids.size(); ++i) {
+      identified.push_back(match(machine, {.origin = {.fingerprint = (*fingerprints_)[ids[i]]},
+                                           .is_writer = true,
+                                           .host_name = first_label(group.members[i].name)}));
+    }
+    const bool has_address = std::ranges::count(matches, Match::yes) > 0;
+    if (!has_address || std::ranges::count(identified, Match::yes) > 0) group.mark_own(identified);
+  }
+
   Result<void> read_members(bool with_health) {
     const auto list = client::call<api::MemberListCall>(client_, {}, {.stop = stop_});
     if (!list) return machine::is_transient(list.error().code) ? list.error() : Result<void>();
@@ -124,13 +219,12 @@ class GroupSurveyor {
     std::vector<std::uint64_t> ids;
     for (const etcdserverpb::Member& member : list->members()) {
       if (member.islearner()) continue;
-      const std::vector<std::string> hosts = hosts_of(member, list->members_size() == 1);
       group.members.push_back(
           {.name = member.name().empty() ? hex(member.id()) : printable(member.name()),
-           .hosts = hosts,
-           .is_own = has_own(hosts)});
+           .hosts = hosts_of(member, list->members_size() == 1)});
       ids.push_back(member.id());
     }
+    find_own_members(group, *list, ids);
     if (std::ranges::none_of(group.members, &Group::Member::is_own)) return {};
     group.needed = (std::ssize(group.members) / 2) + 1;
     if (with_health) read_health(group, ids);
@@ -176,10 +270,18 @@ class GroupSurveyor {
     for (const KeyValue& kv : read->kvs) {
       elections[rollout::Keys::id_in(root, kv.key.substr(0, kv.key.find('/', root.size())))]
           .push_back(kv);
-      learn_own_name(kv);
+      const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
+      if (!entry || entry->process.host != host_.host_name) continue;
+      // A VALUE without a port need not be a name at all.
+      const Location location = runner::location_of(*entry, /*is_shared=*/false);
+      if (location.host_name.empty()) learn_alias(location.host);
     }
-    const runner::OwnMachine machine{host_.host_name,
-                                     [this](const std::string& host) { return is_own(host); }};
+    KnownMachine machine = whole_machine_;
+    // A --drain-host that is not among the machine's addresses may stand for a part of it, such as
+    // a container. The drain then moves no other candidate, so no other one counts here.
+    if (drains() && !host_.drains_own_hosts && !has_item(own_hosts_, machine.hosts.at(0))) {
+      machine.fingerprint.clear();
+    }
     for (const auto& [name, kvs] : elections) {
       Group group = runner::election_group(name, kvs, machine);
       if (std::ranges::none_of(group.members, &Group::Member::is_own)) continue;
@@ -188,21 +290,74 @@ class GroupSurveyor {
     return {};
   }
 
-  // A site may have many candidates, so only the names of those with this host name are looked up.
-  void learn_own_name(const KeyValue& kv) {
-    const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
-    if (!entry || entry->process.host != host_.host_name) return;
-    const Result<HostPort> address = parse_host_port(entry->process.label);
-    if (!address) return;
-    const std::string host = registry::canonical_host(address->host);
-    if (!is_own(host) && has_own(resolved(host))) own_.push_back(host);
+  // Notes `name` as one of the machine's if it resolves to one of its addresses. A site has many
+  // names, so the callers pass only those that are likely to be this machine's.
+  void learn_alias(const std::string& name) {
+    if (has_item(whole_machine_.hosts, name)) return;
+    const auto is_own = [this](const std::string& host) {
+      return has_item(whole_machine_.hosts, host);
+    };
+    const std::vector<std::string>& hosts = resolved(name);
+    if (std::ranges::none_of(hosts, is_own)) return;
+    whole_machine_.hosts.push_back(name);
+    // A name with further addresses may stand for the instances of other machines too.
+    if (!host_.drains_own_hosts || !std::ranges::all_of(hosts, is_own)) return;
+    survey_.aliases.push_back(name);
+    survey_.machine.hosts.push_back(name);
+  }
+
+  // Looks up the name of an instance that this machine has registered, or that resembles its own.
+  void learn_name_of(const registry::EntryName& name, const Location& instance) {
+    KnownMachine& machine = survey_.machine;
+    const bool is_from_here =
+        !machine.fingerprint.empty() && instance.origin.fingerprint == machine.fingerprint;
+    if (!is_from_here && first_label(instance.host) != first_label(host_.host_name)) return;
+    if (match(machine, instance) != Match::yes) learn_alias(instance.host);
+    if (!is_from_here || match(machine, instance) == Match::yes) return;
+    const std::vector<std::string>& hosts = resolved(instance.host);
+    const auto leads_here = [&](const std::string& host) {
+      return host != instance.host &&
+             (!runner::is_foreign_host(host) || rollout::may_be_forwarded(host, machine.hosts));
+    };
+    if (std::ranges::any_of(hosts, leads_here)) {
+      machine.shared_names.push_back(instance.host);
+      survey_.shared_names.push_back(instance.host);
+      return;
+    }
+    survey_.warnings.push_back(
+        name.service + "/" + name.id + " is not drained, because its address " + instance.host +
+        " seems to be another machine's; if it is this machine's, add --drain-host " +
+        instance.host + ", and otherwise register it with the metadata external=true");
+  }
+
+  // One request reads the whole registry, however large it is. If the user lacks the right to it,
+  // the drain names that right.
+  Result<void> read_services() {
+    const std::string prefix = registry::registry_prefix();
+    const auto read = session::read(client_, {prefix, prefix_end(prefix)});
+    if (!read) return read.error().code == Errc::permission_denied ? Result<void>() : read.error();
+    for (const KeyValue& kv : read->kvs) {
+      if (!host_.drains_own_hosts) break;
+      const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
+      const Location instance = name ? Location::of_instance(*name, kv) : Location();
+      if (!instance.host.empty()) learn_name_of(*name, instance);
+    }
+    survey_.services = rollout::service_groups(read->kvs, survey_.machine);
+    for (const rollout::ServiceGroup& service : survey_.services) {
+      if (service.serving.empty()) warn_of_outage("the service " + service.name);
+    }
+    return {};
   }
 
   Client& client_;
   const runner::RolloutHostOptions& host_;
   std::stop_token stop_;
-  std::vector<std::string> own_ = runner::own_hosts();
+  const std::vector<std::string> own_hosts_ = runner::own_hosts();
+  // A reboot takes everything on the machine down. So for the cluster and the elections, the machine
+  // has all its addresses, also if the host drains only one of them, or nothing.
+  KnownMachine whole_machine_{};
   std::map<std::string, std::vector<std::string>> resolved_{};
+  std::optional<std::map<std::uint64_t, std::string>> fingerprints_{};  // by member id
   rollout::GroupSurvey survey_{};
 };
 

@@ -83,8 +83,7 @@ constexpr Flag kRolloutRunFlags[] = {
       .excludes = "until"}},
     {kOnlyIfFlag,
      {.help = "leave this turn out unless this shell command succeeds within a minute"}},
-    {kDrainFlag,
-     {.help = "take the instances at this machine's addresses out of service during the upgrade"}},
+    {kDrainFlag, {.help = "take this machine's instances out of service during the upgrade"}},
     {kDrainHostFlag, {.help = "like --drain, for the instances at this address or name"}},
     {kDrainTimeFlag,
      {.fallback = "3",
@@ -124,7 +123,8 @@ constexpr std::string_view kRolloutRunDetails =
     "  status 120  another conclave rollout run is already running for this host\n"
     "\n"
     "A machine with a member of the cluster, or with a candidate of an election, is admitted only "
-    "when the others can do without it.\n"
+    "when the others can do without it. A host does not drain the last instance of a service while "
+    "another machine of that service holds a permit.\n"
     "\n"
     "--only-if is asked before the host queues, and again before it is drained. Only the second "
     "time does it get the version.\n"
@@ -137,21 +137,21 @@ constexpr std::string_view kRolloutRunDetails =
     "COMMAND starts again only if it had saved a checkpoint (see conclave checkpoint put "
     "--help).\n"
     "\n"
-    "--reboot-if-needed asks /run/reboot-required, dnf or zypper, and reboots if the system cannot "
-    "tell. It waits while an update runs or a program blocks shutdowns. Run the same command "
-    "again after the boot.\n"
+    "--reboot-if-needed asks /run/reboot-required, needrestart, dnf or zypper, and reboots if the "
+    "system cannot tell. It waits while an update runs or a program blocks shutdowns. Run the same "
+    "command again after the boot.\n"
     "\n"
     "With --reboot, the host keeps its permit until it has booted and --until succeeds. After "
     "the boot, COMMAND runs again only if it had saved a checkpoint. Status 75 still releases "
     "the permit at once.\n"
     "\n"
-    "Give --drain-host the host part of the addresses that this machine's instances have "
-    "registered, such as 10.0.0.7. Those instances are drained before COMMAND starts, and "
-    "later ones when they register. They "
-    "return to service when --until has succeeded and they are all up, and only then is the "
-    "permit released. If they are not up by the plan's deadline, the host has failed. A "
-    "failed host stays drained until a later run succeeds, or until you run conclave override "
-    "--host HOST --clear.\n"
+    "--drain finds the machine's instances by itself, also under a DNS alias or behind NAT with a "
+    "public address. For any other address, give --drain-host its host part, such as 10.0.0.7. The "
+    "instances are drained before COMMAND starts, and later ones when they register. They return "
+    "to service when --until has succeeded and those that were up before are up again, and only "
+    "then is the permit released. If they are not up by the plan's deadline, the host has failed. "
+    "A failed host stays drained until a later run of the same rollout succeeds, or until you run "
+    "conclave override --host HOST --clear.\n"
     "\n"
     "The drain also covers this machine's candidates in elections. A leader hands over before "
     "COMMAND starts, unless it is paused, lacks --stay or has no successor.\n"

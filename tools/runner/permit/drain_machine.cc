@@ -66,6 +66,15 @@ std::string right_text(const char* right, const std::string& prefix) {
          shell_word(prefix) + " --prefix";
 }
 
+rollout::KnownMachine drained_machine(const DrainMachine::Config& config) {
+  const rollout::Holder& permit = config.holder;
+  auto machine = rollout::KnownMachine::of(config.host, permit.drain_aliases,
+                                           permit.fingerprint.empty() ? "" : config.fingerprint,
+                                           permit.drain_names);
+  machine.host_name = config.host_name;
+  return machine;
+}
+
 DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
   if (goal == DrainMachine::Goal::put_back) return DrainSurvey::Wanted::all_drains;
   return goal == DrainMachine::Goal::undo ? DrainSurvey::Wanted::own_drains
@@ -78,7 +87,7 @@ DrainMachine::DrainMachine(Config config)
     : config_(std::move(config)),
       drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
-      survey_(drain_, config_.host_name, wanted_for(config_.goal), config_.holder.drain_aliases),
+      survey_(drain_, drained_machine(config_), wanted_for(config_.goal)),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
                {std::string(roots::kElections), std::string(roots::kElections)}} {}
 

@@ -57,6 +57,7 @@ class DrainMachine {
     std::string host_name{};        // see DrainSurvey
     bool has_begun = false;         // see DrainSurvey::end_first_pass()
     bool is_optional = false;       // each target is; see DrainTarget
+    std::string fingerprint{};      // of this process; the permit's may be older than a reboot
   };
 
   // A line for people. No line is reported twice.

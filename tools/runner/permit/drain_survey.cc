@@ -7,6 +7,7 @@
 
 #include "conclave/election/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/runner/permit/election_group.h"
 #include "conclave/runner/planted_bugs.h"
 #include "conclave/session/key_part.h"
 
@@ -26,6 +27,11 @@ std::string elected_service_of(const registry::EntryName& instance) {
   return service.substr(0, service.size() - kReplicaSuffix.size());
 }
 
+// Returns the half of a fingerprint that survives a reboot; see own_fingerprint().
+std::string_view installation_in(std::string_view fingerprint) {
+  return fingerprint.substr(0, fingerprint.find('/'));
+}
+
 }  // namespace
 
 std::string DrainTarget::text() const {
@@ -33,13 +39,13 @@ std::string DrainTarget::text() const {
 }
 
 bool DrainSurvey::is_own_instance(const registry::EntryName& name, const KeyValue& kv) const {
-  return std::ranges::any_of(
-      hosts_, [&](const std::string& host) { return registry::is_instance_on(name, kv, host); });
+  return !registry::is_election_entry(name, kv) &&
+         match(machine_, rollout::Location::of_instance(name, kv)) == rollout::Match::yes;
 }
 
 bool DrainSurvey::is_own_leader(const registry::EntryName& name, const KeyValue& kv) const {
-  return std::ranges::any_of(
-      hosts_, [&](const std::string& host) { return registry::is_leader_on(name, kv, host); });
+  return registry::is_election_entry(name, kv) &&
+         match(machine_, rollout::Location::of_instance(name, kv)) == rollout::Match::yes;
 }
 
 void DrainSurvey::take(const KeyValue& kv) {
@@ -92,15 +98,14 @@ void DrainSurvey::take_of_election(const KeyValue& kv) {
   const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
   if (!entry) return;
   DrainTarget target{.key = keys.drain(*entry), .election = name, .is_optional = true};
-  const std::string& value = entry->process.label;
-  const Result<HostPort> address = parse_host_port(value);
-  const std::string host = registry::canonical_host(address ? address->host : value);
+  rollout::Location location = location_of(*entry, /*is_shared=*/false);
   // An alias may be a virtual address, which all candidates have as their VALUE.
-  if (host == drain_.host ||
-      (entry->process.host == host_name_ && std::ranges::count(hosts_, host) > 0)) {
+  if (location.host != drain_.host && entry->process.host != machine_.host_name) location.host = "";
+  const rollout::Match found = match(machine_, location);
+  if (found == rollout::Match::yes) {
     elections_by_address_.insert(name);
     add(std::move(target));
-  } else if (!address && entry->process.host == host_name_) {
+  } else if (found == rollout::Match::namesake) {
     namesakes_.push_back(std::move(target));
     if (is_late_) add_namesakes();
   }
@@ -143,31 +148,63 @@ void DrainSurvey::end_first_pass(bool has_begun) {
   is_late_ = true;
 }
 
+// Machines behind different routers may have the same address. So the address of a drain decides
+// alone only if the drain or this machine has no fingerprint.
+bool DrainSurvey::is_drain_of_machine(const rollout::Drain& drain,
+                                      const DrainTarget& target) const {
+  if (std::ranges::count(targets_, target.key, &DrainTarget::key) > 0) return true;
+  if (CONCLAVE_PLANTED(knows_drain_by_id_only)) return drain.id == drain_.id;
+  if (own_drains_.contains(target.key)) return true;
+  return std::ranges::count(machine_.hosts, drain.host) > 0 &&
+         (drain.id == drain_.id || machine_.fingerprint.empty() || drain.fingerprint.empty() ||
+          installation_in(drain.fingerprint) == installation_in(machine_.fingerprint));
+}
+
 void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
-  bool is_own = false;
-  for (const rollout::Drain& drain : rollout::drains_in(kv)) {
-    if (drain.is_same_run(drain_)) {
-      is_own = true;
-      own_drains_.insert_or_assign(target.key, target).first->second.is_late = drain.is_late;
-    } else if (std::ranges::count(hosts_, drain.host) > 0) {
-      if (wanted_ == Wanted::all_drains) target.earlier_drains.push_back(drain);
-      if (drain.rollout == drain_.rollout || !target.election.empty()) continue;
-      std::erase_if(other_drains_, [&](const OtherDrain& known) {
-        return known.service == target.instance.service && known.drain.is_same_run(drain);
-      });
-      other_drains_.push_back({target.instance.service, target.key, drain});
-    }
+  const std::vector<rollout::Drain> drains = rollout::drains_in(kv);
+  const auto own = std::ranges::find_if(
+      drains, [this](const rollout::Drain& drain) { return drain.is_same_run(drain_); });
+  const bool is_own = own != drains.end();
+  if (is_own) {
+    own_drains_.insert_or_assign(target.key, target).first->second.is_late = own->is_late;
+    shared_drains_[target.key] = drains;
+  }
+  for (const rollout::Drain& drain : drains) {
+    if (drain.is_same_run(drain_) || !is_drain_of_machine(drain, target)) continue;
+    if (wanted_ == Wanted::all_drains) target.earlier_drains.push_back(drain);
+    if (drain.rollout == drain_.rollout || !target.election.empty()) continue;
+    std::erase_if(other_drains_, [&](const OtherDrain& known) {
+      return known.service == target.instance.service && known.drain.is_same_run(drain);
+    });
+    other_drains_.push_back({target.instance.service, target.key, drain});
   }
   if (wanted_ != Wanted::in_service && (is_own || !target.earlier_drains.empty())) {
     add(std::move(target));
   }
 }
 
+// A drain stays on an id that has gone, even after the machine's repair. Such a drain is outdated
+// if it covers none of the instances of its service that this run has drained. Those were in
+// service, and their successors have to return to service too.
+bool DrainSurvey::is_outdated(const OtherDrain& other) const {
+  const auto is_other = [&other](const rollout::Drain& drain) {
+    return drain.is_same_run(other.drain);
+  };
+  bool has_drained_service = false;
+  for (const auto& [key, drained] : own_drains_) {
+    if (drained.instance.service != other.service) continue;
+    if (std::ranges::any_of(shared_drains_.at(key), is_other)) return false;
+    has_drained_service = true;
+  }
+  return has_drained_service && !CONCLAVE_PLANTED(inherits_outdated_drain);
+}
+
 std::vector<OtherDrain> DrainSurvey::drains_to_inherit(const DrainTarget& target) const {
   if (!target.is_late && !target.is_undrained) return {};
   std::vector<OtherDrain> drains = other_drains_;
   std::erase_if(drains, [&](const OtherDrain& other) {
-    return other.service != target.instance.service || other.key == target.key;
+    return other.service != target.instance.service || other.key == target.key ||
+           is_outdated(other);
   });
   return drains;
 }

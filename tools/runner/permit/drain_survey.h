@@ -9,6 +9,7 @@
 
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/drains.h"
+#include "conclave/rollout/location.h"
 
 namespace conclave::runner {
 
@@ -45,17 +46,10 @@ class DrainSurvey {
     all_drains,  // and what other runs have drained on the machine, and its other instances
   };
 
-  // `host_name` finds the machine's candidates whose VALUE is no HOST:PORT.
-  DrainSurvey(rollout::Drain drain, std::string host_name, Wanted wanted,
-              std::vector<std::string> aliases = {})
-      : drain_(std::move(drain)),
-        host_name_(std::move(host_name)),
-        wanted_(wanted),
-        hosts_(std::move(aliases)) {
-    hosts_.push_back(drain_.host);
-  }
+  DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted)
+      : drain_(std::move(drain)), machine_(std::move(machine)), wanted_(wanted) {}
 
-  // As registry::is_instance_on() and is_leader_on(), for any address of the machine.
+  // The entry of an election's leader moves with the leadership, so it is not counted as an instance.
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
   bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
@@ -89,9 +83,8 @@ class DrainSurvey {
   void add(DrainTarget target);
 
   rollout::Drain drain_;
-  std::string host_name_;
+  rollout::KnownMachine machine_;
   Wanted wanted_;
-  std::vector<std::string> hosts_;
   bool is_late_ = false;
   bool has_instances_ = false;
   std::map<std::string, DrainTarget> own_drains_{};  // by key

@@ -5,7 +5,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/election/failover/rules/succession.h"
-#include "conclave/election/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
 
 namespace conclave::runner {
@@ -23,32 +22,34 @@ bool is_dependable(const election::Entry& entry, const election::Memory& memory)
          has_followed_last_term(memory, entry);
 }
 
-// A VALUE that is a HOST:PORT names the machine, unless candidates share it, as they share a
-// virtual address. Other candidates go by their host name, if no VALUE names this machine.
-void name_members(rollout::Group& group, const GroupEntries& entries, const OwnMachine& machine) {
+void name_members(rollout::Group& group, const GroupEntries& entries,
+                  const rollout::KnownMachine& machine) {
   std::map<std::string, int> uses;
   for (const auto& [key, entry] : entries) ++uses[entry->process.label];
-  std::vector<std::size_t> namesakes;
+  std::vector<rollout::Match> matches;
   for (const auto& [key, entry] : entries) {
     const HolderInfo& process = entry->process;
-    const bool is_shared = uses[process.label] > 1;
-    const Result<HostPort> address = parse_host_port(process.label);
-    const std::string host = registry::canonical_host(address ? address->host : process.label);
-    if ((is_shared || !address) && process.host == machine.host_name) {
-      namesakes.push_back(group.members.size());
-    }
-    group.members.push_back({.name = printable(process.label + "@" + process.host),
-                             .hosts = {registry::canonical_host(process.host), host},
-                             .is_own = !is_shared && machine.has(host)});
+    matches.push_back(match(machine, location_of(*entry, uses[process.label] > 1)));
+    group.members.push_back(
+        {.name = printable(process.label + "@" + process.host),
+         .hosts = {registry::canonical_host(process.host), location_of(*entry, false).host}});
   }
-  if (std::ranges::any_of(group.members, &rollout::Group::Member::is_own)) return;
-  for (const std::size_t index : namesakes) group.members[index].is_own = true;
+  group.mark_own(matches);
 }
 
 }  // namespace
 
+rollout::Location location_of(const election::Entry& entry, bool is_shared) {
+  const std::string& value = entry.process.label;
+  const Result<HostPort> address = parse_host_port(value);
+  return {.host = is_shared ? "" : registry::canonical_host(address ? address->host : value),
+          .origin = {.fingerprint = entry.fingerprint},
+          .is_writer = true,
+          .host_name = is_shared || !address ? entry.process.host : ""};
+}
+
 rollout::Group election_group(const std::string& name, const std::vector<KeyValue>& kvs,
-                              const OwnMachine& machine) {
+                              const rollout::KnownMachine& machine) {
   const election::Keys keys(name);
   const auto snapshot = election::Snapshot::of(keys, 0, {}, kvs);
   GroupEntries running;

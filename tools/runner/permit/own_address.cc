@@ -48,6 +48,10 @@ std::vector<std::string> with_addresses(const std::string& host) {
 
 std::vector<std::string> own_hosts() {
   std::vector<std::string> hosts = own_addresses();
+  // Docker, Podman and libvirt give their bridge the same address on every machine.
+  std::erase_if(hosts, [](const std::string& host) {
+    return host == "172.17.0.1" || host == "10.88.0.1" || host == "192.168.122.1";
+  });
   const auto add = [&hosts](const std::string& name) {
     const Result<std::string> host = registry::checked_host(name);
     if (!host || host->starts_with("localhost") || std::ranges::count(hosts, *host) > 0) return;

@@ -9,7 +9,7 @@ namespace conclave::runner {
 // It may block for as long as the name servers take, and is false if they do not answer.
 bool is_foreign_host(const std::string& host);
 
-// The IP addresses among own_hosts(). It does not block.
+// The IP addresses of this machine, except loopback and link-local ones. It does not block.
 std::vector<std::string> own_addresses();
 // The addresses under which others may know this machine, and then its names, all in their
 // canonical form. The first is the most likely one. It may block in the same way.

@@ -514,7 +514,8 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .awaits_hand_over = waits,
                            .host_name = options_.host_name,
                            .has_begun = run_.starts > 0,
-                           .is_optional = options_.drains_own_hosts});
+                           .is_optional = options_.drains_own_hosts,
+                           .fingerprint = options_.request.fingerprint});
   return drainer_;
 }
 

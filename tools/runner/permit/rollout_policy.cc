@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
@@ -197,12 +198,12 @@ class RolloutPolicy {
                          },
                      .on_note = [this](const std::string& note) { tell(note); }};
     Result<RolloutAdmission> answer = RolloutAdmission{};
-    std::vector<rollout::Group> groups;
+    std::vector<std::string> warnings;
     const auto survey = [&] {
       auto found = options_.survey(supervisor_.client(), options_.host, wait.stop);
       if (!found) return found;
       found->not_now_ms = machine_.run().not_now_ms;
-      groups = found->groups;
+      warnings = found->warnings;
       return found;
     };
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
@@ -210,10 +211,8 @@ class RolloutPolicy {
       answer = rollout::request_permit(store_, rollout_.name(), request, !tries_once, wait, survey);
     });
     if (answer && !answer->permit) report_refusal(answer->refusal);
-    for (const rollout::Group& group : groups) {
-      if (!answer || !answer->permit || !group.cannot_spare_host()) continue;
-      remark(printable(group.text()) +
-             " has no machine to spare, so it may be down during this upgrade");
+    for (const std::string& warning : warnings) {
+      if (answer && answer->permit) remark(printable(warning));
     }
     return machine_.on_admission(answer, signal);
   }
@@ -451,6 +450,8 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (!boot_id) return boot_id.error();
   const Result<std::string> drain_host = registry::checked_host(host.request.drain_host);
   host.is_drain_host_foreign = drain_host && is_foreign_host(*drain_host);
+  // --drain-host alone stands for what is at that address, and for nothing else on this machine.
+  if (host.drains_own_hosts || !drain_host) host.request.fingerprint = own_fingerprint();
   if (host.drains_own_hosts) {
     host.request.drain_aliases = own_hosts();
     if (host.request.drain_aliases.empty()) {

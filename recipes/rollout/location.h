@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "conclave/registry/entries.h"
+
+// Decides on which machine an instance, a candidate or a member runs. Drains, groups and keep_up
+// all ask match(), so that they agree. Does no I/O.
+namespace conclave::rollout {
+
+struct Holder;
+
+// What the record of an instance, a candidate or a member says about the place where it runs.
+struct Location {
+  std::string host{};  // The host in its address, in canonical form. Empty if that tells nothing.
+  registry::Origin origin{};  // Empty in the records of etcd, of release 0.5, and of people.
+  // True for a candidate or a member, which runs wherever its record was written. An instance may
+  // have been registered by another machine.
+  bool is_writer = false;
+  std::string host_name{};  // The writer's host name. Set it only if no address names the machine.
+
+  // Returns an empty location if `kv` is no instance.
+  static Location of_instance(const registry::EntryName& name, const KeyValue& kv);
+};
+
+// What is known about the machine of one of a rollout's hosts.
+struct KnownMachine {
+  std::vector<std::string> hosts{};  // Its addresses and names, in canonical form.
+  // See own_fingerprint(). If this is empty, as under --drain-host alone, only `hosts` count.
+  std::string fingerprint{};
+  // Names that lead to this machine, but perhaps to others too, or only when this machine resolves
+  // them. They count only in records that have its fingerprint.
+  std::vector<std::string> shared_names{};
+  std::string host_name{};
+  // True if `fingerprint` comes from a permit, so that the machine may have booted since.
+  bool may_have_rebooted = false;
+
+  // The first of `hosts` is `drain_host`, unless that is empty.
+  static KnownMachine of(const std::string& drain_host, const std::vector<std::string>& aliases,
+                         std::string fingerprint, std::vector<std::string> shared_names);
+  static KnownMachine of_permit(const Holder& permit);
+};
+
+enum class Match : std::uint8_t {
+  no,
+  // Only the host name agrees. That counts if nothing else of the same election or cluster matches.
+  namesake,
+  yes,
+};
+
+// Whether the thing at `location` runs on `machine`. The first of these rules that applies decides:
+//
+// 1. The machine wrote the record itself, and it is not on behalf of another machine: yes.
+// 2. Another machine wrote the record, and has that address on its own interfaces: no.
+// 3. The address is one of the machine's: yes.
+Match match(const KnownMachine& machine, const Location& location);
+
+// Whether a router may forward `host` to a machine that has only the addresses `own_hosts`. That is
+// assumed for a public IPv4 address if the machine has none. A private address that the machine
+// lacks is more likely another machine's.
+bool may_be_forwarded(const std::string& host, const std::vector<std::string>& own_hosts);
+
+}  // namespace conclave::rollout
