@@ -128,6 +128,10 @@ class RolloutPolicy {
     if (machine_.run().phase == RolloutRun::Phase::rebooting) {
       report(rollout::kRebootingActivity, "it waits for a reboot");
     }
+    // While this process waited or worked, the host's timer could not start another to check in.
+    if (options_.every.count() != 0) {
+      static_cast<void>(reporter_.check_in(options_.every, std::chrono::seconds(1)));
+    }
     return machine_.outcome();
   }
 
@@ -210,6 +214,8 @@ class RolloutPolicy {
       wait.stop = stop;
       answer = rollout::request_permit(store_, rollout_.name(), request, !tries_once, wait, survey);
     });
+    // The last refusal of a run that has timed out replaces the report, and keeps its start time.
+    end_group_report(/*is_replaced=*/answer && !answer->permit && !answer->refusal.is_final());
     if (answer && !answer->permit) report_refusal(answer->refusal);
     for (const std::string& warning : warnings) {
       if (answer && answer->permit) remark(printable(warning));
@@ -224,16 +230,33 @@ class RolloutPolicy {
         {phase, text + (warning.empty() ? "" : "; " + warning), permit.value().holder.token});
   }
 
-  // A host in a queue is known by its key there.
-  void report_wait(const RolloutRefusal& why) const {
-    if (why.reason == RolloutReason::held || why.reason >= RolloutReason::group_busy)
+  // A host in a queue is known by its key there. Only this process can tell whether a group still
+  // refuses the host, so that report lasts only as long as the wait.
+  void report_wait(const RolloutRefusal& why) {
+    const bool is_of_group = why.reason >= RolloutReason::group_busy;
+    end_group_report(/*is_replaced=*/is_of_group);
+    if (is_of_group) {
+      group_reporter_ = std::jthread([this, why](const std::stop_token& stop) {
+        reporter_.keep_reporting(report_of(why), options_.host.request.ttl, stop);
+      });
+    } else if (why.reason == RolloutReason::held) {
       report_refusal(why);
+    }
+  }
+
+  void end_group_report(bool is_replaced) {
+    if (!group_reporter_.joinable()) return;
+    group_reporter_ = {};
+    if (!is_replaced) reporter_.withdraw();
+  }
+
+  static rollout::HostReport report_of(const RolloutRefusal& why) {
+    return {std::string(name_of(why.reason)), "not admitted: " + why.text};
   }
 
   // The store knows the first reasons anyway, and under `other_machine` the id is not this host's.
   void report_refusal(const RolloutRefusal& why) const {
-    if (why.reason <= RolloutReason::aborted) return;
-    reporter_.report({std::string(name_of(why.reason)), "not admitted: " + why.text});
+    if (why.reason > RolloutReason::aborted) reporter_.report(report_of(why));
   }
 
   Step ask_condition() {
@@ -385,6 +408,7 @@ class RolloutPolicy {
   std::optional<Instant> deadline_{};
   bool has_asked_ = false;
   std::optional<BackgroundKeeper> keeper_{};
+  std::jthread group_reporter_{};
 };
 
 // Empty: it cannot be read, and this run does not need it.

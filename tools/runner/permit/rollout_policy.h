@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <stop_token>
 #include <string>
@@ -19,6 +20,7 @@ struct RolloutRunOptions : PermitRunOptions {
   std::function<Result<rollout::GroupSurvey>(Client&, const RolloutHostOptions&,
                                              const std::stop_token&)>
       survey{};
+  std::chrono::milliseconds every{};  // how often the host promises to run; 0: it promises nothing
 };
 
 // Carries out the steps of a RolloutHostMachine. Call it while the process has one thread.
