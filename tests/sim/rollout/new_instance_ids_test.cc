@@ -10,6 +10,7 @@
 
 #include "conclave/registry/entries.h"
 #include "conclave/runner/permit/drain_machine.h"
+#include "conclave/runner/planted_bugs.h"
 
 #include "tests/support/simulated/model_store.h"
 
@@ -149,14 +150,71 @@ TEST_F(NewInstanceIds, AnEntryThatWasLeftBehindNeedsNoSuccessor) {
   EXPECT_EQ(overrides(), Names{});
 }
 
-TEST_F(NewInstanceIds, AServiceThatWasDownOnTheWholeMachineHasToReturn) {
-  announce("web/1", "down");
-  announce("api/1");
+TEST_F(NewInstanceIds, AStandbyNeedNotBeUpUnderItsOldIdOrANewOne) {
+  announce("scheduler/1", "starting");
+  announce("backup/1", "down");
+  announce("web/1");
   ASSERT_TRUE(begin(Goal::drain));
-  withdraw("web/1");
+  withdraw("scheduler/1");
+  announce("scheduler/2", "starting");
+  announce("web/1", "starting");
+  ASSERT_TRUE(begin(Goal::drain, /*has_begun=*/true));
   EXPECT_FALSE(begin(Goal::put_back));
-  announce("web/2");
+  announce("web/1");
   EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(NewInstanceIds, ARetryWaitsForAnInstanceThatItsFirstAttemptHasBroken) {
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  announce("web/1", "down");
+  ASSERT_TRUE(begin(Goal::drain));
+  EXPECT_FALSE(begin(Goal::put_back));
+}
+
+// The machine has failed in another rollout, and this one reboots it.
+class NewIdsOfAFailedMachine : public NewInstanceIds {
+ protected:
+  // Returns the overrides that are left, if the successor registers before or after the check.
+  Names overrides_after_reboot(bool registers_after_check) {
+    announce("web/1");
+    put("+svc/web/1/override", rollout::with_drain({}, failed_));
+    EXPECT_TRUE(begin(Goal::drain));
+    withdraw("web/1");
+    if (!registers_after_check) announce("web/2", "starting");
+    EXPECT_TRUE(begin(Goal::drain, /*has_begun=*/true));
+    EXPECT_FALSE(begin(Goal::put_back));
+    announce("web/2");
+    EXPECT_TRUE(serve());
+    return overrides();
+  }
+
+  const rollout::Drain failed_{.host = "here", .rollout = "other", .id = "a"};
+};
+
+TEST_F(NewIdsOfAFailedMachine, ASuccessorInheritsTheDrain) {
+  put(failed_.plan_key(), "round=1\n");
+  const sim::ModelStore before = store_;
+  for (const bool registers_after_check : {false, true}) {
+    store_ = before;
+    EXPECT_EQ(overrides_after_reboot(registers_after_check), (Names{"web/1", "web/2"}));
+    EXPECT_EQ(rollout::without_drain(*store_.find("+svc/web/2/override"), failed_), "");
+  }
+  store_ = before;
+  planted_bugs.successor_escapes_drain = true;
+  EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
+  planted_bugs.successor_escapes_drain = false;
+}
+
+TEST_F(NewIdsOfAFailedMachine, TheDrainOfADeletedRolloutIsNotInherited) {
+  EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
+}
+
+TEST_F(NewIdsOfAFailedMachine, AnUpgradeThatRunsAgainIsLeftToDrainByItself) {
+  put(failed_.plan_key(), "round=1\n");
+  put(failed_.permit_key(), holder_.encode());
+  EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
 }
 
 TEST_F(NewInstanceIds, AnInstanceThatAnOperatorHasDrainedReplacesNothing) {

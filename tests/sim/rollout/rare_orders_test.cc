@@ -115,6 +115,25 @@ TEST_F(RareRolloutOrders, ALowerBudgetCountsAFailureThatComesMeanwhile) {
   EXPECT_NE(snapshot().failures.stop, "");
 }
 
+TEST_F(RareRolloutOrders, AnOverdueHostThatFailsCountsAgainOnlyIfItsDelayWasForgiven) {
+  const RolloutPlan plan{.version = "1", .limit = {9}, .failure_budget = 9};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  const auto pass_deadline = [this](const std::string& id) {
+    ASSERT_TRUE(commit(admission({.id = id})));
+    const Snapshot before = snapshot(id);
+    Change change(keys_, before, kNowMs);
+    change.settle_overdue(*before.own());
+    ASSERT_TRUE(commit(change.txn()));
+  };
+  pass_deadline("forgiven");
+  ASSERT_TRUE(commit(made({.kind = Kind::forgive})));
+  pass_deadline("late");
+  ASSERT_TRUE(finish("late", {RolloutResult::Kind::failure}));
+  EXPECT_EQ(snapshot().failures.count, 1);
+  ASSERT_TRUE(finish("forgiven", {RolloutResult::Kind::failure}));
+  EXPECT_EQ(snapshot().failures.count, 2);
+}
+
 TEST_F(RareRolloutOrders, AnAdmissionDoesNotPassAFailureThatComesMeanwhile) {
   expect_broken_only_by(planted_bugs.failures_not_compared, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .limit = {2}}})));

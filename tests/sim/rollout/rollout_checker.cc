@@ -16,9 +16,18 @@ constexpr Duration kLatestArrival = std::chrono::seconds(20);
 
 }  // namespace
 
-RolloutChecker::RolloutChecker(Simulation& simulation, RolloutCalendar calendar)
-    : simulation_(simulation), calendar_(std::move(calendar)) {
-  simulation.server.on_change = [this](const std::vector<Event>& events) { changed(events); };
+RolloutChecker::RolloutChecker(Simulation& simulation, RolloutCalendar calendar,
+                               const std::string& name)
+    : simulation_(simulation), keys_(name), calendar_(std::move(calendar)) {
+  auto& on_change = simulation.server.on_change;
+  on_change = [this, earlier_checker = on_change](const std::vector<Event>& events) {
+    if (earlier_checker) {
+      earlier_checker(events);
+    } else if (is_replay()) {
+      print_events(simulation_.world, events);
+    }
+    changed(events);
+  };
 }
 
 std::int64_t RolloutChecker::now_ms() const {
@@ -43,7 +52,6 @@ void RolloutChecker::restored(State backup, bool same_id, std::set<std::string> 
 }
 
 void RolloutChecker::changed(const std::vector<Event>& events) {
-  if (is_replay()) print_events(simulation_.world, events);
   is_new_machine_ = false;
   RolloutEvent news;
   for (const Event& event : events) {
@@ -83,6 +91,31 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
     if (event.type == Event::Type::put) known_.held.insert(id);
   }
   check_stop();
+  check_drains();
+}
+
+std::optional<rollout::Drain> RolloutChecker::drain_of(const std::string& id) const {
+  const KeyValue* decided =
+      simulation_.server.store().find(registry::override_key(kRolloutService, id));
+  if (decided == nullptr) return std::nullopt;
+  for (const rollout::Drain& drain : rollout::drains_in(*decided)) {
+    if (drain.rollout == keys_.name) return drain;
+  }
+  return std::nullopt;
+}
+
+bool RolloutChecker::set_unproven(const std::string& id, bool is_unproven) {
+  const bool was_unproven = unproven_.erase(id) > 0;
+  if (is_unproven && drain_of(id)) unproven_.insert(id);
+  return was_unproven;
+}
+
+void RolloutChecker::check_drains() {
+  std::erase_if(unproven_, [this](const std::string& id) {
+    if (drain_of(id)) return false;
+    if (known_.plan) fail(id + " was revived without passing the check of " + keys_.name);
+    return true;
+  });
 }
 
 // A duration counts from the grant of its lease, which precedes the transaction.
@@ -327,7 +360,6 @@ void RolloutChecker::check_soak(const std::string& what) {
   }
 }
 
-// Each host has one instance, which has the host's id.
 void RolloutChecker::check_capacity(const rollout::Holder& holder,
                                     const RolloutPlan::KeepUp& term) {
   const ModelStore& store = simulation_.server.store();

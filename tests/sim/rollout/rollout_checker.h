@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/rollout/drains.h"
 #include "conclave/rollout/entries.h"
 
 #include "tests/sim/recipes/simulation.h"
@@ -18,6 +19,8 @@ namespace conclave::sim {
 
 // Of every plan that has a deadline.
 inline constexpr std::chrono::seconds kRolloutDeadline{15};
+// Each host has one instance of this service, which has the host's id.
+inline constexpr const char* kRolloutService = "web";
 
 // Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of
 // its rules, and counts hosts and failures itself.
@@ -48,7 +51,8 @@ class RolloutChecker {
     } round{};
   };
 
-  RolloutChecker(Simulation& simulation, RolloutCalendar calendar);
+  // Each rollout of a simulation has its own checker.
+  RolloutChecker(Simulation& simulation, RolloutCalendar calendar, const std::string& name = "r");
 
   const rollout::Keys& keys() const { return keys_; }
   const RolloutCalendar& calendar() const { return calendar_; }
@@ -62,6 +66,12 @@ class RolloutChecker {
   // The host has in fact installed the version.
   void worked(const rollout::Holder& holder) { worked_.emplace(holder.id, holder.round); }
   bool was_freed(const std::string& token) const { return freed_.contains(token); }
+
+  // This rollout's drain of the host's instance of kRolloutService, as the store has it now.
+  std::optional<rollout::Drain> drain_of(const std::string& id) const;
+  // A host is unproven from the start of its command until its check passes. This rollout's drain
+  // of such a host must stay, unless the rollout is deleted. Returns the former value.
+  bool set_unproven(const std::string& id, bool is_unproven);
 
   // The hosts that have a member of a cluster, and since when that is down; max: it is up. The
   // simulated store does not depend on them.
@@ -83,9 +93,10 @@ class RolloutChecker {
   void check_wave(const rollout::Holder& holder, const RolloutPlan& plan);
   void check_majority(const rollout::Holder& holder);
   void check_stop();
+  void check_drains();
 
   Simulation& simulation_;
-  const rollout::Keys keys_{"r"};
+  const rollout::Keys keys_;
   const RolloutCalendar calendar_;
   State known_;
   int restores_ = 0;
@@ -97,6 +108,7 @@ class RolloutChecker {
   std::map<std::string, Instant> instance_changes_;  // the latest, by instance
   std::map<std::string, Instant> members_;
   std::map<std::string, Instant> repaired_;
+  std::set<std::string> unproven_;
   std::set<std::string> tokens_;
   std::set<std::string> freed_;
   std::set<std::pair<std::string, std::int64_t>> worked_;  // host and round

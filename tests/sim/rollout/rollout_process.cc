@@ -22,6 +22,8 @@ RolloutProcess::RolloutProcess(RolloutSetting& setting, Weather weather, Rollout
       checker_(setting.checker),
       computer_(computer) {
   ++computer.boot;
+  computer.needs_reboot = false;
+  if (setting.other_rollout != nullptr) return;
   if (setting.calm || computer.options.request.machine.empty() || !world_.chance(1, 3)) return;
   if (computer.disk.files != computer.disk.snapshot) simulation_.count("rolled back");
   computer.disk.roll_back();
@@ -42,6 +44,10 @@ void RolloutProcess::start() {
   stop_after_drain_.clear();
   first_revision_ = simulation_.server.store().revision();
   first_round_ = checker_.known().plan ? checker_.known().plan->round : 0;
+  if (computer_.is_reboot_timer) {
+    computer_.options.reboots = computer_.needs_reboot;
+    computer_.options.resume_only = !computer_.needs_reboot;
+  }
   const auto ignore = [](const std::string&) {};
   host_.emplace(runner::Host{computer_.disk, executor_, ignore, ignore}, computer_.options,
                 std::to_string(computer_.boot));
@@ -73,14 +79,7 @@ void RolloutProcess::take(Step step) {
     case Step::run_command:
       return run_command();
     case Step::settle:
-      // After a boot, the host's check decides whether the command has done its work.
-      if (computer_.options.reboots && computer_.boot != computer_.command_boot) {
-        simulation_.count("settled after a reboot");
-        checker_.worked(holder());
-      }
-      return work_for(500ms, [this](bool lost) {
-        take(host().on_settled(lost ? runner::Settled::lost : runner::Settled::yes, 0, lost));
-      });
+      return settle();
     case Step::record:
       return record();
     case Step::ask_condition: {
@@ -95,6 +94,18 @@ void RolloutProcess::take(Step step) {
     case Step::exit:
       return run_later();
   }
+}
+
+void RolloutProcess::settle() {
+  // After a boot, the host's check decides whether the command has done its work.
+  if (computer_.options.reboots && computer_.boot != computer_.command_boot) {
+    simulation_.count("settled after a reboot");
+    checker_.worked(holder());
+  }
+  work_for(500ms, [this](bool lost) {
+    if (!lost) checker_.set_unproven(id(), false);
+    take(host().on_settled(lost ? runner::Settled::lost : runner::Settled::yes, 0, lost));
+  });
 }
 
 void RolloutProcess::reboot_if_needed() {
@@ -199,9 +210,9 @@ void RolloutProcess::run_keeper(Goal goal, const std::function<void(const Result
 }
 
 const KeyValue* RolloutProcess::own_entry(bool is_override) {
-  const std::string& id = computer_.options.request.id;
-  return simulation_.server.store().find(is_override ? registry::override_key("web", id)
-                                                     : registry::instance_key("web", id));
+  return simulation_.server.store().find(is_override
+                                             ? registry::override_key(kRolloutService, id())
+                                             : registry::instance_key(kRolloutService, id()));
 }
 
 void RolloutProcess::check_start_of_command() {
@@ -219,6 +230,10 @@ void RolloutProcess::check_start_of_command() {
   if (instance != nullptr && instance->create_revision <= first_revision_ &&
       own_entry(true) == nullptr && !own.machine.empty() && !checker_.was_freed(own.token)) {
     simulation_.fail(own.id + " has started its command while it was in service");
+  }
+  const std::optional<rollout::Drain> drain = checker_.drain_of(id());
+  if (setting_.has_no_faults && drain && drain->is_late) {
+    simulation_.fail(own.id + " will not wait for an instance that was up");
   }
 }
 
@@ -275,7 +290,8 @@ std::function<void()> RolloutProcess::add_other_drain() {
 // The instance may need longer than the deadline to come up again.
 void RolloutProcess::restart_instance() {
   const KeyValue* instance = own_entry(false);
-  if (instance == nullptr || setting_.calm || !world_.chance(1, 6)) return;
+  if (instance == nullptr || setting_.calm || computer_.is_reboot_timer || !world_.chance(1, 6))
+    return;
   const std::string address = "address=" + computer_.options.request.drain_host + ":80\n";
   const Put up{.key = instance->key, .value = address};
   simulation_.apply(Put{.key = up.key, .value = address + "status=down\nversion=restarting\n"});
@@ -298,16 +314,22 @@ void RolloutProcess::change_drain(DrainGoal goal) {
   if (goal == DrainGoal::put_back && !computer_.shares_id && world_.chance(1, 4)) {
     check_other_drain = add_other_drain();
   }
+  const std::optional<rollout::Drain> drain = checker_.drain_of(id());
+  const bool was_up = drain && !drain->is_late && !computer_.is_reboot_timer;
   const auto driver = std::make_shared<machine::OperationDriver<DrainMachine>>(
       client_, drainer,
-      [this, goal, drainer, go_on, check_other_drain](const Result<void>& ended) {
+      [this, goal, drainer, go_on, check_other_drain, was_up](const Result<void>& ended) {
         if (ended) check_other_drain();
+        if (ended && goal == DrainGoal::put_back && setting_.other_rollout != nullptr &&
+            setting_.other_rollout->drain_of(id())) {
+          simulation_.count("stays drained for the other rollout");
+        }
         if (!ended) simulation_.count("not up at the deadline");
         if (ended && goal == DrainGoal::undo) simulation_.count("drain undone");
         if (ended && goal == DrainGoal::put_back && !drainer->instances().empty()) {
           simulation_.count("back in service");
           const KeyValue* instance = own_entry(false);
-          if (instance != nullptr && instance->value.ends_with("restarting\n") &&
+          if (was_up && instance != nullptr && instance->value.ends_with("restarting\n") &&
               checker_.restores() == 0 && !computer_.shares_id) {
             simulation_.fail(holder().id + " was put back before its instance was up");
           }
@@ -326,6 +348,7 @@ void RolloutProcess::recheck() {
   executor_.run_at(executor_.now() + world_.between(0ms, 500ms), [this] {
     const bool passes = setting_.calm || world_.chance(4, 5);
     simulation_.count(passes ? "recheck passed" : "recheck failed");
+    if (passes && checker_.set_unproven(id(), false)) simulation_.count("healthy after a retry");
     take(host().on_rechecked(passes ? "" : "exit status 1", 0));
   });
 }
@@ -339,10 +362,14 @@ void RolloutProcess::run_command() {
   const bool reboots = computer_.options.reboots;
   const bool is_long = setting_.restores || (!setting_.calm && world_.chance(1, 8));
   const Duration usual = reboots ? 1s : 6s;
-  work_for(is_long ? 40s : usual, [this, reboots](bool lost) {
+  const bool was_unproven = checker_.set_unproven(id(), setting_.other_rollout != nullptr);
+  work_for(is_long ? 40s : usual, [this, reboots, was_unproven](bool lost) {
     const CommandEnd end{.started = true,
                          .wait_status = lost ? W_EXITCODE(0, SIGKILL) : draw_wait_status(),
                          .cause = lost ? EndCause::lost : EndCause::none};
+    if (end.wait_status == W_EXITCODE(runner::kNotNowStatus, 0)) {
+      checker_.set_unproven(id(), was_unproven);
+    }
     if (end.wait_status == 0 && !reboots) checker_.worked(holder());
     take(host().on_command_end(end, {}, lost));
     if (host().run().phase != RolloutRun::Phase::rebooting) return;
@@ -352,6 +379,7 @@ void RolloutProcess::run_command() {
 }
 
 int RolloutProcess::draw_wait_status() {
+  if (computer_.options.resume_only) return W_EXITCODE(runner::kNotNowStatus, 0);
   if (setting_.calm || world_.chance(2, 3)) return 0;
   if (world_.chance(1, 4)) return W_EXITCODE(0, world_.chance(1, 3) ? SIGTERM : SIGKILL);
   return W_EXITCODE(world_.chance(1, 3) ? runner::kNotNowStatus : 3, 0);
@@ -386,7 +414,7 @@ void RolloutProcess::record() {
     }
     const bool is_new_success = ended && host().run().phase == RolloutRun::Phase::ending &&
                                 host().run().result == RolloutResult{} && checker_.restores() == 0;
-    if (is_new_success && own_entry(true) != nullptr && !holder().machine.empty() &&
+    if (is_new_success && checker_.drain_of(id()) && !holder().machine.empty() &&
         !computer_.shares_id && checker_.state_of(holder().id) == RolloutHost::State::done) {
       simulation_.fail(holder().id + " has succeeded, and is still drained");
     }

@@ -29,6 +29,9 @@ struct RolloutSetting {
   Instant outage_began = Instant::min();      // the latest before a restore
   std::map<std::string, std::string> kept{};  // the tokens of the hosts that keep a permit, by id
   int sessions_lost = 0;
+  // If another rollout runs on the same hosts, this is its checker. Disks are then never rolled
+  // back, because that would also undo an upgrade.
+  const RolloutChecker* other_rollout = nullptr;
 };
 
 // What outlasts a reboot.
@@ -38,6 +41,10 @@ struct RolloutComputer {
   ModelDisk disk{};
   int boot = 0;
   int command_boot = 0;  // in which the command has last started
+  // It runs the lines of the packaged reboot timer. Unless a reboot is needed, that is the line with
+  // --resume, whose command says "not now".
+  bool is_reboot_timer = false;
+  bool needs_reboot = false;
 };
 
 // One boot of a host, whose timer starts `rollout run` again and again. The shipped machine decides
@@ -70,8 +77,10 @@ class RolloutProcess final : public RecipeProcess {
   std::string present_stop();
   void change_drain(DrainGoal goal);
   void recheck();
+  void settle();
   void reboot_if_needed();
   rollout::GroupSurvey survey() const;
+  const std::string& id() const { return computer_.options.request.id; }
   const KeyValue* own_entry(bool is_override);
   int draw_wait_status();
   void work_for(Duration longest, const std::function<void(bool lost)>& then);

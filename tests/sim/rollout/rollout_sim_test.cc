@@ -25,6 +25,17 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
   expect_no_violation(100, rollout_on(RolloutDay::restores), {"admitted"});
 }
 
+TEST(RolloutSimulation, HoldsWithTwoPlansOnTheSameHosts) {
+  expect_no_violation(40, rollout_on(RolloutDay::two_plans),
+                      {"stays drained for the other rollout", "healthy after a retry"});
+}
+
+TEST(RolloutSimulation, FindsEachPlantedBugOfTwoPlans) {
+  expect_bugs_found(1000, rollout_on(RolloutDay::two_plans),
+                    {{PLANTED_BUG(runner, ends_drain_of_other_plan), "was revived"},
+                     {PLANTED_BUG(runner, stays_drained_after_retry), "stays drained"}});
+}
+
 TEST(RolloutSimulation, HoldsUnderFaults) {
   expect_no_violation(100, rollout_on(RolloutDay::faults),
                       {"waves opened",
@@ -120,7 +131,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(runner, ends_running_drain), "a running upgrade"},
                      {PLANTED_BUG(runner, done_before_reboot), "has not installed"}});
   expect_bugs_found(1000, rollout_on(RolloutDay::calm),
-                    {{PLANTED_BUG(runner, misses_late_instance), "during the upgrade"}});
+                    {{PLANTED_BUG(runner, misses_late_instance), "during the upgrade"},
+                     {PLANTED_BUG(runner, awaits_idle_instance), "no progress"}});
 }
 
 }  // namespace

@@ -21,8 +21,6 @@ namespace {
 using namespace std::chrono_literals;
 using Order = RolloutOrder::Kind;
 
-constexpr const char* kService = "web";
-
 class RolloutSimulation final : public Simulation {
  public:
   RolloutSimulation(std::uint64_t seed, RolloutDay day)
@@ -31,17 +29,17 @@ class RolloutSimulation final : public Simulation {
         setting_{*this,
                  checker_,
                  [this](RolloutProcess& process) { reboot(process); },
-                 day != RolloutDay::faults,
+                 day == RolloutDay::calm || day == RolloutDay::restores,
                  day == RolloutDay::restores,
                  day == RolloutDay::calm},
         weather_(setting_.calm ? Weather{} : draw_weather(world)),
         fleet_(3 + draw(5)),
-        forgets_(setting_.restores || (!setting_.calm && world.chance(1, 3))) {
+        forgets_(setting_.restores || (day == RolloutDay::faults && world.chance(1, 3))) {
     world.step(Instant(checker_.calendar().start));
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string zone = i % 3 == 2 ? "" : "zone-" + std::to_string(i % 3);
       // A permit that is not pinned does not outlast a restore.
-      const bool pinned = forgets_ || world.chance(4, 5);
+      const bool pinned = forgets_ || day == RolloutDay::two_plans || world.chance(4, 5);
       computers_.push_back({{.rollout = checker_.keys().name,
                              .request = {.id = host(i),
                                          .zone = zone,
@@ -56,12 +54,16 @@ class RolloutSimulation final : public Simulation {
     }
     const std::int64_t members = world.chance(1, 2) ? 0 : (fleet_ > 5 ? 5 : 3);
     for (std::int64_t i = 0; i < members; ++i) checker_.set_member(host(i), true);
-    if (!setting_.calm && !forgets_ && world.chance(1, 4)) {
+    if (day == RolloutDay::faults && !forgets_ && world.chance(1, 4)) {
       computers_.front().shares_id = true;
       computers_.push_back(computers_.front());
       computers_.back().options.request.machine = "clone";
     }
     for (std::int64_t i = 0; i < fleet_; ++i) announce(i, "up");
+    // This instance is a standby, whose check never passes. No upgrade may wait for it.
+    apply(Put{.key = registry::instance_key("standby", "only"),
+              .value = "address=" + address(0) + ":82\nstatus=down\n"});
+    if (day == RolloutDay::two_plans) add_reboot_plan();
     for (RolloutComputer& computer : computers_) boot(computer);
     start_version(false);
   }
@@ -78,6 +80,7 @@ class RolloutSimulation final : public Simulation {
       repeat(10ms, 30s, [this] { pause_while_hosts_ask(); });
       repeat(10ms, 30s, [this] { disturb_instance(); });
       repeat(1s, 90s, [this] { disturb_member(); });
+      if (reboots_) repeat(1s, 10s, [this] { reboot_whim(); });
       advance(3min);
       heal();
     }
@@ -87,19 +90,78 @@ class RolloutSimulation final : public Simulation {
       if (world.now() > end) fail("no progress: " + unfinished());
       advance(10s);
       if (ending) help();
+      if (reboots_) help_reboots();
     }
     return report;
   }
 
  private:
+  // The second rollout of RolloutDay::two_plans.
+  struct RebootPlan {
+    RebootPlan(Simulation& simulation, const RolloutSetting& first)
+        : checker(simulation, {first.checker.calendar().start, "+"}, "reboots"),
+          setting{.simulation = simulation,
+                  .checker = checker,
+                  .reboot = first.reboot,
+                  .other_rollout = &first.checker} {}
+
+    RolloutChecker checker;
+    RolloutSetting setting;
+  };
+
   static std::string host(std::int64_t number) { return "host-" + std::to_string(number); }
   static std::string address(std::int64_t number) { return "10.0.0." + std::to_string(number); }
   std::int64_t draw(std::int64_t end) {
     return static_cast<std::int64_t>(below(static_cast<std::uint64_t>(end)));
   }
 
+  void add_reboot_plan() {
+    reboots_ = std::make_unique<RebootPlan>(*this, setting_);
+    setting_.other_rollout = &reboots_->checker;
+    for (std::size_t i = 0; std::cmp_less(i, fleet_); ++i) {
+      computers_.push_back({.options = {.rollout = reboots_->checker.keys().name,
+                                        .request = computers_[i].options.request,
+                                        .has_check = true},
+                            .is_reboot_timer = true});
+    }
+    RolloutPlan plan{.fleet = fleet_};
+    draw_limits(plan);
+    const RolloutOrder start{.kind = Order::start, .plan = plan};
+    const rollout::Keys& keys = reboots_->checker.keys();
+    commit(rollout::order_txn(keys, look("", keys), start, checker_.now_ms()).value()).value();
+  }
+
+  void reboot_whim() {
+    const std::int64_t number = draw(fleet_);
+    computers_.at(static_cast<std::size_t>(fleet_ + number)).needs_reboot = true;
+    if (world.chance(1, 3)) help_reboots();
+    if (world.chance(1, 6)) {
+      order({.kind = Order::release, .host = host(draw(fleet_))}, reboots_->checker.keys());
+    }
+  }
+
+  // The operator uses only `retry` and `forgive`, as the manual says.
+  void help_reboots() {
+    const RolloutChecker& checker = reboots_->checker;
+    for (std::int64_t i = 0; i < fleet_; ++i) {
+      if (has_failed(checker, host(i)))
+        order({.kind = Order::retry, .host = host(i)}, checker.keys());
+    }
+    if (checker.known().stored_failures.find("stop=") != std::string::npos) {
+      order({.kind = Order::forgive}, checker.keys());
+    }
+  }
+
+  static bool has_failed(const RolloutChecker& checker, const std::string& id) {
+    const auto holder = checker.known().holders.find(id);
+    return holder != checker.known().holders.end()
+               ? !holder->second.failure.empty()
+               : checker.state_of(id) == RolloutHost::State::failed;
+  }
+
   void boot(RolloutComputer& computer) {
-    processes_.push_back(std::make_unique<RolloutProcess>(setting_, weather_, computer));
+    RolloutSetting& setting = computer.is_reboot_timer ? reboots_->setting : setting_;
+    processes_.push_back(std::make_unique<RolloutProcess>(setting, weather_, computer));
     if (!setting_.calm) set_clock(*processes_.back());
     processes_.back()->run_later();
   }
@@ -112,9 +174,10 @@ class RolloutSimulation final : public Simulation {
   }
 
   void announce(std::int64_t number, const std::string& status) {
-    static_cast<void>(commit({.success = {Put{.key = registry::instance_key(kService, host(number)),
-                                              .value = "address=" + address(number) +
-                                                       ":80\nstatus=" + status + "\n"}}}));
+    static_cast<void>(
+        commit({.success = {
+                    Put{.key = registry::instance_key(kRolloutService, host(number)),
+                        .value = "address=" + address(number) + ":80\nstatus=" + status + "\n"}}}));
   }
 
   // At the moment when hosts ask, so that an admission is under way.
@@ -125,7 +188,7 @@ class RolloutSimulation final : public Simulation {
       if (world.chance(1, 2)) {
         announce(number, "down");
       } else {
-        apply(Delete{.key = registry::instance_key(kService, host(number))});
+        apply(Delete{.key = registry::instance_key(kRolloutService, host(number))});
       }
       world.after(world.between(1s, 40s), [this, number] { announce(number, "up"); });
     });
@@ -170,9 +233,16 @@ class RolloutSimulation final : public Simulation {
 
   void reboot(RolloutProcess& process) {
     if (process.executor().crashed()) return;
-    process.executor().crash();
-    world.after(world.between(1s, !ending && world.chance(1, 3) ? 60s : 5s),
-                [this, &process] { boot(process.computer()); });
+    const Duration outage = world.between(1s, !ending && world.chance(1, 3) ? 60s : 5s);
+    const RolloutRequest& request = process.computer().options.request;
+    for (const auto& each : processes_) {
+      RolloutComputer& computer = each->computer();
+      const bool is_on_machine = computer.options.request.id == request.id &&
+                                 computer.options.request.machine == request.machine;
+      if (!is_on_machine || each->executor().crashed()) continue;
+      each->executor().crash();
+      world.after(outage, [this, &computer] { boot(computer); });
+    }
   }
 
   // The `witnesses` have seen a change that the backup lacks, and are still waiting.
@@ -243,7 +313,7 @@ class RolloutSimulation final : public Simulation {
       plan.recheck = !plan.waves.empty() && world.chance(1, 2);
     }
     if (world.chance(1, 3))
-      plan.keep_up = {{kService, std::max<std::int64_t>(fleet_ - 2 - draw(2), 1)}};
+      plan.keep_up = {{kRolloutService, std::max<std::int64_t>(fleet_ - 2 - draw(2), 1)}};
     if (fleet_ > 3 && world.chance(1, 4)) {
       // The last host is not listed.
       for (std::int64_t i = 0; i + 1 < fleet_; ++i)
@@ -259,8 +329,8 @@ class RolloutSimulation final : public Simulation {
   }
 
   // With the whole list of hosts, unless `id` is given.
-  rollout::Snapshot look(const std::string& id = "") {
-    const rollout::Keys& keys = checker_.keys();
+  rollout::Snapshot look() { return look("", checker_.keys()); }
+  rollout::Snapshot look(const std::string& id, const rollout::Keys& keys) {
     const Txn request =
         rollout::order_request(keys, {.kind = id.empty() ? Order::start : Order::hold, .host = id});
     return rollout::Snapshot::read(keys, id, server.store().txn(request).value(),
@@ -269,18 +339,18 @@ class RolloutSimulation final : public Simulation {
   }
 
   // As Rollout::order(), but it tries once, and its transaction may be late.
-  void order(RolloutOrder order) {
-    const rollout::Keys& keys = checker_.keys();
+  void order(RolloutOrder given) { order(std::move(given), checker_.keys()); }
+  void order(RolloutOrder order, const rollout::Keys& keys) {
     const std::int64_t now_ms = checker_.now_ms();
     order.reason = "order";
     if (const Result<void> good = rollout::check_order(order, now_ms); !good) {
       return fail(good.error().message);
     }
-    const rollout::Snapshot snapshot = look(order.host);
+    const rollout::Snapshot snapshot = look(order.host, keys);
     if (const rollout::Holder* overdue = rollout::unsettled_holder(snapshot, now_ms)) {
       rollout::Change change(keys, snapshot, now_ms);
       change.settle_overdue(*overdue);
-      if (commit(change.txn())) this->order(order);
+      if (commit(change.txn())) this->order(order, keys);
       return;
     }
     const Result<Txn> txn = rollout::order_txn(keys, snapshot, order, now_ms);
@@ -330,11 +400,7 @@ class RolloutSimulation final : public Simulation {
     if (known.stored_failures.find("stop=") != std::string::npos) order({.kind = Order::forgive});
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string id = host(i);
-      const auto holder = known.holders.find(id);
-      if (holder != known.holders.end() ? !holder->second.failure.empty()
-                                        : checker_.state_of(id) == RolloutHost::State::failed) {
-        order({.kind = Order::retry, .host = id});
-      }
+      if (has_failed(checker_, id)) order({.kind = Order::retry, .host = id});
       // Other holds stay: they must not keep anybody else waiting.
       if (known.held.contains(id) && std::ranges::count(plan.canaries, id) > 0) {
         order({.kind = Order::unhold, .host = id});
@@ -357,7 +423,7 @@ class RolloutSimulation final : public Simulation {
     if (plan.keep_up.empty() || !known.holders.empty()) return false;
     const auto is_drained = [this](const std::string& id) {
       return checker_.state_of(id) != RolloutHost::State::done &&
-             server.store().find(registry::override_key(kService, id)) != nullptr;
+             server.store().find(registry::override_key(kRolloutService, id)) != nullptr;
     };
     std::vector<std::string> next;
     std::int64_t in_service = 0;
@@ -382,6 +448,7 @@ class RolloutSimulation final : public Simulation {
 
   void heal() {
     ending = setting_.calm = true;
+    if (reboots_) reboots_->setting.calm = true;
     weather_ = {};
     for (const auto& member : checker_.members()) checker_.set_member(member.first, true);
     for (const auto& process : processes_) {
@@ -398,6 +465,7 @@ class RolloutSimulation final : public Simulation {
     if (!known.holders.empty()) return known.holders.begin()->first + " has a permit";
     for (std::int64_t i = 0; i < fleet_; ++i) {
       if (is_due(host(i))) return host(i) + " is not done";
+      if (reboots_ && reboots_->checker.drain_of(host(i))) return host(i) + " stays drained";
     }
     return "";
   }
@@ -415,6 +483,7 @@ class RolloutSimulation final : public Simulation {
 
   RolloutChecker checker_;
   RolloutSetting setting_;
+  std::unique_ptr<RebootPlan> reboots_;
   Weather weather_;
   const std::int64_t fleet_;
   const bool forgets_;  // the store is restored and wiped

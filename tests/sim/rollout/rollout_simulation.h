@@ -10,6 +10,9 @@ enum class RolloutDay : std::uint8_t {
   faults,    // three minutes of faults and of an operator's whims; then the fleet must get done
   calm,      // there are neither, and the fleet must get done by itself
   restores,  // the only faults: hosts at work must have their permits back before waiters go in
+  // The faults, but no restores, while a standing plan also reboots the same hosts. In the end that
+  // plan must have left no host drained.
+  two_plans,
 };
 
 SimReport run_rollout_simulation(std::uint64_t seed, RolloutDay day);

@@ -107,13 +107,12 @@ class OnConclaved(Fleet):
         self.order("start", "--version", "v1")
         self.ends(self.host("a", NOTE, "--reboot", *DRAIN))
         self.boot("a")
+        self.do("del", "+svc/web/old/instance")
         self.announce("web/new", "starting")
         booted = self.host("a", NOTE, "--resume")
-        self.until("its wait", lambda: "web/new reports itself up" in self.recent())
-        self.assertEqual(self.drained(), ["web/new", "web/old"])
-        for name in ("old", "new"):
-            self.do("del", f"+svc/web/{name}/instance")
-        self.until("its next wait", lambda: "web/old reports itself up" in self.recent())
+        self.until("its wait", lambda: "web/old reports itself up" in self.recent())
+        self.assertEqual((self.hosts(), self.drained()), ({"a": "running"}, ["web/new", "web/old"]))
+        self.do("del", "+svc/web/new/instance")
         self.announce("web/newer")
         self.ends(booted)
         self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, {}))
@@ -186,8 +185,6 @@ class OnConclaved(Fleet):
         self.until("the drain", lambda: self.drained() == ["smoke/a", "web/a"])
         self.do("del", "+svc/smoke/a/instance")
         (self.folder / "go").touch()
-        self.until("its wait", lambda: "web/a reports itself up" in self.recent())
-        self.announce("web/a")
         self.ends(host)
         self.assertEqual(self.overrides(), {})
 
@@ -283,9 +280,10 @@ class OnConclaved(Fleet):
         self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, {}))
 
     def test_the_deadline_bounds_the_wait_for_an_instance(self) -> None:
-        self.announce("web/a", "down")
+        self.announce("web/a")
         self.order("start", "--version", "v1", "--deadline", "1s")
-        self.ends(self.host("a", NOTE, *DRAIN), 1)
+        crash = f"{CONCLAVE} put +svc/web/a/instance 'address=10.0.0.7:80\nstatus=down'"
+        self.ends(self.host("a", crash, *DRAIN), 1)
         self.assertIn("web/a was not up at the deadline", self.recent())
         self.assertEqual((self.hosts(), self.drained()), ({"a": "failed"}, ["web/a"]))
         self.do("override", "--host", "10.0.0.7", "--clear")

@@ -4,6 +4,7 @@ import socket
 import time
 from unittest import mock
 
+from rollout_drains_test import NEEDRESTART_VERDICTS
 from rollout_election_test import Candidates
 from rollout_test import BLOCK, CONCLAVE, NOTE
 
@@ -14,7 +15,8 @@ class Outcomes(Candidates):
         stubs = self.folder / "stubs"
         stubs.mkdir()
         for name, line in {"systemctl": 'case $1 in reboot) touch rebooted; ! [ -e refuses ];; *) cat "$1";; esac', "busctl": "true",
-                           "zypper": "false", "dnf": "cat dnf",
+                           "zypper": "false", "dnf": "cat dnf", "needrestart": 'echo "$*" > asked_with; cat verdict',
+                           "find": "cat changed_packages",
                            "grep": 'case $2 in reboot-required) exit 1;; esac; exec /bin/grep "$@"'}.items():
             (stubs / name).write_text(f"#!/bin/sh\n{line}\n")
             (stubs / name).chmod(0o755)
@@ -53,6 +55,31 @@ class Outcomes(Candidates):
         self.ends(self.host("b", NOTE, "--reboot-if-needed"))
         self.assertEqual(self.hosts(), {"a": "failed", "b": "done"})
         self.assertFalse((self.folder / "rebooted").exists())
+
+    def reboots_after(self, host: str, verdict: str) -> bool:
+        if os.path.exists("/run/reboot-required"):
+            self.skipTest("this machine needs a reboot")
+        (self.folder / "verdict").write_text("".join(f"NEEDRESTART-{line}\n" for line in verdict.split(",")))
+        (self.folder / "rebooted").unlink(missing_ok=True)
+        self.ends(self.host(host, NOTE, "--reboot-if-needed"))
+        self.assertEqual(self.lines("asked_with"), ["-b -r l"])
+        return (self.folder / "rebooted").exists()
+
+    def test_needrestart_decides_whether_to_reboot(self) -> None:
+        for number, (verdict, reboots) in enumerate(NEEDRESTART_VERDICTS.items()):
+            self.assertEqual(self.reboots_after(f"h{number}", verdict), reboots, verdict)
+        self.assertTrue(self.reboots_after("unknown", "KSTA: 0"))
+
+    def test_a_verdict_that_no_reboot_cures_causes_no_loop(self) -> None:
+        self.assertTrue(self.reboots_after("a", "KSTA: 3"))
+        self.boot("a")
+        for _ in range(2):
+            self.assertFalse(self.reboots_after("a", "KSTA: 3"))
+        self.order("abort")
+        self.order("start")
+        self.assertFalse(self.reboots_after("a", "KSTA: 3"))
+        (self.folder / "changed_packages").write_text("/var/lib/dpkg/info\n")
+        self.assertTrue(self.reboots_after("a", "KSTA: 3"))
 
     def test_a_refused_reboot_is_a_failure(self) -> None:
         (self.folder / "refuses").touch()

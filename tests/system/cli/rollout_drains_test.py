@@ -1,0 +1,201 @@
+"""Whose a drain is and how it ends, with two plans on one host and with the packaged reboot timer."""
+import os
+import re
+import shlex
+import shutil
+import time
+
+from rig import Process
+from rollout_election_test import Candidates
+from rollout_test import BLOCK, CONCLAVE, NOTE, UNITS
+
+DRAIN = ("--drain-host", "127.0.0.7", "--drain-time", "0")
+# Lines of `needrestart -b` without their common prefix, and whether they call for a reboot.
+NEEDRESTART_VERDICTS = {
+    "KSTA: 1,UCSTA: 1": False, "KSTA: 2": True, "KSTA: 3": True, "KSTA: 1,UCSTA: 2": True,
+    "KSTA: 1,SVC: dbus.service": True, "KSTA: 1,SESS: root @ session #7": True,
+    "KSTA: 1,UCSTA: 0,SVC: conclave-rollout@up.service,CONT: LXC web1": False}
+
+
+class Machine(Candidates):
+    def setUp(self) -> None:
+        super().setUp()
+        self.announce("web/a")
+        self.boot("a")
+
+    def announce(self, name: str, status: str = "up") -> None:
+        self.do("put", f"+svc/{name}/instance", f"address=127.0.0.7:80\nstatus={status}\n")
+
+    def advice(self) -> str:
+        return " ".join(self.ask("status").stdout.split())
+
+
+class Drains(Machine):
+    def other_plan(self, line: str) -> Process:
+        self.do("rollout", "start", "other")
+        return self.conclave("rollout", "run", "other", "--id", "a", "--state-dir", "a", *DRAIN, "--until", "true", "--",
+                             "sh", "-c", line)
+
+    def fail_upgrade(self) -> None:
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", "false", *DRAIN), 1)
+
+    def test_only_its_own_plan_ends_the_drain_of_a_failed_host(self) -> None:
+        self.fail_upgrade()
+        for order, advice in ((("forgive",), "conclave rollout retry up a"), (("skip", "a"), "conclave rollout retry up a"),
+                              (("abort",), "start that rollout again"),
+                              (("start", "--version", "v2"), "let the host run again")):
+            self.order(*order)
+            self.ends(self.other_plan("true"))
+            self.assertEqual(self.serving("web"), "", order)
+            self.assertRegex(self.advice(), f"left drained by the rollout up; [^;]*{advice}, or use conclave override --host")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual(self.drains(), [])
+
+    def test_a_candidate_stays_drained_too(self) -> None:
+        self.candidate(1, "--stay")
+        self.candidate(7, "--stay")
+        self.fail_upgrade()
+        drains = self.drains()
+        self.assertTrue([key for key in drains if key.startswith("+elect/")])
+        self.ends(self.other_plan("true"))
+        self.assertEqual(self.drains(), drains)
+
+    def test_an_instance_serves_only_when_both_plans_have_ended_their_drains(self) -> None:
+        self.fail_upgrade()
+        self.ends(self.other_plan("false"), 1)
+        self.order("retire", "a")
+        self.assertEqual(self.serving("web"), "")
+        self.assertIn("conclave rollout retry other a", self.advice())
+        self.do("rollout", "retire", "other", "a")
+        self.assertEqual(self.drains(), [])
+
+    def test_one_command_clears_the_drains_of_both_plans(self) -> None:
+        self.fail_upgrade()
+        self.ends(self.other_plan("false"), 1)
+        self.order("delete")
+        self.do("rollout", "delete", "other")
+        self.assertIn("that rollout is deleted, so use conclave override --host 127.0.0.7 --clear", self.advice())
+        self.do("override", "--host", "127.0.0.7", "--clear")
+        self.assertEqual(self.drains(), [])
+
+    def test_an_instance_with_a_new_id_stays_drained_until_the_repair(self) -> None:
+        self.fail_upgrade()
+        self.ends(self.other_plan(f"{CONCLAVE} del +svc/web/a/instance; {CONCLAVE} put +svc/web/b/instance address=127.0.0.7:81"))
+        self.assertEqual(self.serving("web"), "")
+        self.order("start", "--version", "v2")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual((self.serving("web").split(), self.drains()), (["127.0.0.7:81"], []))
+
+    def test_an_instance_that_was_not_up_does_not_hold_the_host(self) -> None:
+        for name, status in ("scheduler/a", "starting"), ("backup/a", "down"), ("web/old", "down"):
+            self.announce(name, status)
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual((self.hosts(), self.drains()), ({"a": "done"}, []))
+
+    def test_a_failure_after_a_forgiven_deadline_stops_the_later_waves(self) -> None:
+        self.order("start", "--version", "v1", "--fleet", 3, "--waves", "1,2,3")
+        self.ends(self.host("first"))
+        self.order("set", "--deadline", "1s")
+        late = self.host("a", f"{BLOCK}; exit 3")
+        self.until("the stop", lambda: "stopped" in self.obstacles())
+        self.order("forgive")
+        (self.folder / "go").touch()
+        self.ends(late, 3)
+        self.ends(self.host("last", NOTE, "--timeout", 0), 120)
+        self.assertEqual(self.obstacles(), ["stopped"])
+
+    def test_a_host_that_finds_only_the_instances_of_others_says_so(self) -> None:
+        self.do("del", "+svc/web/a/instance")
+        self.order("start")
+        self.ends(self.host("a", "true", "--drain"))
+        self.assertNotIn("nothing is drained", self.recent())
+        self.do("put", "+svc/web/b/instance", "address=elsewhere.invalid:80")
+        host = self.host("a", BLOCK, "--drain")
+        self.until("its start", self.lines)
+        for text in self.recent(), " ".join(self.order("status").split()):
+            self.assertIn("nothing is drained, because no instance in the registry is this machine's", text)
+        (self.folder / "go").touch()
+        self.ends(host)
+
+
+class RebootTimer(Machine):
+    def setUp(self) -> None:
+        super().setUp()
+        stand_ins = self.folder / "bin"
+        stand_ins.mkdir()
+        (stand_ins / "conclave").symlink_to(CONCLAVE)
+        for name in "cat", "find", "grep", "sed", "timeout":
+            (stand_ins / name).symlink_to(str(shutil.which(name)))
+        for name, line in {"systemctl": '[ "$1" != is-system-running ] || [ ! -e sick ]', "busctl": "true",
+                           "needrestart": 'echo "$*" > asked_with; cat verdict'}.items():
+            (stand_ins / name).write_text(f"#!/bin/sh\n{line}\n")
+            (stand_ins / name).chmod(0o755)
+
+    def unit(self, name: str, key: str = "ExecStart") -> Process:
+        """Runs the last such line of a unit. Its PATH has no real systemctl, and its files are in the test's folder."""
+        text = (UNITS / f"{name}.service").read_text().replace("\\\n", " ").replace("$$", "$").replace("%%", "%")
+        for old, new in (("/run/", "./"), ("/proc/", "./"), ("/var/lib/dpkg/", "./"), ("${PLAN}", "up"),
+                         ("${HEALTHY}", "'systemctl is-system-running'"),
+                         ("$OPTIONS", f"--id a --state-dir a --boot-id-file a.boot {shlex.join(DRAIN)}")):
+            text = text.replace(old, new)
+        line = re.findall(rf"^{key}=(.*)", text, re.MULTILINE)[-1]
+        return self.start("/usr/bin/env", f"PATH={self.folder}/bin", f"CONCLAVE_ENDPOINTS={self.endpoints}", *shlex.split(line))
+
+    def reboot(self, *plan_flags: str) -> None:
+        self.order("start", *plan_flags)
+        self.ends(self.unit("conclave-reboot"))
+        self.boot("a")
+
+    def test_a_retry_returns_a_host_whose_instance_came_up_too_late(self) -> None:
+        self.reboot("--deadline", "1s")
+        self.announce("web/a", "down")
+        self.ends(self.unit("conclave-reboot-done"), 1)
+        self.announce("web/a")
+        self.order("retry", "a")
+        self.order("forgive")
+        self.ends(self.unit("conclave-reboot-done"), 75)
+        self.assertEqual(self.drains(), [])
+
+    def test_a_released_host_returns_once_it_is_both_retried_and_healthy(self) -> None:
+        self.reboot()
+        self.order("release", "a")
+        for _ in range(2):
+            self.ends(self.unit("conclave-reboot-done"))
+        self.assertIn("conclave rollout retry up a", self.advice())
+        self.order("retry", "a")
+        (self.folder / "sick").touch()
+        self.ends(self.unit("conclave-reboot-done"), 1)
+        self.assertEqual(self.serving("web"), "")
+        (self.folder / "sick").unlink()
+        self.ends(self.unit("conclave-reboot-done"))
+        self.assertEqual(self.drains(), [])
+        # Only this dependency makes the timer run that unit when no reboot is needed.
+        self.assertRegex((UNITS / "conclave-reboot.service").read_text(), r"\nWants=.*conclave-reboot-done\.service")
+
+    def test_a_forgiven_host_has_time_for_its_instances(self) -> None:
+        self.reboot("--deadline", "8s")
+        self.announce("web/a", "starting")
+        self.until("the stop", lambda: "stopped" in self.obstacles())
+        self.order("forgive")
+        done = self.unit("conclave-reboot-done")
+        self.until("its wait", lambda: "web/a reports itself up" in self.recent())
+        self.announce("web/a")
+        self.ends(done)
+        self.assertEqual((self.drains(), self.obstacles()), ([], []))
+
+    def test_needrestart_counts_only_if_a_package_has_changed_since_the_boot(self) -> None:
+        def asks_for_reboot(verdict: str, changed: int) -> bool:
+            (self.folder / "verdict").write_text("".join(f"NEEDRESTART-{line}\n" for line in verdict.split(",")))
+            os.utime(self.folder / "info", (changed, changed))
+            return self.unit("conclave-reboot", "ExecCondition").wait(120) == 0
+
+        booted = int(time.time()) - 3600
+        (self.folder / "stat").write_text(f"ctxt 1\nbtime {booted}\n")
+        (self.folder / "info").mkdir()
+        for verdict, reboots in NEEDRESTART_VERDICTS.items():
+            self.assertEqual(asks_for_reboot(verdict, booted + 60), reboots, verdict)
+        self.assertEqual(self.lines("asked_with"), ["-b -r l"])
+        for changed in booted - 60, booted + 86400:
+            self.assertFalse(asks_for_reboot("KSTA: 3", changed))
