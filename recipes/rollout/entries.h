@@ -60,6 +60,7 @@ struct Keys {
   std::string reports = root + "p/";
   std::string postponements = root + "q/";  // Each host's postponed upgrade, only for display.
   std::string successes = root + "l/";      // Each host's last success, only for display.
+  std::string check_ins = root + "v/";      // Each host's last sign of life, only for display.
   std::string warnings = root + "w/";       // The warning, if any, from each host's last success.
   // One queue of waiting hosts for each zone. Each waiting host's key is attached to its lease.
   std::string zones = root + "z/";

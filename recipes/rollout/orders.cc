@@ -106,8 +106,8 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
 
 Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrder order,
                          Change& change) {
-  for (const std::string& prefix :
-       {keys.holds, keys.notes, keys.warnings, keys.reports, keys.postponements, keys.successes}) {
+  for (const std::string& prefix : {keys.holds, keys.notes, keys.warnings, keys.reports,
+                                    keys.postponements, keys.successes, keys.check_ins}) {
     change.erase(Keys::of(prefix, snapshot.id));
   }
   if (order.reason.empty()) order.reason = "retired";

@@ -6,8 +6,9 @@ from rollout_test import BLOCK, NOTE
 
 class Groups(Candidates):
     def is_refused(self, number: int, why: str, *flags: object) -> None:
+        earlier = len(self.lines("log"))
         self.ends(self.upgrade(number, NOTE, "--timeout", 0, *flags), 120)
-        self.assertIn(why, self.recent().splitlines()[-1] + self.order("status"))
+        self.assertIn(why, "\n".join(self.lines("log")[earlier:]))
 
 
 class Elections(Groups):

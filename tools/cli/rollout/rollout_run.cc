@@ -5,7 +5,9 @@
 #include "conclave/cli/rollout/group_survey.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/host_reports.h"
 #include "conclave/rollout/summary.h"
 #include "conclave/runner/permit/rollout_policy.h"
 #include "conclave/session/key_part.h"
@@ -22,10 +24,11 @@ constexpr DurationFlag kDrainTimeFlag{"drain-time"};
 constexpr BooleanFlag kRebootIfNeededFlag{"reboot-if-needed"};
 constexpr BooleanFlag kRebootFlag{"reboot"};
 constexpr BooleanFlag kHostResumeFlag{"resume"};
+constexpr DurationFlag kHostEveryFlag{"every"};
 constexpr TextFlag kBootIdFileFlag{"boot-id-file", ValueKind::path};
 
 Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments) {
-  if (arguments.command.empty()) {
+  if (arguments.command.empty() && !arguments.has(kHostEveryFlag)) {
     return usage_error("conclave rollout run needs a COMMAND, after --");
   }
   runner::RolloutRunOptions options;
@@ -61,14 +64,28 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
   options.only_if = arguments.get(kOnlyIfFlag);
   if (arguments.has(kOnlyIfFlag) && options.only_if.empty())
     return usage_error("--only-if is empty");
+  if (arguments.has(kHostEveryFlag)) {
+    options.every = arguments.get(kHostEveryFlag);
+    if (options.every.count() <= 0) return usage_error("--every must be longer than 0");
+  }
   options.survey = survey_groups;
   options.boot_id_file = arguments.get(kBootIdFileFlag);
   return options;
 }
 
+int check_in(const Arguments& arguments, const runner::RolloutRunOptions& options) {
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const Result<void> done =
+      rollout::HostReporter(*client, options.host.rollout, options.host.request.id)
+          .check_in(options.every, options.supervisor.request_timeout);
+  return done ? 0 : fail(with_needed_rights(arguments, done.error()));
+}
+
 int run_rollout_run(const Arguments& arguments) {
   const auto options = rollout_run_options(arguments);
   if (!options) return fail(options.error());
+  if (arguments.command.empty()) return check_in(arguments, *options);
   return finish(arguments, runner::run_rollout_host(*options));
 }
 
@@ -97,6 +114,9 @@ constexpr Flag kRolloutRunFlags[] = {
      {.help = "continue only if this host already has a permit; otherwise exit with status 0"}},
     {kTimeoutFlag,
      {.help = "how long to wait for a permit; 0 means do not wait (default: no limit)"}},
+    {kHostEveryFlag,
+     {.help = "promise to run this often; conclave status reports a host that is silent for twice "
+              "as long"}},
     kConflictRow,
     kQuietRow,
     {kStateDirFlag,
@@ -159,6 +179,10 @@ constexpr std::string_view kRolloutRunDetails =
     "If the plan has --recheck, conclave keeps running until the soak is over, and then runs "
     "the check of --until once more. With --timeout or --resume, conclave may exit earlier. "
     "The host's next rollout run then does the recheck, and the next wave waits for it.\n"
+    "\n"
+    "With --every and without COMMAND, conclave only checks in: it renews the host's promise, and "
+    "asks for no permit. Use that on a host that asks only when it has work. conclave rollout "
+    "retire ends the promise.\n"
     "\n"
     "The default --state-dir is /var/lib/conclave-pinned for root, and "
     "~/.local/state/conclave-pinned for other users.\n"
