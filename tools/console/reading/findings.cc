@@ -4,6 +4,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/utf8.h"
+#include "conclave/console/reading/planned_absences.h"
 #include "conclave/console/reading/store_state.h"
 
 namespace conclave::console {
@@ -144,7 +145,10 @@ std::vector<Finding> findings_of(const StoreState& state) {
   }
   for (const RecipeSection& each : kRecipes) {
     for (const auto& [name, item] : state[each.section]) {
-      for (const summary::Finding& finding : item.findings) add(each.section, name, finding);
+      for (const summary::Finding& finding : item.findings) {
+        if (each.section != Section::elections || !is_replaced(finding, name, state.left_drains))
+          add(each.section, name, finding);
+      }
     }
   }
   for (const auto& [name, listed] : state.missing) {

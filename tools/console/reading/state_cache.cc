@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "conclave/console/reading/left_drains.h"
+#include "conclave/console/reading/planned_absences.h"
 #include "conclave/console/reading/unprotected_hosts.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
@@ -214,6 +215,7 @@ bool StateCache::refresh(std::int64_t now_ms) {
   if (std::exchange(are_findings_old_, false)) {
     std::vector<Finding> left_drains = find_left_drains(keys_, state_);
     find_unprotected_hosts(keys_, state_, left_drains);
+    find_planned_absences(keys_, state_, left_drains);
     // The end of a permit changes the pages of services and elections, and an override those of
     // rollouts.
     const auto text = [](const Finding& one) { return std::tie(one.name, one.text); };

@@ -108,7 +108,7 @@ struct StoreState {
   std::map<std::pair<Section, std::string>, std::string> unreadable{};
   // The items that exist or are expected, but whose keys are not all visible.
   std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
-  // The drains of rollouts under which no upgrade is at work.
+  // What only several recipes together reveal, such as a drain under which no upgrade is at work.
   std::vector<Finding> left_drains{};
   Names vanished{};                      // that only the store's history has
   registry::MissingByService missing{};  // instances that are gone, but that bridges still hand out
