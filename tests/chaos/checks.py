@@ -591,6 +591,14 @@ def broken_promise(history: History, rules: Rules, demand: Demand) -> str:
     if demand.promise is Promise.WRITES_ARE_KEPT:
         lost = set(writes) & {write for write, _ in lost_writes(history)}
         return f"{len(lost)} writes are lost" if lost else ""
+    if demand.promise is Promise.HOSTS_SERVE:
+        idle = demand.hosts - {each.host for each in between(history.requests, demand.began, demand.ended) if each.service == "web"}
+        return f"{min(idle)} gets no requests" if idle else ""
+    booted = demand.hosts & {boot.host for boot in between(history.boots, demand.began, demand.ended)}
+    if demand.promise is Promise.HOSTS_REBOOT:
+        return f"{min(demand.hosts - booted)} does not reboot" if demand.hosts - booted else ""
+    if demand.promise is Promise.HOSTS_STAY_UP:
+        return f"{min(booted)} reboots" if booted else ""
     # The machines have four TTLs to come back, as after any fault, and the election has one more to notice that.
     return "it does not end by itself within five TTLs" if demand.ended - demand.began > 5 * rules.ttl_s else ""
 

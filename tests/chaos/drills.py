@@ -52,7 +52,7 @@ def slow_replay(site) -> Iterator[Host]:
     """One replica receives all WAL, but is far behind with the replay. It is the one that has waited longest, and so would win a tie."""
     database, queue = site.database, site.operator.ask(f"elect {site.database.name} --list")[1]
     # An earlier release does not report its lag.
-    host = min(set(site.replicas()) - {site.earlier_host}, key=lambda host: queue.find(database.value(host)))
+    host = min(set(site.replicas()) - set(site.earlier_hosts), key=lambda host: queue.find(database.value(host)))
     replayers = [pid for pid in site.service_of(host) if b"startup" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()]
     # To the checks, this is like a long query on the replica: it excuses the replica's lag, and no stop of the writes.
     slowness = Event("a slow replay", Kind.ROUTINE, [host.name], set(), site.history.now())

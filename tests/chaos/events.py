@@ -155,7 +155,7 @@ def forget_setting(site, act):
 
 @event(Kind.ROUTINE, "all", Effect.DRAINS, lane="database")
 def upgrade_conclave(site, act):
-    for host in set(site.hosts) - {site.earlier_host}:
+    for host in set(site.hosts) - set(site.earlier_hosts):
         host.install(site.programs.upgrade)
     with site.paused() as is_paused:
         act.expect(is_paused, "--pause")
@@ -232,7 +232,7 @@ def abort_rollout(site, act):
     site.rollout.start(act.hosts)
     act.hold()
     site.operator.do("rollout abort upgrades")
-    site.wait_until(lambda: not any((host.folder / MARK[1:]).exists() for host in act.hosts), ttls=4)
+    site.wait_until(lambda: not any(host.file(MARK).exists() for host in act.hosts), ttls=4)
 
 
 @event(Kind.ROUTINE, "members", lane="cluster")

@@ -35,6 +35,9 @@ class Promise(enum.Enum):
     WRITES_GO_ON = "the writes stop for no longer than in a hand-over"
     WRITES_ARE_KEPT = "the writes of this time survive, even asynchronous ones"
     ENDS_BY_ITSELF = "the step is over within five TTLs"
+    HOSTS_SERVE = "each of the hosts answers a web request"
+    HOSTS_REBOOT = "each of the hosts boots"
+    HOSTS_STAY_UP = "none of the hosts boots"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,6 +45,13 @@ class Demand:
     promise: Promise
     step: str
     began: float
+    ended: float
+    hosts: frozenset[str] = frozenset()
+
+
+@dataclasses.dataclass(frozen=True)
+class Boot:
+    host: str
     ended: float
 
 
@@ -132,6 +142,7 @@ class History:
     requests: list[Request] = dataclasses.field(default_factory=list)
     statuses: list[Status] = dataclasses.field(default_factory=list)
     healths: list[Health] = dataclasses.field(default_factory=list)
+    boots: list[Boot] = dataclasses.field(default_factory=list)
     demands: list[Demand] = dataclasses.field(default_factory=list)
     # What the operator did and was told.
     steps: list[Remark] = dataclasses.field(default_factory=list)

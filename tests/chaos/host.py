@@ -37,6 +37,7 @@ class Unit:
     restarts_after_success: bool = False
     stop_line: str = ""
     reload_line: str = ""
+    success_statuses: tuple[int, ...] = (0,)
     process: subprocess.Popen | None = None
     start_at: float | None = None
 
@@ -72,6 +73,9 @@ class Host:
         self.pid: int | None = None  # of its first process, while it has power
         self.freezes = 0
         self.is_shutting_down = False
+        self.is_behind_nat = False  # Then `address` is that of its router.
+        self.router: subprocess.Popen | None = None
+        self.on_boot: Callable[[], None] = lambda: None
         for path in ("etc", "etc.work", "package", "package.work", "postgresql", "root", "usr/local/bin", "usr/share/conclave",
                      "var/lib/out-of-service", "var/log", "var/backups"):
             (self.folder / path).mkdir(parents=True)
@@ -79,6 +83,7 @@ class Host:
         shutil.copytree(GUEST, self.folder / "usr/local/sbin")
         self.add_script("reboot", "exec systemctl --no-block reboot")
         self.add_script("apt-get", "true")
+        self.add_script("busctl", "true")
         lines, self.output = os.pipe()
         threading.Thread(target=lambda: [self.log(line) for line in open(lines, errors="replace")], daemon=True).start()
         threading.Thread(target=self.supervise, daemon=True).start()
@@ -86,12 +91,17 @@ class Host:
     def make_identity(self) -> None:
         (self.folder / "etc/machine-id").write_text(uuid.uuid4().hex + "\n")
 
+    def file(self, path: str) -> pathlib.Path:
+        """Where the test finds a file of the host that outlasts a reboot."""
+        return self.folder / path.lstrip("/")
+
     def add_script(self, name: str, text: str) -> None:
         (self.folder / "usr/local/sbin" / name).write_text(f"#!/bin/sh -e\n{text}\n")
         (self.folder / "usr/local/sbin" / name).chmod(0o755)
 
     def install(self, release: Release) -> None:
         """As with a package, running programs go on until they are restarted."""
+        self.release = release
         for name in "conclave", "conclaved":
             staged = ROOT / f"{name}-{abs(hash(release))}"
             if not staged.exists():
@@ -126,9 +136,13 @@ class Host:
                 if (line := said.readline()) != b"ready\n":
                     raise SetUpError(f"{self.name} does not boot: {line.decode()}")
             pid = int(pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text())
-            network.plug(self.name, self.address, pid)
+            if self.is_behind_nat:
+                self.router = network.plug_behind_nat(self.name, self.address, pid)
+            else:
+                network.plug(self.name, self.address, pid)
             self.pid, self.freezes, self.is_shutting_down = pid, 0, False
             self.log("boots")
+            self.on_boot()
             for unit in self.units.values():
                 unit.start_at = 0
 
@@ -138,6 +152,9 @@ class Host:
             if not self.pid:
                 return
             network.unplug(self.name)
+            if self.router:
+                self.router.kill()
+                self.router.wait()
             send([self.pid], signal.SIGKILL)
             self.pid = None
             for unit in self.units.values():
@@ -237,6 +254,11 @@ class Host:
             self.units[name] = unit
         self.start(name)
 
+    def disable(self, name: str) -> None:
+        self.stop(name)
+        with self.lock:
+            del self.units[name]
+
     def start(self, name: str) -> None:
         unit = self.units[name]
         if unit.stop_line:
@@ -286,7 +308,7 @@ class Host:
             unit.process = None
             if status != 0:
                 self.log(f"{name} has exited with status {status}")
-            if not unit.stop_line and (status != 0 or unit.restarts_after_success):
+            if not unit.stop_line and (status not in unit.success_statuses or unit.restarts_after_success):
                 unit.start_at = time.monotonic() + unit.restart_s
         if not unit.process and unit.start_at is not None and unit.start_at <= time.monotonic():
             unit.process, unit.start_at = self.spawn(unit.line, self.output), None

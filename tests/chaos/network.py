@@ -6,6 +6,14 @@ from collections.abc import Iterator
 
 CLIENTS_ADDRESS = "10.0.0.200"
 numbers = itertools.count()
+# All hosts behind NAT have the same private address, each behind its own router. They reach their outside addresses too.
+PRIVATE_ADDRESS, ROUTER_ADDRESS = "192.168.0.2", "192.168.0.1"
+NAT_RULES = """table ip nat {{
+chain inward {{ type nat hook prerouting priority -100; ip daddr {outside} dnat to {private}; }}
+chain outward {{ type nat hook postrouting priority 100; ip saddr {private} snat to {outside}; }}
+chain own {{ type filter hook input priority 0; policy drop; }}
+}}
+"""
 
 
 def ip(*commands: str, enter: tuple[str, ...] = ()) -> None:
@@ -22,6 +30,21 @@ def plug(name: str, address: str, pid: int) -> None:
     card = f"02:00:00:00:00:{int(address.rpartition('.')[2]):02x}"
     ip(f"link add {name} type veth peer name eth0 address {card} netns {pid}", f"link set {name} master switch up")
     ip(f"address add {address}/24 dev eth0", "link set eth0 up", enter=("nsenter", f"--net=/proc/{pid}/ns/net"))
+
+
+def plug_behind_nat(name: str, address: str, pid: int) -> subprocess.Popen:
+    """Gives the address to a router, which forwards all ports to that process. The router lasts until the result is killed."""
+    router = subprocess.Popen(["unshare", "--net", "sh", "-ec", "echo 1 > /proc/sys/net/ipv4/ip_forward; echo; exec sleep infinity"],
+                              stdout=subprocess.PIPE)
+    with router.stdout as said:
+        said.readline()
+    in_router, in_host = (("nsenter", f"--net=/proc/{each}/ns/net") for each in (router.pid, pid))
+    subprocess.run([*in_router, "nft", "-f", "-"], input=NAT_RULES.format(outside=address, private=PRIVATE_ADDRESS), text=True, check=True)
+    ip(f"link add inside type veth peer name eth0 netns {pid}", f"address add {ROUTER_ADDRESS}/24 dev inside", "link set inside up",
+       enter=in_router)
+    ip(f"address add {PRIVATE_ADDRESS}/24 dev eth0", "link set eth0 up", f"route add default via {ROUTER_ADDRESS}", enter=in_host)
+    plug(name, address, router.pid)
+    return router
 
 
 def neighbour_at(address: str) -> str:

@@ -74,9 +74,9 @@ class Operator:
                 self.do(found[1])
             elif "conclave rollout set upgrades --hosts" in text:
                 self.do("rollout set upgrades --hosts hosts.csv")
-            elif re.match(r"rollouts? upgrades:.*paused", text):
-                self.do("rollout resume upgrades")
-            elif re.match(r"rollouts? upgrades:.*(failed|stopped)", text):
-                for host in re.findall(r"^\s*failed\s+([\w-]+)", self.ask("rollout status upgrades")[1], re.M):
-                    self.do(f"rollout retry upgrades {host}")
-                self.do("rollout forgive upgrades")
+            elif found := re.match(r"rollouts? (upgrades|reboots):.*paused", text):
+                self.do(f"rollout resume {found[1]}")
+            elif found := re.match(r"rollouts? (upgrades|reboots):.*(failed|stopped)", text):
+                for host in re.findall(r"^\s*failed\s+([\w-]+)", self.ask(f"rollout status {found[1]}")[1], re.M):
+                    self.do(f"rollout retry {found[1]} {host}")
+                self.do(f"rollout forgive {found[1]}")

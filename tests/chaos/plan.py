@@ -2,7 +2,7 @@
 import dataclasses
 import random
 
-from . import drills
+from . import drills, planned_work
 from .events import EVENTS
 from .history import Kind
 from .manual import Manual
@@ -13,7 +13,7 @@ SETTINGS = {
         "database": ("postgresql", "redis"),
         "servers": ("three", "three", "three", "three", "two"),
         "start": ("new", "new", "new", "adopted", "adopted-with-stricter-replicas"),
-        "earlier-release": ("none", "programs-and-hooks", "hooks"),
+        "earlier-release": ("none", "programs-and-hooks", "hooks", "hosts-and-bridges"),
         "gateway": ("nginx", "haproxy", "envoy"),
         "keep-alive": ("long", "short", "off"),
         "registration": ("wrapper", "agent"),
@@ -21,6 +21,8 @@ SETTINGS = {
         "upgrade": ("restart", "reboot"),
         "upgrade-script": ("plain", "steps-down"),
         "plan": ("by-kind", "half-of-all"),
+        "timers": ("one", "both"),
+        "nat": ("none", "web", "web-and-member"),
         "overdue": ("hold", "release"),
         "failsafe": ("off", "on"),
         "address": ("own", "own", "virtual"),
@@ -51,10 +53,11 @@ OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks
               ("registration", "agent"): "catalog --agent",
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
-# No seed picks these, because their speed is that of the machine, or because they have to build a release.
-ON_REQUEST = {("disk", "real"), ("earlier-release", "programs-and-hooks"), ("earlier-release", "hooks")}
+# No seed picks these, because their speed is that of the machine, they have to build a release, or they have weekly seeds of their own.
+ON_REQUEST = {("disk", "real"), *((name, value) for name in ("earlier-release", "timers", "nat") for value in SETTINGS[""][name][1:])}
 # These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
-IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}}
+# A database's machine is never behind NAT, because its virtual address needs the switch.
+IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}, ("nat", "web-and-member"): planned_work.MEMBERS_APART}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 GAPS_TTLS = (0.3, 1, 2, 3)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.

@@ -1,8 +1,31 @@
-"""The rollout `upgrades`: each host's scripts and timer, and its plans."""
-from .host import Host, Unit
-from .manual import Manual
+"""The rollout `upgrades` and the standing plan `reboots`: each host's scripts and timers, and the plans."""
+import json
+from collections.abc import Callable
 
+from .host import Host, Unit
+from .manual import Manual, Release
+from .packaged_units import unit_of, variables_in
+
+UPGRADES, REBOOTS = "upgrades", "reboots"
 MARK = "/var/lib/out-of-service/upgrading"
+# While the first of these files exists, an upgrade fails and leaves the second.
+BREAKS, BROKEN = "/var/lib/upgrade-breaks", "/var/lib/out-of-service/broken"
+# While it exists, `systemctl is-system-running` fails.
+DEGRADED = "/var/lib/degraded"
+
+
+def packaged_units(release: Release, timing_flags: str, timer_s: float) -> dict[str, Unit]:
+    """The release's services for both timers. Their arguments are those of its manual and its package, except for the times."""
+    def text(name: str) -> str:
+        return (release.source / "packaging/systemd" / name).read_text()
+
+    upgrades = variables_in(release.manual.block("rollout.md", "/etc/conclave/rollout-upgrades"))
+    upgrades["ARGUMENTS"] = f"{timing_flags} {upgrades['ARGUMENTS']}"
+    reboots = variables_in(text("conclave-reboot.default"))
+    reboots["OPTIONS"] += f" {timing_flags}"
+    return {"rollout": unit_of(f"conclave-rollout@{UPGRADES}", text("conclave-rollout@.service"), upgrades, timer_s),
+            "reboot-done": unit_of("conclave-reboot-done", text("conclave-reboot-done.service"), reboots),
+            "reboot": unit_of("conclave-reboot", text("conclave-reboot.service"), reboots, timer_s)}
 
 
 class Rollout:
@@ -12,6 +35,8 @@ class Rollout:
         self.version = 0
         self.hosts: list[Host] = []
         self.timers: dict[Host, Unit] = {}
+        self.has_both_timers = site.settings["timers"] == "both"
+        self.plans = [UPGRADES, REBOOTS] if self.has_both_timers else [UPGRADES]
 
     def zone(self, host: Host) -> str:
         return host.name.partition("-")[0]
@@ -20,9 +45,13 @@ class Rollout:
         """Then only Conclave's own judgement keeps the members, and the database's machines, apart."""
         return self.site.settings["plan"] == "half-of-all" and self.manual.offers("--ignore-groups")
 
+    def may_reboot(self, host: Host) -> bool:
+        """The gateway's machine has no twin, so a reboot would be an outage."""
+        return host not in (self.site.web.gateway, self.site.workstation)
+
     def set_up(self, host: Host) -> None:
         site, zone = self.site, self.zone(host)
-        before, flags = "", f"--drain-host {host.address} --drain-time {site.web.drain_s} --ttl {site.ttl_s}"
+        before, timing_flags, timer_s = "", f"--drain-time {site.web.drain_s} --ttl {site.ttl_s}", 1.5 * site.ttl_s
         if zone == "db":
             unit = site.database.unit
             check = "pg_isready -q" if unit == "postgresql" else "bash -c ': < /dev/tcp/127.0.0.1/6379'"
@@ -35,17 +64,26 @@ class Rollout:
             unit, check = "web", "pidof -x serve > /dev/null"
         else:
             unit, check = "bridge", "true"
-        # The gateway's machine has no twin, so a reboot would be an outage.
-        reboots = site.settings["upgrade"] == "reboot" and host is not site.web.gateway
+        reboots = site.settings["upgrade"] == "reboot" and self.may_reboot(host)
         work, reboot_flag = ("sleep 2\nreboot", "--reboot ") if reboots else (f"systemctl restart {unit}\nsleep 3", "")
-        if self.has_no_zones():
-            flags = flags.replace(f"--drain-host {host.address}", "--drain")
-            if reboots:
-                work, reboot_flag = "sleep 2\ntouch /run/reboot-required", "--reboot-if-needed "
+        if reboots and (self.has_no_zones() or self.has_both_timers):
+            work, reboot_flag = "sleep 2\ntouch /run/reboot-required", "--reboot-if-needed "
+        before += f"if [ -e {BREAKS} ]; then touch {BROKEN}; exit 100; fi\n"
         host.add_script("upgrade.sh", f"{before}touch {MARK}\n{work}")
-        host.add_script("healthy.sh", f"{check}\nrm -f {MARK}")
+        host.add_script("healthy.sh", f"{check}\ntest ! -e {BROKEN}\nrm -f {MARK}")
+        if self.has_both_timers:
+            self.set_up_packaged_units(host, packaged_units(host.release, timing_flags, timer_s))
+            return
+        flags = ("--drain " if self.has_no_zones() or host.is_behind_nat else f"--drain-host {host.address} ") + timing_flags
         line = f"exec conclave rollout run upgrades --id {host.name} {flags} {reboot_flag}--until healthy.sh -- upgrade.sh"
-        self.timers[host] = Unit(line, restart_s=1.5 * site.ttl_s, restarts_after_success=True)
+        self.timers[host] = Unit(line, restart_s=timer_s, restarts_after_success=True)
+
+    def set_up_packaged_units(self, host: Host, units: dict[str, Unit]) -> None:
+        # Without such a hook, Debian cannot tell whether it needs a reboot.
+        host.write("/etc/kernel/postinst.d/unattended-upgrades", "touch /run/reboot-required")
+        self.timers[host] = units.pop("rollout")
+        for name, unit in units.items() if self.may_reboot(host) else ():
+            host.enable(name, unit)
 
     def start(self, hosts: list[Host]) -> None:
         self.version += 1
@@ -60,3 +98,38 @@ class Rollout:
         limits = "--limit 50%" if self.has_no_zones() else "--limit 4 --zone-limit 1"
         self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv {limits} --keep-up web=2 "
                               f"--deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
+
+    def store_standing_plan(self, deadline_ttls: int = 5, overdue: str = "") -> None:
+        """The manual's plan, with a short deadline and without its window."""
+        line = self.manual.command("rollout.md", f"conclave rollout start {REBOOTS}").removeprefix("conclave ").partition(" --deadline")[0]
+        self.site.operator.do(f"{line} --deadline {deadline_ttls * self.site.ttl_s}s --on-overdue {overdue or self.site.settings['overdue']}")
+
+    def require_reboot(self, hosts: list[Host]) -> None:
+        """An unattended upgrade asks for a reboot, and starts conclave-reboot.service when it ends."""
+        for host in hosts:
+            self.site.wait_until(lambda host=host: host.run("touch /run/reboot-required")[0], ttls=2)
+            host.start("reboot")
+
+    def retry_and_forgive(self, plan: str, host: Host, expect: Callable[[bool, str], bool]) -> None:
+        """The host's timer fires right afterwards, which saves the test a wait."""
+        for words in f"retry {plan} {host.name}", f"forgive {plan}":
+            expect(self.site.operator.do(f"rollout {words}"), words)
+        host.start("rollout" if plan == UPGRADES else "reboot")
+
+    def state(self, plan: str) -> dict:
+        said = self.site.operator.ask(f"rollout status {plan} -w json")[1]
+        return next((json.loads(line) for line in said.splitlines() if line.startswith("{")), {})
+
+    def is_done(self) -> bool:
+        """Whether every host has the current version."""
+        return self.state(UPGRADES).get("done") == len(self.hosts)
+
+    def has_stopped(self, plan: str) -> bool:
+        return self.state(plan).get("outcome") == "stopped"
+
+    def have_rebooted(self, hosts: list[Host]) -> bool:
+        """Whether these hosts need no reboot, and the standing plan is idle and admits the next host."""
+        if not all(host.run("test ! -e /run/reboot-required")[0] for host in hosts):
+            return False
+        state = self.state(REBOOTS)
+        return state.get("outcome") == "under_way" and not any(state[key] for key in ("running", "waiting", "failed"))

@@ -22,6 +22,7 @@ class Run:
         self.site, self.history, self.say = site, site.history, say
         self.lanes: dict[str, threading.Lock] = collections.defaultdict(threading.Lock)
         self.missed: list[Step] = []
+        self.planned_work_was_last = False
 
     def play_all(self, steps: list[Step]) -> None:
         site, history = self.site, self.history
@@ -34,6 +35,7 @@ class Run:
         for step in sorted(steps, key=lambda step: step.start_s):
             time.sleep(max(0, origin + step.start_s - history.now()))
             if not EVENTS[step.name].is_drill:
+                self.planned_work_was_last = False
                 threads.append(site.start_thread(functools.partial(self.play, step)))
                 continue
             for thread in threads:
@@ -58,15 +60,19 @@ class Run:
     def play_drill(self, step: Step) -> None:
         """It begins and ends with a whole site, so that no other event can excuse what goes wrong in it."""
         site = self.site
-        if self.history.events and not self.history.unmended:
+        # Planned work excuses nothing in the planned work after it, so a whole site needs no rest between the two.
+        is_planned = EVENTS[step.name].lane == "rollout"
+        needs_rest = not (is_planned and self.planned_work_was_last) or site.impairments()
+        if self.history.events and not self.history.unmended and needs_rest:
             self.recover()
         if self.history.unmended:
             return
-        if site.primary() is site.earlier_host:
+        if site.primary() in site.earlier_hosts:
             # The drills are about a primary of this release.
             self.play(dataclasses.replace(step, name="step_down", target="primary"), is_alone=True)
             self.recover()
         self.play(step, is_alone=True)
+        self.planned_work_was_last = is_planned
         site.wait_until(lambda: self.has_working_primary() and not site.impairments(), ttls=6)
 
     def attend(self, events_are_over: threading.Event) -> None:

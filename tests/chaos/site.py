@@ -7,14 +7,14 @@ import shutil
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from . import disks, network
 from .checks import Rules, impairments
 from .clients import Clients
 from .cluster import Cluster, on_all
 from .hand_made_cluster import HandMadeCluster
-from .history import Demand, History, Promise, Remark
+from .history import Boot, Demand, History, Promise, Remark
 from .host import ROOT, Host, SetUpError, mount
 from .manual import Release
 from .operator import Operator
@@ -32,7 +32,7 @@ class Programs:
     upgrade: Release  # what the event upgrade_conclave installs
     peers: pathlib.Path
     etcd: pathlib.Path | None
-    earlier: Release | None = None  # what one database machine runs; see the setting `earlier-release`
+    earlier: Release | None = None  # what some machines run; see the setting `earlier-release`
 
 
 def prepare_machine(on_disk: pathlib.Path | None = None) -> None:
@@ -63,12 +63,14 @@ class Site:
         members = [self.add_host(f"{'db' if shares else 'member'}-{name}", 1 + index) for index, name in enumerate("abc")]
         numbers = (1, 2) if settings["servers"] == "two" else (1, 2, 3)
         servers = members if shares else [self.add_host(f"db-{number}", 6 + number) for number in numbers]
-        self.earlier_host = servers[1] if programs.earlier else None
-        if programs.earlier:
-            servers[1].install(programs.earlier)
         backends = [self.add_host(f"web-{number}", 10 + number) for number in (1, 2, 3, 4)]
         gateway, spare = self.add_host("gateway-1", 21), self.add_host("gateway-2", 22)
         self.workstation = self.add_host("workstation", 100)
+        self.earlier_hosts = {"none": [], "hosts-and-bridges": [backends[-1], gateway, spare]}.get(settings["earlier-release"], [servers[1]])
+        for host in self.earlier_hosts:
+            host.install(programs.earlier)
+        for host in {"none": [], "web": [backends[0]], "web-and-member": [backends[0], members[-1]]}[settings["nat"]]:
+            host.is_behind_nat = True
         cluster_kind = Cluster if self.manual.offers("conclave setup cluster") else HandMadeCluster
         self.cluster = cluster_kind(self.manual, members, self.workstation, programs.etcd)
         self.cluster.keeps_history = settings["history"] == "long"
@@ -88,6 +90,7 @@ class Site:
     def add_host(self, name: str, number: int) -> Host:
         self.hosts.append(Host(name, f"10.0.0.{number}", self.log))
         self.hosts[-1].install(self.programs.release)
+        self.hosts[-1].on_boot = lambda: self.history.add(self.history.boots, Boot, name)
         return self.hosts[-1]
 
     def log(self, name: str, text: str) -> None:
@@ -109,17 +112,20 @@ class Site:
         return thread
 
     def commands_of(self, host: Host) -> list[str]:
-        commands = ["rollout run upgrades"]
+        commands = [f"rollout run {plan}" for plan in self.rollout.plans]
         if host in self.database.hosts:
             commands.append(f"elect {self.database.name} --register {self.database.name}")
         elif host in self.web.servers:
-            commands += ["register web", "register admin"]
+            commands += ["register web", "register admin", "register standby"]
         elif host in self.web.bridges:
             commands.append("catalog")
         return commands
 
     def set_up(self) -> None:
         on_all(self.hosts, Host.boot)
+        for question in "hostname", "cat /etc/machine-id":
+            if len({host.do(question) for host in self.hosts}) < len(self.hosts):
+                raise SetUpError(f"`{question}` does not tell the machines apart")
         self.cluster.set_up({host: self.commands_of(host) for host in self.hosts[:-1]})
         on_all(self.hosts, self.set_up_host)
         if self.settings["start"] == "new":
@@ -130,6 +136,8 @@ class Site:
         else:
             self.adopt()
         self.await_set_up(self.impairments)
+        if self.rollout.has_both_timers:
+            self.rollout.store_standing_plan()
         self.cluster.back_up()
 
     def await_set_up(self, find_impairments: Callable[[], set[str]]) -> None:
@@ -188,9 +196,9 @@ class Site:
             time.sleep(0.2)
         return is_met
 
-    def await_request(self, host: Host) -> bool:
+    def await_request(self, host: Host, ttls: float = 1) -> bool:
         count = len(self.history.requests)
-        return self.wait_until(lambda: any((each.host, each.service) == (host.name, "web") for each in self.history.requests[count:]), ttls=1)
+        return self.wait_until(lambda: any((each.host, each.service) == (host.name, "web") for each in self.history.requests[count:]), ttls)
 
     def primary(self) -> Host:
         """The server that has acknowledged the last write."""
@@ -204,11 +212,11 @@ class Site:
         return set(said.split()) if has_answered else set()
 
     @contextlib.contextmanager
-    def demanding(self, promise: Promise, step: str) -> Iterator[None]:
+    def demanding(self, promise: Promise, step: str, hosts: Iterable[Host] = ()) -> Iterator[None]:
         """Lets check 7 judge the time in this block."""
         began = self.history.now()
         yield
-        self.history.add(self.history.demands, Demand, promise, step, began)
+        self.history.add(self.history.demands, Demand, promise, step, began, hosts=frozenset(host.name for host in hosts))
 
     def pick(self, target: str, chance: random.Random) -> list[Host]:
         primary, members = self.primary(), self.cluster.members

@@ -1,4 +1,4 @@
-"""The seeds of one week. Seeds 1 to 21 and 26 to 30 together bring every event on each of its targets. The others are ordinary. Pure."""
+"""The seeds of one week. Seeds 1 to 21, 26 to 30 and 33 together bring every event on each of its targets. Pure."""
 import dataclasses
 import datetime
 import functools
@@ -31,6 +31,9 @@ DRILL_SEEDS = {
 # One machine has the earlier release. Its candidate must not be promoted without the writes of a primary that is alone.
 MIXED_SEEDS = {31: "redis", 32: "postgresql"}
 MIXED_EVENTS = "hand_over:replica,kill_service:primary::30,go_alone_and_crash:databases::60,power_off:primary::61"
+# These seeds play all drills of planned_work.py. In the last two, some hosts and the bridges have the earlier release.
+PLANNED_SEEDS = {33: "none", 34: "none", 35: "none", 36: "hosts-and-bridges", 37: "hosts-and-bridges"}
+PLANNED_SETTINGS = {"timers": "both", "nat": "web-and-member", "servers": "three", "start": "new", "ids": "lasting"}
 DATABASES = SETTINGS[""]["database"]
 # An event on one of these targets comes once for each database.
 DATABASE_TARGETS = ("primary", "replica", "primary-and-replica", "databases", "databases-and-members", "majority", "members", "all")
@@ -140,6 +143,11 @@ def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s:
         parts = ("programs-and-hooks", "hooks")[(number_of(week) + seed) % 2]
         settings = pick_settings(own_seed, own_settings({"database": MIXED_SEEDS[seed], "earlier-release": parts, **COPIES}) | given, manual)
         return settings, named_steps(MIXED_EVENTS, settings, ttl_s)
+    if seed in PLANNED_SEEDS:
+        turns = {name: values[(number_of(week) + seed) % len(values)] for name, values in SETTINGS[""].items() if name in ("database", "gateway")}
+        settings = pick_settings(own_seed, PLANNED_SETTINGS | turns | {"earlier-release": PLANNED_SEEDS[seed]} | given, manual)
+        names = [name for name, event in EVENTS.items() if "timers" in event.needs and event.fits(settings)]
+        return settings, drill_steps(" ".join(names), random.Random(own_seed), ttl_s)
     if seed not in DEALT_SEEDS:
         settings = pick_settings(own_seed, given, manual)
         return settings, pick_steps(own_seed, settings, ttl_s, length_s)
