@@ -143,6 +143,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   std::vector<Holder> permits = snapshot.holders;
   permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
   if (CONCLAVE_PLANTED(group_ignores_permits)) permits.clear();
+  if (CONCLAVE_PLANTED(other_rollouts_ignored)) permits = snapshot.holders;
   for (const Group& group : survey.groups) {
     std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
     if (!refusal) continue;
@@ -155,6 +156,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                " --ignore-groups";
     return refusal;
   }
+  if (CONCLAVE_PLANTED(service_is_no_group)) permits.clear();
   if (auto refusal = service_obstacle(survey.services, permits, survey.machine)) return refusal;
   return leader_cooldown(keys, snapshot, survey, now_ms);
 }

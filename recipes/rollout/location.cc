@@ -9,6 +9,7 @@
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/entries.h"
+#include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 namespace {
@@ -75,7 +76,8 @@ Match match(const KnownMachine& machine, const Location& location) {
     if (origin.fingerprint == machine.fingerprint &&
         (location.is_writer || origin.has_address ||
          std::ranges::count(machine.shared_names, location.host) > 0 ||
-         may_be_forwarded(location.host, machine.hosts))) {
+         (may_be_forwarded(location.host, machine.hosts) &&
+          !CONCLAVE_PLANTED(forwarded_instance_missed)))) {
       return Match::yes;
     }
     const auto [installation, network] = installation_and_network(machine.fingerprint);
@@ -83,7 +85,9 @@ Match match(const KnownMachine& machine, const Location& location) {
     // A container on the machine's own network has the machine's interfaces.
     const bool shares_interfaces =
         network == its_network || (machine.may_have_rebooted && installation == its_installation);
-    if (origin.has_address && !shares_interfaces) return Match::no;
+    if (origin.has_address && !shares_interfaces && !CONCLAVE_PLANTED(shared_address_counts)) {
+      return Match::no;
+    }
     may_be_namesake = network == its_network || installation == its_installation;
   }
   if (std::ranges::count(machine.hosts, location.host) > 0) return Match::yes;

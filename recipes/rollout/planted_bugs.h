@@ -49,6 +49,12 @@ struct PlantedBugs {
   bool canary_queues_last = false;     // A canary queues behind hosts that are waiting for it.
   bool group_ignores_permits = false;  // An upgrading cluster member counts as available.
   bool dead_member_counts = false;
+  bool service_is_no_group = false;  // Both machines of a small service are drained at once.
+  // A host overlooks the permits of other rollouts when it asks whether a group can spare it.
+  bool other_rollouts_ignored = false;
+  bool forwarded_instance_missed = false;  // A host does not recognize its instance behind NAT.
+  // A host takes another machine's instance for its own, because both have the same address.
+  bool shared_address_counts = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -9,6 +9,7 @@ conclave_test(rollout_sim_test
           ${rollout}/kept_services.cc ${rollout}/groups.cc ${rollout}/host_reports.cc
           ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
           ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
+          ${rollout}/location.cc ${rollout}/service_groups.cc ${runner}/permit/election_group.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
   LINKS recipe_process conclave_election conclave_registry conclave_semaphore absl::time

@@ -72,8 +72,11 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
       const std::string id = rollout::Keys::id_in(keys_.deadline_timers, key);
       known_.deadlines[id] = timer_began(events, key) + kRolloutDeadline;
     }
-    if (const auto name = registry::parse_key(key))
+    if (const auto name = registry::parse_key(key); name && name->service != kPairService) {
       instance_changes_[name->id] = simulation_.world.now();
+    } else if (name && name->kind == registry::EntryName::Kind::override_) {
+      take_pair_override(name->id, event.kv);
+    }
     if (key == keys_.restored) {
       known_.marked_as_restored = event.type == Event::Type::put;
       simulation_.count("paused by a host");
@@ -94,9 +97,9 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
   check_drains();
 }
 
-std::optional<rollout::Drain> RolloutChecker::drain_of(const std::string& id) const {
-  const KeyValue* decided =
-      simulation_.server.store().find(registry::override_key(kRolloutService, id));
+std::optional<rollout::Drain> RolloutChecker::drain_of(const std::string& id,
+                                                       const char* service) const {
+  const KeyValue* decided = simulation_.server.store().find(registry::override_key(service, id));
   if (decided == nullptr) return std::nullopt;
   for (const rollout::Drain& drain : rollout::drains_in(*decided)) {
     if (drain.rollout == keys_.name) return drain;
@@ -282,6 +285,7 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
          "outside its listed zone");
   for (const RolloutPlan::KeepUp& term : plan.keep_up) check_capacity(holder, term);
   check_majority(holder);
+  check_pair(holder);
   forbid(known_.round.stopped, "under a failure stop");
   forbid(known_.held.contains(holder.id), "under a hold");
   forbid(known_.holders.contains(holder.id), "while it had a permit");
@@ -322,6 +326,33 @@ void RolloutChecker::check_majority(const rollout::Holder& holder) {
            other.second > surveyed;
   });
   if (2 * staying <= std::ssize(members_)) fail(holder.id + " has taken the cluster's majority");
+}
+
+void RolloutChecker::take_pair_override(const std::string& id, const KeyValue& kv) {
+  pair_changes_[id] = simulation_.world.now();
+  for (const rollout::Drain& drain : rollout::drains_in(kv)) {
+    if (drain.id != id) fail(drain.id + " has drained the instance of another machine");
+  }
+}
+
+// A host whose instance was out of service during its survey costs the service nothing.
+void RolloutChecker::check_pair(const rollout::Holder& holder) {
+  const ModelStore& store = simulation_.server.store();
+  const auto is_in_pair = [&store](const std::string& id) {
+    return store.find(registry::instance_key(kPairService, id)) != nullptr;
+  };
+  if (!is_in_pair(holder.id) ||
+      store.find(registry::override_key(kPairService, holder.id)) != nullptr ||
+      simulation_.world.now() < pair_changes_[holder.id] + kLatestArrival) {
+    return;
+  }
+  simulation_.count("pair checked");
+  for (const State* state : {&known(), &other_rollout_->known()}) {
+    for (const auto& [id, permit] : state->holders) {
+      if (id == holder.id || !is_in_pair(id)) continue;
+      fail(holder.id + " takes the last instance of a service while " + id + " is away");
+    }
+  }
 }
 
 void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan& plan) {

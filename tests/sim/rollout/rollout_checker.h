@@ -21,6 +21,9 @@ namespace conclave::sim {
 inline constexpr std::chrono::seconds kRolloutDeadline{15};
 // Each host has one instance of this service, which has the host's id.
 inline constexpr const char* kRolloutService = "web";
+// If two rollouts run, two of the hosts also have an instance of this service, which is always up.
+// Its id is the host's, and its address does not tell on which machine it runs.
+inline constexpr const char* kPairService = "pair";
 
 // Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of
 // its rules, and counts hosts and failures itself.
@@ -67,8 +70,12 @@ class RolloutChecker {
   void worked(const rollout::Holder& holder) { worked_.emplace(holder.id, holder.round); }
   bool was_freed(const std::string& token) const { return freed_.contains(token); }
 
-  // This rollout's drain of the host's instance of kRolloutService, as the store has it now.
-  std::optional<rollout::Drain> drain_of(const std::string& id) const;
+  // This rollout's drain of the host's instance, as the store has it now.
+  std::optional<rollout::Drain> drain_of(const std::string& id,
+                                         const char* service = kRolloutService) const;
+  // The checker of a second rollout on the same hosts, or null.
+  const RolloutChecker* other_rollout() const { return other_rollout_; }
+  void set_other_rollout(const RolloutChecker& other) { other_rollout_ = &other; }
   // A host is unproven from the start of its command until its check passes. This rollout's drain
   // of such a host must stay, unless the rollout is deleted. Returns the former value.
   bool set_unproven(const std::string& id, bool is_unproven);
@@ -94,10 +101,13 @@ class RolloutChecker {
   void check_majority(const rollout::Holder& holder);
   void check_stop();
   void check_drains();
+  void check_pair(const rollout::Holder& holder);
+  void take_pair_override(const std::string& id, const KeyValue& kv);
 
   Simulation& simulation_;
   const rollout::Keys keys_;
   const RolloutCalendar calendar_;
+  const RolloutChecker* other_rollout_ = nullptr;
   State known_;
   int restores_ = 0;
   bool is_new_machine_ = false;  // the present revision admits one
@@ -108,6 +118,7 @@ class RolloutChecker {
   std::map<std::string, Instant> instance_changes_;  // the latest, by instance
   std::map<std::string, Instant> members_;
   std::map<std::string, Instant> repaired_;
+  std::map<std::string, Instant> pair_changes_;  // the latest of each override, by host
   std::set<std::string> unproven_;
   std::set<std::string> tokens_;
   std::set<std::string> freed_;

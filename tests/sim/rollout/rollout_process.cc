@@ -23,7 +23,8 @@ RolloutProcess::RolloutProcess(RolloutSetting& setting, Weather weather, Rollout
       computer_(computer) {
   ++computer.boot;
   computer.needs_reboot = false;
-  if (setting.other_rollout != nullptr) return;
+  // To roll the disk back would also undo a failed upgrade, which the check of drains cannot see.
+  if (checker_.other_rollout() != nullptr) return;
   if (setting.calm || computer.options.request.machine.empty() || !world_.chance(1, 3)) return;
   if (computer.disk.files != computer.disk.snapshot) simulation_.count("rolled back");
   computer.disk.roll_back();
@@ -126,16 +127,31 @@ rollout::GroupSurvey RolloutProcess::survey() const {
                                .is_down = down_since != Instant::max(),
                                .is_healthy = down_since == Instant::max()});
   }
-  return {.groups = {cluster}};
+  rollout::GroupSurvey survey{.groups = {cluster}};
+  const RolloutChecker* other = checker_.other_rollout();
+  if (other == nullptr) return survey;
+  const ModelStore& store = simulation_.server.store();
+  for (const auto& [id, permit] : other->known().holders) survey.other_permits.push_back(permit);
+  const KeyValue* tally = store.find(other->keys().tally);
+  survey.guards = {modified_at(other->keys().tally, tally == nullptr ? 0 : tally->mod_revision)};
+  std::vector<KeyValue> entries;
+  for (const auto& [key, kv] : store.keys()) {
+    if (key.starts_with(registry::service_prefix(kPairService))) entries.push_back(kv);
+  }
+  const RolloutRequest& request = computer_.options.request;
+  survey.machine =
+      rollout::KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint, {});
+  survey.services = rollout::service_groups(entries, survey.machine);
+  return survey;
 }
 
 void RolloutProcess::acquire() {
   using rollout::AcquireMachine;
   const bool waits = setting_.calm || world_.chance(3, 4);
   const auto signal = std::make_shared<int>(0);
-  const auto asker =
-      std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
-                                       world_.random().next(), !checker_.members().empty());
+  const bool has_groups = !checker_.members().empty() || checker_.other_rollout() != nullptr;
+  const auto asker = std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
+                                                      world_.random().next(), has_groups);
   const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
       client_, asker,
       [this, signal, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {
@@ -231,6 +247,10 @@ void RolloutProcess::check_start_of_command() {
       own_entry(true) == nullptr && !own.machine.empty() && !checker_.was_freed(own.token)) {
     simulation_.fail(own.id + " has started its command while it was in service");
   }
+  if (simulation_.server.store().find(registry::instance_key(kPairService, id())) != nullptr &&
+      !checker_.drain_of(id(), kPairService) && !checker_.was_freed(own.token)) {
+    simulation_.fail(own.id + " has not recognized its own instance");
+  }
   const std::optional<rollout::Drain> drain = checker_.drain_of(id());
   if (setting_.has_no_faults && drain && drain->is_late) {
     simulation_.fail(own.id + " will not wait for an instance that was up");
@@ -311,7 +331,8 @@ void RolloutProcess::change_drain(DrainGoal goal) {
   };
   const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
   std::function<void()> check_other_drain = [] {};
-  if (goal == DrainGoal::put_back && !computer_.shares_id && world_.chance(1, 4)) {
+  if (goal == DrainGoal::put_back && !computer_.shares_id && checker_.other_rollout() == nullptr &&
+      world_.chance(1, 4)) {
     check_other_drain = add_other_drain();
   }
   const std::optional<rollout::Drain> drain = checker_.drain_of(id());
@@ -320,8 +341,8 @@ void RolloutProcess::change_drain(DrainGoal goal) {
       client_, drainer,
       [this, goal, drainer, go_on, check_other_drain, was_up](const Result<void>& ended) {
         if (ended) check_other_drain();
-        if (ended && goal == DrainGoal::put_back && setting_.other_rollout != nullptr &&
-            setting_.other_rollout->drain_of(id())) {
+        if (ended && goal == DrainGoal::put_back && checker_.other_rollout() != nullptr &&
+            checker_.other_rollout()->drain_of(id())) {
           simulation_.count("stays drained for the other rollout");
         }
         if (!ended) simulation_.count("not up at the deadline");
@@ -362,7 +383,7 @@ void RolloutProcess::run_command() {
   const bool reboots = computer_.options.reboots;
   const bool is_long = setting_.restores || (!setting_.calm && world_.chance(1, 8));
   const Duration usual = reboots ? 1s : 6s;
-  const bool was_unproven = checker_.set_unproven(id(), setting_.other_rollout != nullptr);
+  const bool was_unproven = checker_.set_unproven(id(), checker_.other_rollout() != nullptr);
   work_for(is_long ? 40s : usual, [this, reboots, was_unproven](bool lost) {
     const CommandEnd end{.started = true,
                          .wait_status = lost ? W_EXITCODE(0, SIGKILL) : draw_wait_status(),

@@ -29,9 +29,6 @@ struct RolloutSetting {
   Instant outage_began = Instant::min();      // the latest before a restore
   std::map<std::string, std::string> kept{};  // the tokens of the hosts that keep a permit, by id
   int sessions_lost = 0;
-  // If another rollout runs on the same hosts, this is its checker. Disks are then never rolled
-  // back, because that would also undo an upgrade.
-  const RolloutChecker* other_rollout = nullptr;
 };
 
 // What outlasts a reboot.

@@ -17,6 +17,13 @@ SeedRun rollout_on(RolloutDay day) {
   return [day](std::uint64_t seed) { return run_rollout_simulation(seed, day); };
 }
 
+std::vector<PlantedBug> bugs_of_two_plans() {
+  return {{PLANTED_BUG(rollout, service_is_no_group), "the last instance"},
+          {PLANTED_BUG(rollout, other_rollouts_ignored), "the last instance"},
+          {PLANTED_BUG(rollout, forwarded_instance_missed), "its own instance"},
+          {PLANTED_BUG(rollout, shared_address_counts), "another machine"}};
+}
+
 TEST(RolloutSimulation, HoldsWithoutFaultsOrHelp) {
   expect_no_violation(40, rollout_on(RolloutDay::calm), {"admitted", "a late instance"});
 }
@@ -26,11 +33,13 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
 }
 
 TEST(RolloutSimulation, HoldsWithTwoPlansOnTheSameHosts) {
-  expect_no_violation(40, rollout_on(RolloutDay::two_plans),
-                      {"stays drained for the other rollout", "healthy after a retry"});
+  expect_no_violation(
+      40, rollout_on(RolloutDay::two_plans),
+      {"stays drained for the other rollout", "healthy after a retry", "pair checked"});
 }
 
 TEST(RolloutSimulation, FindsEachPlantedBugOfTwoPlans) {
+  expect_bugs_found(1000, rollout_on(RolloutDay::two_plans), bugs_of_two_plans());
   expect_bugs_found(1000, rollout_on(RolloutDay::two_plans),
                     {{PLANTED_BUG(runner, ends_drain_of_other_plan), "was revived"},
                      {PLANTED_BUG(runner, stays_drained_after_retry), "stays drained"}});
@@ -116,7 +125,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
   constexpr std::size_t kInRareOrdersTest = 5;
-  ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + kInRareOrdersTest,
+  ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + bugs_of_two_plans().size() +
+                kInRareOrdersTest,
             sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);
   expect_bugs_found(1000, rollout_on(RolloutDay::calm), on_calm_days);

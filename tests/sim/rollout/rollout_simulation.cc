@@ -18,8 +18,11 @@
 namespace conclave::sim {
 namespace {
 
-using namespace std::chrono_literals;
+using namespace std::literals;
 using Order = RolloutOrder::Kind;
+
+// If two rollouts run, every machine has this address on a bridge for its containers.
+constexpr const char* kBridgeAddress = "172.18.0.1";
 
 class RolloutSimulation final : public Simulation {
  public:
@@ -100,10 +103,7 @@ class RolloutSimulation final : public Simulation {
   struct RebootPlan {
     RebootPlan(Simulation& simulation, const RolloutSetting& first)
         : checker(simulation, {first.checker.calendar().start, "+"}, "reboots"),
-          setting{.simulation = simulation,
-                  .checker = checker,
-                  .reboot = first.reboot,
-                  .other_rollout = &first.checker} {}
+          setting{.simulation = simulation, .checker = checker, .reboot = first.reboot} {}
 
     RolloutChecker checker;
     RolloutSetting setting;
@@ -117,8 +117,10 @@ class RolloutSimulation final : public Simulation {
 
   void add_reboot_plan() {
     reboots_ = std::make_unique<RebootPlan>(*this, setting_);
-    setting_.other_rollout = &reboots_->checker;
+    checker_.set_other_rollout(reboots_->checker);
+    reboots_->checker.set_other_rollout(checker_);
     for (std::size_t i = 0; std::cmp_less(i, fleet_); ++i) {
+      computers_[i].options.request.drain_aliases = {kBridgeAddress};
       computers_.push_back({.options = {.rollout = reboots_->checker.keys().name,
                                         .request = computers_[i].options.request,
                                         .has_check = true},
@@ -159,7 +161,25 @@ class RolloutSimulation final : public Simulation {
                : checker.state_of(id) == RolloutHost::State::failed;
   }
 
+  // Gives the machine the fingerprint of its new boot, and registers its instance of kPairService.
+  // The first host's instance is behind NAT, and the second host's is on the bridge. Returns false if
+  // the store is full.
+  bool identify(RolloutComputer& computer) {
+    RolloutRequest& request = computer.options.request;
+    request.fingerprint = request.id + "/" + request.id + "-boot-" + std::to_string(computer.boot);
+    const bool is_on_bridge = request.id == host(1);
+    if (request.id != host(0) && !is_on_bridge) return true;
+    const Instance instance{.address = (is_on_bridge ? kBridgeAddress : "203.0.113.1") + ":83"s};
+    const Put put{.key = registry::instance_key(kPairService, request.id),
+                  .value = registry::encode(instance, {1, 1}, {request.fingerprint, is_on_bridge})};
+    return commit({.success = {put}}).has_value();
+  }
+
   void boot(RolloutComputer& computer) {
+    if (reboots_ && !identify(computer)) {
+      world.after(1s, [this, &computer] { boot(computer); });
+      return;
+    }
     RolloutSetting& setting = computer.is_reboot_timer ? reboots_->setting : setting_;
     processes_.push_back(std::make_unique<RolloutProcess>(setting, weather_, computer));
     if (!setting_.calm) set_clock(*processes_.back());

@@ -83,6 +83,7 @@ class UnattendedDrains {
 // that have returned under new ids count.
 bool lacks_instances(const KeyCache& keys, const std::string& service,
                      const rollout::Drain& drain) {
+  const auto is_of_run = [&](const rollout::Drain& other) { return other.is_same_run(drain); };
   const auto is_awaited = [&](const rollout::Drain& other) {
     return other.is_same_run(drain) && !other.is_late;
   };
@@ -94,7 +95,12 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
     if (!name) continue;
     if (name->kind == registry::EntryName::Kind::override_) {
       lack += std::ranges::count_if(rollout::drains_in(each->second), is_awaited);
-    } else if (registry::is_instance_on(*name, each->second, drain.host)) {
+      continue;
+    }
+    // An instance behind NAT or under an alias is known only by its drain.
+    const KeyValue& decided = keys.entry(registry::override_key(service, name->id));
+    if (registry::is_instance_on(*name, each->second, drain.host) ||
+        std::ranges::any_of(rollout::drains_in(decided), is_of_run)) {
       --lack;
     }
   }

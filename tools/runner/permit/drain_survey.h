@@ -79,6 +79,7 @@ class DrainSurvey {
   void take_of_election(const KeyValue& kv);
   void add_namesakes();
   void mark_newcomers(bool has_begun);
+  bool is_drain_of_machine(const rollout::Drain& drain, const DrainTarget& target) const;
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
