@@ -38,8 +38,8 @@ struct RolloutComputer {
   ModelDisk disk{};
   int boot = 0;
   int command_boot = 0;  // in which the command has last started
-  // It runs the lines of the packaged reboot timer. Unless a reboot is needed, that is the line with
-  // --resume, whose command says "not now".
+  // It runs the lines of the packaged reboot timer. Unless a reboot is needed, that is the line
+  // with --resume, whose command says "not now".
   bool is_reboot_timer = false;
   bool needs_reboot = false;
 };

@@ -162,8 +162,8 @@ class RolloutSimulation final : public Simulation {
   }
 
   // Gives the machine the fingerprint of its new boot, and registers its instance of kPairService.
-  // The first host's instance is behind NAT, and the second host's is on the bridge. Returns false if
-  // the store is full.
+  // The first host's instance is behind NAT, and the second host's is on the bridge.
+  // Returns false if the store is full.
   bool identify(RolloutComputer& computer) {
     RolloutRequest& request = computer.options.request;
     request.fingerprint = request.id + "/" + request.id + "-boot-" + std::to_string(computer.boot);

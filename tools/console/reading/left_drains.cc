@@ -15,8 +15,8 @@
 namespace conclave::console {
 namespace {
 
-// Says how an operator can make the rollout end its drain. The text leads up to the other way, which
-// is to clear the override.
+// Says how an operator can make the rollout end its drain. The text leads up to the other way,
+// which is to clear the override.
 std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& drain) {
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
   if (!plan) return "that rollout is deleted, so ";
