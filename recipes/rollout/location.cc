@@ -73,15 +73,16 @@ Match match(const KnownMachine& machine, const Location& location) {
   const registry::Origin& origin = location.origin;
   bool may_be_namesake = true;
   if (!machine.fingerprint.empty() && !origin.fingerprint.empty()) {
-    if (origin.fingerprint == machine.fingerprint &&
-        (location.is_writer || origin.has_address ||
-         std::ranges::count(machine.shared_names, location.host) > 0 ||
-         (may_be_forwarded(location.host, machine.hosts) &&
-          !CONCLAVE_PLANTED(forwarded_instance_missed)))) {
-      return Match::yes;
-    }
     const auto [installation, network] = installation_and_network(machine.fingerprint);
     const auto [its_installation, its_network] = installation_and_network(origin.fingerprint);
+    const bool is_own_record =
+        installation == its_installation && (network == its_network || machine.may_have_rebooted);
+    if (is_own_record && (location.is_writer || origin.has_address ||
+                          std::ranges::count(machine.shared_names, location.host) > 0 ||
+                          (may_be_forwarded(location.host, machine.hosts) &&
+                           !CONCLAVE_PLANTED(forwarded_instance_missed)))) {
+      return Match::yes;
+    }
     // A container on the machine's own network has the machine's interfaces.
     const bool shares_interfaces =
         network == its_network || (machine.may_have_rebooted && installation == its_installation);

@@ -280,6 +280,8 @@ void RolloutProcess::register_late_instance() {
         simulation_.fail(id + " has registered during the upgrade, and is in service");
       }
     }
+    // A second rollout may have found the instance up, and then rightly waits for it.
+    if (checker_.other_rollout() != nullptr) return;
     if (setting_.has_no_faults && world_.chance(1, 2)) return;
     simulation_.apply(Delete{.key = key});
   });

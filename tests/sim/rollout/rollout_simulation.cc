@@ -479,13 +479,18 @@ class RolloutSimulation final : public Simulation {
   }
 
   // Empty: the fleet is done.
-  std::string unfinished() const {
+  std::string unfinished() {
     const RolloutChecker::State& known = checker_.known();
     if (!known.plan) return "there is no plan";
     if (!known.holders.empty()) return known.holders.begin()->first + " has a permit";
     for (std::int64_t i = 0; i < fleet_; ++i) {
       if (is_due(host(i))) return host(i) + " is not done";
-      if (reboots_ && reboots_->checker.drain_of(host(i))) return host(i) + " stays drained";
+    }
+    for (const auto& [key, kv] : server.store().keys()) {
+      if (!reboots_ || !key.ends_with("/override")) continue;
+      for (const rollout::Drain& drain : rollout::drains_in(kv)) {
+        if (drain.rollout == reboots_->checker.keys().name) return key + " stays drained";
+      }
     }
     return "";
   }
