@@ -1,5 +1,5 @@
-"""A rollout admits a host only if the cluster and the host's elections can spare it."""
-from rig import PEERS, Rig
+"""A rollout admits a host only if the cluster and the host's elections and services can spare it."""
+from rig import PEERS, Process, Rig
 from rollout_election_test import Candidates
 from rollout_test import BLOCK, NOTE
 
@@ -64,6 +64,55 @@ class Elections(Groups):
         self.ends(self.upgrade(1, NOTE))
 
 
+class Services(Groups):
+    def setUp(self) -> None:
+        super().setUp()
+        for number in 1, 2:
+            self.do("put", f"+svc/api/{number}/instance", f"address=127.0.0.{number}:80")
+        self.order("start", "--limit", 3)
+
+    def in_other_plan(self, number: int, line: str) -> Process:
+        return self.conclave("rollout", "run", "other", "--id", f"h{number}", "--state-dir", f"h{number}", "--drain-host",
+                             f"127.0.0.{number}", "--drain-time", 0, "--", "sh", "-c", line)
+
+    def test_the_last_instance_waits_for_a_permit_of_any_plan(self) -> None:
+        self.do("rollout", "start", "other")
+        self.in_other_plan(1, BLOCK)
+        self.until("its start", self.lines)
+        self.do("del", "+svc/api/1/instance")
+        last = self.upgrade(2, NOTE)
+        self.until("the reason", lambda: "api cannot spare this host while h1 holds a permit" in self.order("status"))
+        self.ends(self.upgrade(9, NOTE))
+        self.do("put", "+svc/api/1/instance", "address=127.0.0.1:80")
+        (self.folder / "go").touch()
+        self.ends(last)
+        self.assertEqual(self.lines(), ["h1 ", "h9 ", "h2 "])
+
+    def test_two_plans_that_ask_at_once_take_turns(self) -> None:
+        self.do("rollout", "start", "other")
+        line = "mkdir busy && sleep 0.3 && rmdir busy"
+        for _ in range(2):
+            for process in self.upgrade(1, line), self.in_other_plan(2, line):
+                self.ends(process)
+
+    def test_nobody_waits_for_an_instance_that_is_only_down(self) -> None:
+        self.ends(self.upgrade(1, "false"), 1)
+        self.order("forgive")
+        self.ends(self.upgrade(2, NOTE, "--timeout", 0))
+        self.assertIn("the service api has no machine to spare", self.recent())
+
+    def test_the_right_to_another_plan_is_named(self) -> None:
+        self.do("rollout", "start", "other")
+        self.in_other_plan(1, BLOCK)
+        self.until("its start", self.lines)
+        for line in ("role add host", "user add host:secret", "user grant-role host host", "user add root:secret",
+                     "role add root", "user grant-role root root", "role grant-permission host readwrite +svc/ --prefix",
+                     "role grant-permission host readwrite +rollout/up/ --prefix", "auth enable"):
+            self.do(*line.split())
+        self.ends(self.upgrade(2, NOTE, "--user", "host:secret"))
+        self.assertIn("grant-permission ROLE read +rollout/other/ --prefix", self.recent().replace("'", ""))
+
+
 class Members(Groups):
     def setUp(self) -> None:
         Rig.setUp(self)
@@ -90,6 +139,10 @@ class Members(Groups):
 
 
 class ElectionsOnEtcd(Elections):
+    store = PEERS / "etcd"
+
+
+class ServicesOnEtcd(Services):
     store = PEERS / "etcd"
 
 

@@ -124,6 +124,7 @@ class GroupSurveyor {
       const rollout::Keys keys(name);
       const auto read = session::read(client_, {keys.shared, prefix_end(keys.shared)});
       if (!read && read.error().code != Errc::permission_denied) return read.error();
+      if (read) read_rollouts_.push_back(name);
       if (!read || read->kvs.empty()) continue;
       std::int64_t tally_revision = 0;
       for (const KeyValue& kv : read->kvs) {
@@ -307,7 +308,10 @@ class GroupSurveyor {
   }
 
   // Looks up the name of an instance that this machine has registered, or that resembles its own.
-  void learn_name_of(const registry::EntryName& name, const Location& instance) {
+  void learn_name_of(const KeyValue& kv) {
+    const registry::EntryName name = registry::parse_key(kv.key).value_or(registry::EntryName());
+    const Location instance = name.id.empty() ? Location() : Location::of_instance(name, kv);
+    if (instance.host.empty()) return;
     KnownMachine& machine = survey_.machine;
     const bool is_from_here =
         !machine.fingerprint.empty() && instance.origin.fingerprint == machine.fingerprint;
@@ -330,21 +334,31 @@ class GroupSurveyor {
         instance.host + ", and otherwise register it with the metadata external=true");
   }
 
+  // A drain shows that another rollout exists, even if the user may not read that rollout.
+  void name_missing_right(const rollout::ServiceGroup& service) {
+    const auto unread = std::ranges::find_if(service.drains, [this](const rollout::Drain& drain) {
+      return !has_item(read_rollouts_, drain.rollout);
+    });
+    if (unread == service.drains.end()) return;
+    survey_.warnings.back() += "; to wait for the permits of the rollout " + unread->rollout +
+                               ", the user needs: conclave role grant-permission ROLE read " +
+                               shell_word(rollout::Keys(unread->rollout).root) + " --prefix";
+  }
+
   // One request reads the whole registry, however large it is. If the user lacks the right to it,
   // the drain names that right.
   Result<void> read_services() {
     const std::string prefix = registry::registry_prefix();
     const auto read = session::read(client_, {prefix, prefix_end(prefix)});
     if (!read) return read.error().code == Errc::permission_denied ? Result<void>() : read.error();
-    for (const KeyValue& kv : read->kvs) {
-      if (!host_.drains_own_hosts) break;
-      const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
-      const Location instance = name ? Location::of_instance(*name, kv) : Location();
-      if (!instance.host.empty()) learn_name_of(*name, instance);
+    if (host_.drains_own_hosts) {
+      for (const KeyValue& kv : read->kvs) learn_name_of(kv);
     }
     survey_.services = rollout::service_groups(read->kvs, survey_.machine);
     for (const rollout::ServiceGroup& service : survey_.services) {
-      if (service.serving.empty()) warn_of_outage("the service " + service.name);
+      if (!service.serving.empty()) continue;
+      warn_of_outage("the service " + service.name);
+      name_missing_right(service);
     }
     return {};
   }
@@ -356,6 +370,7 @@ class GroupSurveyor {
   // A reboot takes everything on the machine down. So for the cluster and the elections, the machine
   // has all its addresses, also if the host drains only one of them, or nothing.
   KnownMachine whole_machine_{};
+  std::vector<std::string> read_rollouts_{host_.rollout};
   std::map<std::string, std::vector<std::string>> resolved_{};
   std::optional<std::map<std::uint64_t, std::string>> fingerprints_{};  // by member id
   rollout::GroupSurvey survey_{};

@@ -1,0 +1,153 @@
+"""A rollout's host knows what runs on its machine, whatever the addresses are."""
+import os
+import pathlib
+import shutil
+import subprocess
+
+from rig import BIN, PEERS, Process, Rig
+from rollout_test import CONCLAVE
+
+HOOKS = ("--stay", "--on-leader", "true", "--on-follower", "true")
+
+
+class Cloud(Rig):
+    """Machine N has the address 10.0.N.2, to which a router forwards 203.0.113.N. All have the same /etc/machine-id."""
+    store = BIN / "conclaved"
+
+    def setUp(self) -> None:
+        super().setUp()
+        if subprocess.run(["unshare", "-rnmu", "true"]).returncode != 0:
+            self.skipTest("no namespaces may be made here")
+        self.pids = {0: self.namespaces(self.start(shutil.which("unshare"), "-rnmu", "sleep", "infinity"))}
+        (self.folder / "hosts").write_text("127.0.0.1 localhost\n10.0.1.2 one.example\n10.0.2.2 two.example\n"
+                                           "203.0.113.1 public.example\n")
+        self.shell(0, "ip link set lo up; echo 1 > /proc/sys/net/ipv4/ip_forward; mount --bind hosts /etc/hosts;"
+                      "nft 'add table ip nat; add chain ip nat in { type nat hook prerouting priority -100; };"
+                      "add chain ip nat out { type nat hook postrouting priority 100; }'")
+        for n in 1, 2, 3:
+            self.pids[n] = self.namespaces(self.on(0, "unshare", "-nu", "sleep", "infinity"))
+            self.shell(0, f"ip link add to{n} type veth peer name eth0 netns {self.pids[n]}; ip link set to{n} up;"
+                          f"ip address add 10.0.{n}.1/24 dev to{n}; nft 'add rule ip nat in ip daddr 203.0.113.{n} dnat to 10.0.{n}.2;"
+                          f"add rule ip nat out ip saddr 10.0.{n}.2 snat to 203.0.113.{n}'")
+            self.shell(n, f"hostname node{n}; ip link set lo up; ip address add 10.0.{n}.2/24 dev eth0; ip link set eth0 up;"
+                          f"ip route add default via 10.0.{n}.1; ip address add 172.17.0.1/16 dev eth0;"
+                          "ip address add 172.18.0.1/16 dev eth0")
+
+    def namespaces(self, process: Process) -> int:
+        self.until("namespaces", lambda: pathlib.Path(f"/proc/{process.pid}/comm").read_text() == "sleep\n")
+        return process.pid
+
+    def on(self, machine: int, *words: object, output: str | None = None) -> Process:
+        return self.start(shutil.which("nsenter"), "-t", self.pids[machine], "-Unmu", "--preserve-credentials",
+                          f"--wd={self.folder}", "env", f"PATH={os.environ['PATH']}:/usr/sbin", *words, output=output)
+
+    def shell(self, machine: int, line: str) -> None:
+        self.assertEqual(self.on(machine, "sh", "-ec", line).wait(), 0, self.recent())
+
+    def conclave_on(self, machine: int, *words: object, output: str | None = None) -> Process:
+        return self.on(machine, CONCLAVE, "--endpoints", self.endpoints, *words, output=output)
+
+    def conclave(self, *words: object) -> Process:
+        return self.conclave_on(2, *words)
+
+    def output(self, *words: object) -> str:
+        self.conclave_on(2, *words, output="output").wait()
+        return (self.folder / "output").read_text()
+
+    def turn(self, machine: int, line: str, *flags: object) -> Process:
+        return self.conclave_on(machine, "rollout", "run", "up", "--id", f"h{machine}", "--state-dir", f"h{machine}", "--drain",
+                                "--drain-time", 0, "--until", "true", *flags, "--", "sh", "-c", line)
+
+    def is_refused(self, machine: int, why: str) -> None:
+        self.assertEqual(self.turn(machine, "true", "--timeout", 0).wait(120), 120, self.recent())
+        self.assertIn(why, self.recent().splitlines()[-1])
+
+    def seen_in_turn(self, machine: int, command: str, *flags: object) -> list[str]:
+        line = f"{CONCLAVE} --endpoints {self.endpoints} {command} > seen"
+        self.assertEqual(self.turn(machine, line, *flags).wait(120), 0, self.recent())
+        return sorted((self.folder / "seen").read_text().split())
+
+    def hold_permit(self, machine: int) -> None:
+        self.turn(machine, "touch began; exec sleep infinity")
+        self.until("its start", (self.folder / "began").exists)
+
+
+class Instances(Cloud):
+    def setUp(self) -> None:
+        super().setUp()
+        self.endpoints = "10.0.1.1:2379"
+        self.on(0, self.store, "--data-dir", "store", "--listen-client-urls", "http://10.0.1.1:2379",
+                "--advertise-client-urls", "http://10.0.1.1:2379", "--listen-peer-urls", "http://127.0.0.1:2380")
+        self.until("a store", lambda: self.conclave("rollout", "start", "up", "--limit", 3).wait() == 0)
+
+    def register(self, machine: int, *addresses: str, flags: tuple[str, ...] = ()) -> None:
+        for address in addresses:
+            self.conclave_on(machine, "register", "web", address, "--id", address, *flags)
+        self.until("the instances", lambda: set(addresses) <= set(self.output("discover", "web", "-w", "addr").split()))
+
+    def test_a_drain_takes_the_machines_instances_and_no_others(self) -> None:
+        self.shell(2, "hostname node1")
+        self.register(1, "203.0.113.1:1", "one.example:1", "public.example:1", "172.17.0.1:1", "172.18.0.1:1", "127.0.0.1:1")
+        self.register(2, "10.0.1.2:1")
+        clones = ["203.0.113.1:2", "public.example:2", "172.17.0.1:2", "172.18.0.1:2", "127.0.0.1:2"]
+        self.register(2, *clones)
+        self.register(1, "10.0.2.2:2", "two.example:2")
+        self.register(1, "198.51.100.1:2", flags=("--meta", "external=true"))
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"),
+                         sorted([*clones, "10.0.2.2:2", "two.example:2", "198.51.100.1:2"]))
+        self.assertIn("add --drain-host 10.0.2.2", self.recent())
+        self.assertEqual(len(self.output("discover", "web", "-w", "addr").split()), 15)
+
+    def test_keep_up_counts_an_alias_and_a_forwarded_address(self) -> None:
+        self.do("rollout", "set", "up", "--keep-up", "web=1")
+        self.register(1, "one.example:1", "203.0.113.1:1")
+        self.is_refused(1, "only 0 instances would stay up")
+        self.register(2, "203.0.113.1:2")
+        self.hold_permit(1)
+        self.is_refused(2, "only 0 instances would stay up")
+
+    def test_a_service_behind_one_router_keeps_an_instance(self) -> None:
+        self.register(1, "203.0.113.1:1")
+        self.register(2, "203.0.113.1:2")
+        self.hold_permit(1)
+        self.is_refused(2, "the service web cannot spare this host while h1 holds a permit")
+
+    def test_a_leader_hands_over_whatever_its_value_is(self) -> None:
+        values = {1: "one.example:5432", 2: "192.168.7.2:5432"}
+        for machine, value in values.items():
+            self.conclave_on(machine, "elect", "db", value, "--register", "db", *HOOKS)
+            self.until("a candidate", lambda: self.output("discover", "db" if machine == 1 else "db-replica", "-w", "addr"))
+        self.assertEqual(self.seen_in_turn(1, "elect db --leader"), [values[2]])
+        self.until("a replica", lambda: self.output("discover", "db-replica", "-w", "addr"))
+        self.hold_permit(2)
+        self.assertEqual(self.output("elect", "db", "--leader").split(), [values[1]])
+        self.is_refused(1, "the election db cannot spare this host while h2 holds a permit")
+
+
+class Members(Cloud):
+    prefix = "member"
+
+    def test_a_forwarded_member_is_not_rebooted_beside_a_dead_one(self) -> None:
+        self.endpoints = ",".join(f"203.0.113.{n}:2379" for n in (1, 2, 3))
+        cluster = ",".join(f"{self.prefix}{n}=http://203.0.113.{n}:2380" for n in (1, 2, 3))
+        members = {n: self.on(n, self.store, "--name", f"{self.prefix}{n}", "--data-dir", f"m{n}", "--initial-cluster", cluster,
+                              "--listen-client-urls", "http://0.0.0.0:2379", "--listen-peer-urls", "http://0.0.0.0:2380",
+                              "--advertise-client-urls", f"http://203.0.113.{n}:2379",
+                              "--initial-advertise-peer-urls", f"http://203.0.113.{n}:2380") for n in (1, 2, 3)}
+        self.until("a cluster", lambda: self.conclave("endpoint", "health").wait() == 0)
+        self.do("rollout", "start", "up", "--limit", 3)
+        self.assertEqual(self.turn(1, "true").wait(120), 0, self.recent())
+        members[3].kill()
+        self.until("a leader", lambda: self.conclave("put", "x", "y").wait() == 0)
+        self.is_refused(1, f"until {self.prefix}3 is healthy")
+        self.assertEqual(self.turn(3, "true").wait(120), 0, self.recent())
+
+
+class InstancesOnEtcd(Instances):
+    store = PEERS / "etcd"
+
+
+class MembersOnEtcd(Members):
+    """etcd has no fingerprint, so its members must be named after their hosts."""
+    store = PEERS / "etcd"
+    prefix = "node"

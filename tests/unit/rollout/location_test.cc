@@ -1,0 +1,150 @@
+#include "conclave/rollout/location.h"
+
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/registry/own_origin.h"
+#include "conclave/rollout/capacity.h"
+#include "conclave/rollout/service_groups.h"
+
+namespace conclave::rollout {
+namespace {
+
+KnownMachine own_machine() {
+  KnownMachine machine = KnownMachine::of("10.0.0.7", {"172.18.0.1", "Node7"}, "a/1", {"pool"});
+  machine.host_name = "node7";
+  return machine;
+}
+
+TEST(MachineMatch, AFingerprintFindsWhatHasAnotherAddress) {
+  const KnownMachine own = own_machine();
+  EXPECT_EQ(match(own, {"203.0.113.1", {"a/1"}}), Match::yes);
+  EXPECT_EQ(match(own, {"pool", {"a/1"}}), Match::yes);
+  EXPECT_EQ(match(own, {"127.0.0.1", {"a/1", true}}), Match::yes);
+  EXPECT_EQ(match(own, {.host = "10.9.9.9", .origin = {"a/1"}, .is_writer = true}), Match::yes);
+}
+
+TEST(MachineMatch, SharedAddressesOfOtherMachinesAndOfClonesAreNotOwn) {
+  for (const char* other : {"b/2", "a/2"}) {
+    EXPECT_EQ(match(own_machine(), {"203.0.113.1", {other}}), Match::no) << other;
+    EXPECT_EQ(match(own_machine(), {"pool", {other}}), Match::no) << other;
+    EXPECT_EQ(match(own_machine(), {"172.18.0.1", {other, true}}), Match::no) << other;
+    EXPECT_EQ(match(own_machine(), {"127.0.0.1", {other, true}}), Match::no) << other;
+  }
+}
+
+TEST(MachineMatch, WhatIsRegisteredForAnotherMachineBelongsToThatMachine) {
+  for (const char* host : {"10.0.0.8", "172.31.0.8", "192.168.1.8", "100.64.0.8", "fd00::8", "db"})
+    EXPECT_EQ(match(own_machine(), {host, {"a/1"}}), Match::no) << host;
+  const KnownMachine in_public = KnownMachine::of("198.51.100.7", {}, "a/1", {});
+  EXPECT_EQ(match(in_public, {"198.51.100.8", {"a/1"}}), Match::no);
+  EXPECT_EQ(match(own_machine(), {"10.0.0.7", {"b/2"}}), Match::yes);
+}
+
+TEST(MachineMatch, TheAddressDecidesForContainersAndWithoutAFingerprint) {
+  EXPECT_EQ(match(own_machine(), {"node7"}), Match::yes);
+  EXPECT_EQ(match(own_machine(), {"203.0.113.1"}), Match::no);
+  EXPECT_EQ(match(own_machine(), {"10.0.0.7", {"container/1", true}}), Match::yes);
+  const KnownMachine named = KnownMachine::of("127.0.0.2", {}, "", {});
+  EXPECT_EQ(match(named, {"127.0.0.2", {"a/1", true}}), Match::yes);
+  EXPECT_EQ(match(named, {"127.0.0.3", {"a/1", true}}), Match::no);
+  EXPECT_EQ(match(KnownMachine{}, {.is_writer = true}), Match::no);
+}
+
+TEST(MachineMatch, APermitOutlastsAReboot) {
+  const auto holder = KnownMachine::of_permit({.drain_host = "10.0.0.7", .fingerprint = "a/1"});
+  EXPECT_EQ(match(holder, {"10.0.0.7", {"a/2", true}}), Match::yes);
+  EXPECT_EQ(match(holder, {"10.0.0.7", {"b/2", true}}), Match::no);
+}
+
+TEST(MachineMatch, AHostNameCountsUnlessTheFingerprintContradictsIt) {
+  const auto named = [](const char* fingerprint) {
+    return match(own_machine(), {.origin = {fingerprint}, .is_writer = true, .host_name = "node7"});
+  };
+  EXPECT_EQ(named(""), Match::namesake);
+  EXPECT_EQ(named("a/earlier-boot"), Match::namesake);
+  EXPECT_EQ(named("b/2"), Match::no);
+}
+
+TEST(MachineMatch, AnExternalInstanceHasNoFingerprint) {
+  Instance instance{.service = "web", .id = "a", .address = "127.0.0.1:80"};
+  EXPECT_NE(registry::own_origin(instance).fingerprint, "");
+  EXPECT_TRUE(registry::own_origin(instance).has_address);
+  instance.metadata["external"] = "true";
+  EXPECT_EQ(registry::own_origin(instance).fingerprint, "");
+}
+
+// The service `web` has one instance on the machine a/1, behind the same router as the machine b/2.
+class LastInstance : public testing::Test {
+ protected:
+  LastInstance() { add("a", "a/1"); }
+
+  void add(const std::string& id, const std::string& fingerprint,
+           InstanceStatus status = InstanceStatus::up) {
+    const Instance instance{
+        .service = "web", .id = id, .address = "203.0.113.1:80", .status = status};
+    kvs_.push_back({.key = registry::instance_key("web", id),
+                    .value = registry::encode(instance, {1, 1}, {fingerprint})});
+  }
+  void drain(const std::string& id) {
+    kvs_.push_back({.key = registry::override_key("web", id),
+                    .value = with_drain({}, {.host = "10.0.0.7", .rollout = "other", .id = id})});
+  }
+  bool waits_for(const std::vector<Holder>& permits) const {
+    return service_obstacle(service_groups(kvs_, own_machine()), permits, own_machine())
+        .has_value();
+  }
+
+  std::vector<KeyValue> kvs_;
+  // Each machine has the same private address.
+  const Holder other_{.id = "b", .drain_host = "10.0.0.7", .fingerprint = "b/2"};
+};
+
+TEST_F(LastInstance, WaitsFromTheOtherMachinesAdmissionOn) {
+  add("b", "b/2");
+  EXPECT_FALSE(waits_for({}));
+  EXPECT_TRUE(waits_for({other_}));
+  add("c", "c/3");
+  EXPECT_FALSE(waits_for({other_}));
+}
+
+TEST_F(LastInstance, WaitsWhileTheOtherMachineReboots) {
+  drain("b");
+  EXPECT_TRUE(waits_for({other_}));
+  EXPECT_FALSE(waits_for({}));
+}
+
+TEST_F(LastInstance, DoesNotWaitWhereThatCannotHelp) {
+  EXPECT_FALSE(waits_for({other_}));
+  add("c", "c/3", InstanceStatus::down);
+  EXPECT_FALSE(waits_for({other_}));
+}
+
+TEST_F(LastInstance, DoesNotWaitForItsOwnPermitOfAnotherRollout) {
+  drain("z");
+  EXPECT_FALSE(waits_for({{.id = "z", .drain_host = "10.0.0.7", .fingerprint = "a/1"}}));
+  EXPECT_FALSE(waits_for({{.id = "z", .drain_host = "10.0.0.7"}}));
+}
+
+TEST_F(LastInstance, AMachineThatServesNothingDoesNotWait) {
+  drain("a");
+  add("b", "b/2");
+  EXPECT_FALSE(waits_for({other_}));
+}
+
+TEST_F(LastInstance, KeepUpTellsTheMachinesApart) {
+  add("b", "b/2");
+  const auto is_refused = [this](const std::vector<Holder>& holders) {
+    Aliases aliases;
+    aliases.add(own_machine());
+    const TxnResult answer{.results = {GetResult{.kvs = kvs_}}};
+    return Capacity({{"web", 1}}, holders, answer, aliases).obstacle("10.0.0.7").has_value();
+  };
+  EXPECT_FALSE(is_refused({}));
+  EXPECT_TRUE(is_refused({other_}));
+}
+
+}  // namespace
+}  // namespace conclave::rollout
