@@ -21,25 +21,34 @@ std::string machine_named(const std::string& drain_host) {
   return name ? *name : "";
 }
 
+// Returns the part of a fingerprint that survives a reboot.
+std::string without_boot(const std::string& fingerprint) {
+  return fingerprint.substr(0, fingerprint.find('/') + 1);
+}
+
 }  // namespace
 
 void Aliases::add(KnownMachine machine) {
   if (machine.hosts.empty()) return;
   for (const std::string& host : machine.hosts) indices_.emplace(host, machines_.size());
   if (!machine.fingerprint.empty()) indices_.emplace(machine.fingerprint, machines_.size());
+  if (machine.may_have_rebooted && !machine.fingerprint.empty()) {
+    indices_.emplace(without_boot(machine.fingerprint), machines_.size());
+  }
   if (machine.hosts.size() > 1) with_aliases_.insert(machine.hosts.begin(), machine.hosts.end());
   machines_.push_back(std::move(machine));
 }
 
 std::string Aliases::machine_of(const Location& instance) const {
-  for (const std::string& key : {instance.origin.fingerprint, instance.host}) {
+  const std::string& fingerprint = instance.origin.fingerprint;
+  for (const std::string& key : {fingerprint, instance.host, without_boot(fingerprint)}) {
     for (auto [each, end] = indices_.equal_range(key); each != end; ++each) {
       const KnownMachine& machine = machines_[each->second];
       if (match(machine, instance) == Match::yes) return machine.hosts.front();
     }
   }
   // The instance is on another machine that has the same address as a known one.
-  if (indices_.contains(instance.host)) return instance.host + " " + instance.origin.fingerprint;
+  if (indices_.contains(instance.host)) return instance.host + " " + fingerprint;
   return instance.host;
 }
 

@@ -77,15 +77,15 @@ Match match(const KnownMachine& machine, const Location& location) {
     const auto [its_installation, its_network] = installation_and_network(origin.fingerprint);
     const bool is_own_record =
         installation == its_installation && (network == its_network || machine.may_have_rebooted);
-    if (is_own_record && (location.is_writer || origin.has_address ||
+    // A reboot looks like a clone. So across boots, an address of the writer's own must match below.
+    if (is_own_record && (location.is_writer || (origin.has_address && network == its_network) ||
                           std::ranges::count(machine.shared_names, location.host) > 0 ||
-                          (may_be_forwarded(location.host, machine.hosts) &&
+                          (!origin.has_address && may_be_forwarded(location.host, machine.hosts) &&
                            !CONCLAVE_PLANTED(forwarded_instance_missed)))) {
       return Match::yes;
     }
     // A container on the machine's own network has the machine's interfaces.
-    const bool shares_interfaces =
-        network == its_network || (machine.may_have_rebooted && installation == its_installation);
+    const bool shares_interfaces = network == its_network || is_own_record;
     if (origin.has_address && !shares_interfaces && !CONCLAVE_PLANTED(shared_address_counts)) {
       return Match::no;
     }

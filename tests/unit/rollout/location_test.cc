@@ -56,7 +56,9 @@ TEST(MachineMatch, TheAddressDecidesForContainersAndWithoutAFingerprint) {
 TEST(MachineMatch, APermitOutlastsAReboot) {
   const auto holder = KnownMachine::of_permit({.drain_host = "10.0.0.7", .fingerprint = "a/1"});
   EXPECT_EQ(match(holder, {"10.0.0.7", {"a/2", true}}), Match::yes);
+  EXPECT_EQ(match(holder, {"203.0.113.1", {"a/2"}}), Match::yes);
   EXPECT_EQ(match(holder, {"10.0.0.7", {"b/2", true}}), Match::no);
+  EXPECT_EQ(match(holder, {"10.0.0.8", {"a/clone", true}}), Match::no);
 }
 
 TEST(MachineMatch, AHostNameCountsUnlessTheFingerprintContradictsIt) {
@@ -144,6 +146,7 @@ TEST_F(LastInstance, KeepUpTellsTheMachinesApart) {
   };
   EXPECT_FALSE(is_refused({}));
   EXPECT_TRUE(is_refused({other_}));
+  EXPECT_TRUE(is_refused({{.id = "b", .drain_host = "10.0.0.8", .fingerprint = "b/earlier"}}));
 }
 
 }  // namespace
