@@ -20,7 +20,9 @@ chaos_test(chaos_week_on_etcd long 2400 --week now --seed 22 --seeds 4 --store e
 chaos_test(chaos_week_26 long 2400 --week now --seed 26 --seeds 2)
 chaos_test(chaos_week_28 long 2400 --week now --seed 28 --seeds 3)
 chaos_test(release_mixed_chaos long 2400 --week now --seed 31 --seeds 2)
-set_tests_properties(release_mixed_chaos PROPERTIES FIXTURES_REQUIRED release)
+chaos_test(chaos_week_33 long 2400 --week now --seed 33 --seeds 3)
+chaos_test(release_mixed_planned_work long 2400 --week now --seed 36 --seeds 1)
+set_tests_properties(release_mixed_chaos release_mixed_planned_work PROPERTIES FIXTURES_REQUIRED release)
 
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})

@@ -3,7 +3,7 @@ import dataclasses
 import unittest
 
 from .checks import Rules, judge
-from .history import Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
+from .history import Boot, Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
 from .timeline import page
 
 SERVERS, BACKENDS = ("db-1", "db-2", "db-3"), ("web-1", "web-2")
@@ -44,8 +44,8 @@ class MadeUpHistory(unittest.TestCase):
         self.history.requests = [dataclasses.replace(each, host="web-2") if each.host == host and since < each.ended < until else each
                                  for each in self.history.requests]
 
-    def demand(self, promise, began, ended):
-        self.history.demands.append(Demand(promise, "a step", began, ended))
+    def demand(self, promise, began, ended, hosts=""):
+        self.history.demands.append(Demand(promise, "a step", began, ended, frozenset(hosts.split())))
 
     def cluster_is_down(self, since, until):
         self.history.healths = [Health(frozenset(ASYNCHRONOUS.members if since <= time < until else ()), time) for time in range(100)]
@@ -194,11 +194,37 @@ class Checks(MadeUpHistory):
         self.stop_writes(20, 30)
         self.lose_a_write()
         self.assertEqual(self.failed(), [])
+        self.starve("web-1", 9, 61)
+        self.event(Kind.SILENT, "web-1 web-2", 10, 60, Effect.RESTARTS)
+        self.history.boots.append(Boot("web-2", 30))
+        self.assertEqual(self.failed(), [])
         for promise in Promise:
             with self.subTest(promise):
                 self.history.demands.clear()
-                self.demand(promise, 10, 60)
+                self.demand(promise, 10, 60, "web-1 web-2")
                 self.assertEqual(self.failed(), [7])
+
+    def test_a_repaired_host_must_serve_in_time(self):
+        self.event(Kind.ROUTINE, "web-1", 10, 60, Effect.DRAINS)
+        self.demand(Promise.HOSTS_SERVE, 40, 50, "web-1")
+        self.starve("web-1", 10, 49)
+        self.assertEqual(self.failed(), [])
+        self.starve("web-1", 10, 51)
+        self.assertEqual(self.failed(), [7])
+
+    def test_only_a_boot_of_that_host_during_the_step_counts(self):
+        for boot, counts in (Boot("web-1", 45), True), (Boot("web-2", 45), False), (Boot("web-1", 39), False), (Boot("web-1", 51), False):
+            for promise, is_kept in (Promise.HOSTS_REBOOT, counts), (Promise.HOSTS_STAY_UP, not counts):
+                with self.subTest(boot=boot, promise=promise):
+                    self.history.boots, self.history.demands = [boot], []
+                    self.demand(promise, 40, 50, "web-1")
+                    self.assertEqual(self.failed(), [] if is_kept else [7])
+
+    def test_planned_work_excuses_neither_a_failed_request_nor_a_broken_backend(self):
+        self.event(Kind.ROUTINE, " ".join(BACKENDS), 10, 60, Effect.DRAINS)
+        self.answer(30, error="status 503")
+        self.answer(40, service="web", host="web-1", out_of_service="broken")
+        self.assertEqual(self.failed(), [2, 3])
 
     def test_an_adoption_is_judged_although_it_precedes_the_events(self):
         self.history.began = 70

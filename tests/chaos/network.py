@@ -5,6 +5,8 @@ import subprocess
 from collections.abc import Iterator
 
 CLIENTS_ADDRESS = "10.0.0.200"
+# The switch also carries a network of public addresses.
+NETWORKS = ("10.0.0.0/24", "203.0.113.0/24")
 numbers = itertools.count()
 # All hosts behind NAT have the same private address, each behind its own router. They reach their outside addresses too.
 PRIVATE_ADDRESS, ROUTER_ADDRESS = "192.168.0.2", "192.168.0.1"
@@ -20,16 +22,20 @@ def ip(*commands: str, enter: tuple[str, ...] = ()) -> None:
     subprocess.run([*enter, "ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
 
 
+def routes(link: str) -> list[str]:
+    return [f"route add {each} dev {link} metric 1" for each in NETWORKS]
+
+
 def create_switch() -> None:
     ip("link set lo up", "link add switch address 02:00:00:00:00:ff type bridge",
-       f"address add {CLIENTS_ADDRESS}/24 dev switch", "link set switch up")
+       f"address add {CLIENTS_ADDRESS}/24 dev switch", "link set switch up", *routes("switch"))
 
 
 def plug(name: str, address: str, pid: int) -> None:
     """Connects the network namespace of that process. A host has the same hardware address at each boot."""
     card = f"02:00:00:00:00:{int(address.rpartition('.')[2]):02x}"
     ip(f"link add {name} type veth peer name eth0 address {card} netns {pid}", f"link set {name} master switch up")
-    ip(f"address add {address}/24 dev eth0", "link set eth0 up", enter=("nsenter", f"--net=/proc/{pid}/ns/net"))
+    ip(f"address add {address}/24 dev eth0", "link set eth0 up", *routes("eth0"), enter=("nsenter", f"--net=/proc/{pid}/ns/net"))
 
 
 def plug_behind_nat(name: str, address: str, pid: int) -> subprocess.Popen:

@@ -3,13 +3,16 @@ import dataclasses
 import datetime
 import pathlib
 import re
+import shlex
 import unittest
 
 from . import checks, plan, weekly
 from .checks_test import COPIES, SERVERS
 from .events import EVENTS
 from .history import Event, History, Kind, Write
-from .manual import Manual, NotInManual
+from .manual import Manual, NotInManual, Release
+from .packaged_units import unit_of, variables_in
+from .rollout import packaged_units
 
 TREE = pathlib.Path(__file__).resolve().parents[2]
 WEEKS = [weekly.week_of(datetime.date(2026, 1, 1) + datetime.timedelta(weeks=7 * number)) for number in range(100)]
@@ -72,11 +75,22 @@ class Weeks(unittest.TestCase):
 
     def test_each_week_brings_each_kind_of_site_for_both_databases(self):
         for week in WEEKS[:10]:
-            sites = [run_of(week, seed)[0] for seed in [*seeds_on_conclaved(), *weekly.MIXED_SEEDS]]
+            sites = [run_of(week, seed)[0] for seed in [*seeds_on_conclaved(), *weekly.MIXED_SEEDS, *weekly.PLANNED_SEEDS]]
             for database in "postgresql", "redis":
                 values = {item for settings in sites if settings["database"] == database for item in settings.items()}
-                self.assertLessEqual({("servers", "two"), ("start", "adopted")}, values)
+                self.assertLessEqual({("servers", "two"), ("start", "adopted"), ("timers", "both"), ("nat", "web-and-member")}, values)
             self.assertEqual({settings["earlier-release"] for settings in sites}, set(plan.SETTINGS[""]["earlier-release"]))
+
+    def test_the_planned_seeds_play_all_planned_work_and_nothing_else_on_each_gateway(self):
+        names = sorted(name for name, event in EVENTS.items() if event.play.__module__.endswith("planned_work"))
+        self.assertEqual({EVENTS[name].kind for name in names}, {Kind.ROUTINE})
+        for week in WEEKS[:10]:
+            runs = [run_of(week, seed) for seed in weekly.PLANNED_SEEDS]
+            runs.append(run_of(week, 33, **{"earlier-release": "hosts-and-bridges"}))
+            for settings, steps in runs:
+                self.assertEqual(sorted(step.name for step in steps), names)
+                self.assertEqual((settings["timers"], settings["nat"], settings["members"]), ("both", "web-and-member", "apart"))
+            self.assertEqual({settings["gateway"] for settings, _ in runs[:3]}, set(plan.SETTINGS[""]["gateway"]))
 
     def test_some_seeds_have_only_routine_work(self):
         for seed in weekly.ROUTINE_SEEDS:
@@ -117,3 +131,22 @@ class Settings(unittest.TestCase):
             manual.pages = {name: text.replace("--failsafe", "--outlast") for name, text in manual.pages.items()}
         self.assertRaisesRegex(NotInManual, "--failsafe", plan.pick_settings, 1, {}, ours)
         self.assertEqual({plan.pick_settings(seed, {}, earlier)["failsafe"] for seed in range(5)}, {"off"})
+
+
+class PackagedUnits(unittest.TestCase):
+    def test_a_line_is_expanded_as_systemd_does_it(self):
+        variables = variables_in('#PLAN=other\nPLAN=reboots\nOPTIONS=--drain --ttl 8\nHEALTHY="a b"\n')
+        unit = unit_of("job@night", "ExecCondition=-first\nExecCondition=second\nSuccessExitStatus=75 120\n"
+                       "Wants=network-online.target conclave-other.service\n"
+                       "ExecStart=run %i ${PLAN} $OPTIONS ${HEALTHY} '\\\necho $${x%%y}'\n", variables)
+        *before, start = unit.line.splitlines()
+        self.assertEqual(before, ["export UNIT=job@night", "first || true", "second || exit 0"])
+        self.assertEqual(shlex.split(start), ["exec", "run", "night", "reboots", "--drain", "--ttl", "8", "a b", " echo ${x%y}"])
+        self.assertEqual((unit.success_statuses, unit.wants, unit.restarts_after_success), ((0, 75, 120), ("conclave-other",), False))
+
+    def test_the_packaged_services_drain_without_an_address_and_need_no_control_groups(self):
+        units = packaged_units(Release(TREE, TREE), "--ttl 8", 12)
+        for unit in units.values():
+            self.assertRegex(unit.line, "exec conclave rollout run (upgrades|reboots) .*--drain ")
+            self.assertNotRegex(unit.line, r"--drain-host|\*/cgroup")
+            self.assertLessEqual(set(unit.wants), set(units))

@@ -24,8 +24,8 @@ def packaged_units(release: Release, timing_flags: str, timer_s: float) -> dict[
     reboots = variables_in(text("conclave-reboot.default"))
     reboots["OPTIONS"] += f" {timing_flags}"
     return {"rollout": unit_of(f"conclave-rollout@{UPGRADES}", text("conclave-rollout@.service"), upgrades, timer_s),
-            "reboot-done": unit_of("conclave-reboot-done", text("conclave-reboot-done.service"), reboots),
-            "reboot": unit_of("conclave-reboot", text("conclave-reboot.service"), reboots, timer_s)}
+            "conclave-reboot-done": unit_of("conclave-reboot-done", text("conclave-reboot-done.service"), reboots),
+            "conclave-reboot": unit_of("conclave-reboot", text("conclave-reboot.service"), reboots, timer_s)}
 
 
 class Rollout:
@@ -108,13 +108,13 @@ class Rollout:
         """An unattended upgrade asks for a reboot, and starts conclave-reboot.service when it ends."""
         for host in hosts:
             self.site.wait_until(lambda host=host: host.run("touch /run/reboot-required")[0], ttls=2)
-            host.start("reboot")
+            host.start("conclave-reboot")
 
     def retry_and_forgive(self, plan: str, host: Host, expect: Callable[[bool, str], bool]) -> None:
         """The host's timer fires right afterwards, which saves the test a wait."""
         for words in f"retry {plan} {host.name}", f"forgive {plan}":
             expect(self.site.operator.do(f"rollout {words}"), words)
-        host.start("rollout" if plan == UPGRADES else "reboot")
+        host.start("rollout" if plan == UPGRADES else "conclave-reboot")
 
     def state(self, plan: str) -> dict:
         said = self.site.operator.ask(f"rollout status {plan} -w json")[1]

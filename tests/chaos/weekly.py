@@ -31,7 +31,7 @@ DRILL_SEEDS = {
 # One machine has the earlier release. Its candidate must not be promoted without the writes of a primary that is alone.
 MIXED_SEEDS = {31: "redis", 32: "postgresql"}
 MIXED_EVENTS = "hand_over:replica,kill_service:primary::30,go_alone_and_crash:databases::60,power_off:primary::61"
-# These seeds play all drills of planned_work.py. In the last two, some hosts and the bridges have the earlier release.
+# These seeds play all drills of planned_work.py. In the last two, a web server and the bridges have the earlier release.
 PLANNED_SEEDS = {33: "none", 34: "none", 35: "none", 36: "hosts-and-bridges", 37: "hosts-and-bridges"}
 PLANNED_SETTINGS = {"timers": "both", "nat": "web-and-member", "servers": "three", "start": "new", "ids": "lasting"}
 DATABASES = SETTINGS[""]["database"]

@@ -95,6 +95,30 @@ use_rollout() {
   [ "$("$other" discover web -w addr | wc -l)" = 2 ]
 }
 
+# Without --drain-host, a permit of the current release names its machine. The earlier release must show it, and count it.
+use_permit_of_machine() {
+  local run=(rollout run plain --state-dir plain.state)
+  "$old" rollout start plain --version "v$round" --fleet 2
+  "$new" "${run[@]}" --id h1 --timeout 60 -- sh -c \
+    "'$old' rollout status plain > seen; '$old' ${run[*]} --id h2 --timeout 0 -- true; test \$? = 120"
+  grep -E 'running +h1' seen
+}
+
+# Two plans hold one instance drained. The earlier release must keep it out of service until both have let go.
+use_two_plans() {
+  local host=(--id h2 --state-dir two.state --drain-host 127.0.1.2 --drain-time 10ms --until true --timeout 60)
+  local plan
+  for plan in first second; do "$new" rollout start "$plan" --version "v$round" --fleet 1; done
+  exits_with 1 "$new" rollout run first "${host[@]}" -- false
+  "$new" rollout run second "${host[@]}" -- sh -c "'$old' discover web -w addr > seen"
+  [ "$(cat seen)" = 127.0.1.1:80 ]
+  [ "$("$old" discover web -w addr)" = 127.0.1.1:80 ]
+  "$old" rollout retry first h2
+  "$old" rollout forgive first
+  "$new" rollout run first "${host[@]}" -- true
+  [ "$("$old" discover web -w addr | wc -l)" = 2 ]
+}
+
 use_bridges() {
   "$one" put config/round "$round"
   await grep -x "round=$round" rendered
@@ -110,4 +134,6 @@ fi
 use_locks
 use_election
 use_rollout
+use_permit_of_machine
+use_two_plans
 use_bridges
