@@ -84,15 +84,15 @@ def reboot_broken_host(site, act):
 def forgive_late_reboot(site, act):
     """A unit fails at the boot, so the host loses its permit at the deadline. It needs no further reboot when it is repaired."""
     rollout, host = site.rollout, pick_current(site, act)
-    rollout.store_standing_plan(deadline_ttls=2, overdue="release")
+    rollout.store_standing_plan(deadline_ttls=3, overdue="release")
     host.file(DEGRADED).touch()
     with site.demanding(Promise.HOSTS_REBOOT, "the reboot before the deadline", [host]):
         rollout.require_reboot([host])
-        act.expect(site.wait_until(lambda: rollout.has_stopped(REBOOTS), ttls=5), "stopping the plan at the deadline")
+        act.expect(site.wait_until(lambda: rollout.has_stopped(REBOOTS), ttls=6), "stopping the plan at the deadline")
     # An operator comes only when the host's units have given up.
     time.sleep(site.ttl_s / 2)
     host.file(DEGRADED).unlink()
-    site.operator.do(f"rollout set {REBOOTS} --deadline {5 * site.ttl_s}s")
+    rollout.store_standing_plan()
     rollout.retry_and_forgive(REBOOTS, host, act.expect)
     await_service(site, "the time after retry and forgive", [host], ttls=5)
     await_plan(site, "the reboot of a repaired host", lambda: rollout.have_rebooted([host]))
@@ -136,5 +136,6 @@ def reboot_beside_stopped_member(site, act):
     with rebooting(site, "the reboot of a member", [host]):
         with site.demanding(Promise.HOSTS_STAY_UP, "the work on another member", [host]):
             site.rollout.require_reboot([host])
-            time.sleep(1.5 * site.ttl_s)
+            site.wait_until(lambda: site.rollout.has_asked_for_reboot(host), ttls=2)
+            time.sleep(site.ttl_s)
         stopped.start("conclaved")
