@@ -271,7 +271,7 @@ class ReportReader {
     listed(id).is_reason_current = cause == Cause::holds;
   }
 
-  // A host may miss one run, because it may be rebooting, or the store may be unreachable just then.
+  // A host may miss one run, because it may be rebooting, or the store may be unreachable.
   // While a host waits or works, its timer starts no further run.
   void add_check_in(const std::string& id, const CheckIn& check_in) {
     if (check_in.every.count() <= 0 || (now_ms_ - check_in.time_ms) / 2 < check_in.every.count())

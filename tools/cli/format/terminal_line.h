@@ -13,7 +13,7 @@
 namespace conclave::cli {
 
 // A line on standard error that is redrawn in place, such as a progress bar. Nothing is shown
-// unless standard error is a terminal that can erase a line, so logs and mails from cron stay clean.
+// unless standard error is a terminal that can erase a line, so logs and mails stay clean.
 class TerminalLine {
  public:
   // Returns how many characters fit into the line now, or 0 if no line can be shown. A job in the

@@ -10,7 +10,7 @@ namespace conclave::console {
 
 // An election's own summary cannot tell that a candidate is absent because a rollout is upgrading
 // its machine, so the summary advises the operator to forget that candidate. For each election with
-// such a candidate, this adds the findings that replace the summary's findings about absences. Pure.
+// such a candidate, this adds the findings that replace the summary's findings about absences.
 void find_planned_absences(const KeyCache& keys, const StoreState& state,
                            std::vector<Finding>& found);
 
