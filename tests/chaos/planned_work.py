@@ -1,7 +1,7 @@
 """Drills for hosts that have both of the manual's timers. No fault strikes, so no request may fail.
 
-A machine with the earlier release keeps that release's faults. So it never gets the broken version, the standby instance or the late
-check. It never has to wait for another host's instance, and it is not due in both plans at once.
+A machine with the earlier release keeps that release's faults. So it never gets the broken version, the standby instance or a released
+permit. It never has to wait for another host's instance, and it is not due in both plans at once.
 """
 import contextlib
 import time
@@ -81,18 +81,18 @@ def reboot_broken_host(site, act):
 
 
 @planned("webs")
-def forgive_late_reboot(site, act):
-    """A unit fails at the boot, so the host loses its permit at the deadline. It needs no further reboot when it is repaired."""
+def retry_released_reboot(site, act):
+    """A unit fails at the boot, so the operator releases the host's permit. The host needs no further reboot when it is repaired."""
     rollout, host = site.rollout, pick_current(site, act)
-    rollout.store_standing_plan(deadline_ttls=3, overdue="release")
+    rollout.store_standing_plan()
     host.file(DEGRADED).touch()
-    with site.demanding(Promise.HOSTS_REBOOT, "the reboot before the deadline", [host]):
+    with site.demanding(Promise.HOSTS_REBOOT, "the reboot before the release", [host]):
         rollout.require_reboot([host])
-        act.expect(site.wait_until(lambda: rollout.has_stopped(REBOOTS), ttls=6), "stopping the plan at the deadline")
-    # An operator comes only when the host's units have given up.
+        site.wait_until(lambda: rollout.reboot_of(host).get("activity") == "checking", ttls=4)
+    act.expect(site.operator.do(f"rollout release {REBOOTS} {host.name}"), "release")
+    # The repair comes when the host's units have given up.
     time.sleep(site.ttl_s / 2)
     host.file(DEGRADED).unlink()
-    rollout.store_standing_plan()
     rollout.retry_and_forgive(REBOOTS, host, act.expect)
     await_service(site, "the time after retry and forgive", [host], ttls=5)
     await_plan(site, "the reboot of a repaired host", lambda: rollout.have_rebooted([host]))
@@ -136,6 +136,6 @@ def reboot_beside_stopped_member(site, act):
     with rebooting(site, "the reboot of a member", [host]):
         with site.demanding(Promise.HOSTS_STAY_UP, "the work on another member", [host]):
             site.rollout.require_reboot([host])
-            site.wait_until(lambda: site.rollout.has_asked_for_reboot(host), ttls=2)
+            site.wait_until(lambda: site.rollout.reboot_of(host).get("state") in ("waiting", "running"), ttls=2)
             time.sleep(site.ttl_s)
         stopped.start("conclaved")

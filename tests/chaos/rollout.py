@@ -99,11 +99,10 @@ class Rollout:
         self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv {limits} --keep-up web=2 "
                               f"--deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
 
-    def store_standing_plan(self, deadline_ttls: int = 5, overdue: str = "") -> None:
+    def store_standing_plan(self) -> None:
         """The manual's plan, with a short deadline and without its window."""
         line = self.manual.command("rollout.md", f"conclave rollout start {REBOOTS}").removeprefix("conclave ").partition(" --deadline")[0]
-        flags = f"--deadline {deadline_ttls * self.site.ttl_s}s --on-overdue {overdue or self.site.settings['overdue']}"
-        self.site.operator.do(f"rollout set {REBOOTS} {flags}" if "plan" in self.state(REBOOTS) else f"{line} {flags}")
+        self.site.operator.do(f"{line} --deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
 
     def require_reboot(self, hosts: list[Host]) -> None:
         """An unattended upgrade asks for a reboot, and starts conclave-reboot.service when it ends."""
@@ -128,8 +127,9 @@ class Rollout:
     def has_stopped(self, plan: str) -> bool:
         return self.state(plan).get("outcome") == "stopped"
 
-    def has_asked_for_reboot(self, host: Host) -> bool:
-        return any(each["id"] == host.name and each["state"] in ("waiting", "running") for each in self.state(REBOOTS).get("hosts", []))
+    def reboot_of(self, host: Host) -> dict:
+        """What the standing plan says of the host."""
+        return next((each for each in self.state(REBOOTS).get("hosts", []) if each["id"] == host.name), {})
 
     def have_rebooted(self, hosts: list[Host]) -> bool:
         """Whether these hosts need no reboot, and the standing plan is idle and admits the next host."""
