@@ -108,6 +108,7 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
   if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
   reading.capacity = services_.take(reading.snapshot, answer, request_);
+  if (reading.capacity && surveys_) reading.answer = answer;
   reading.follows_note = sent == Request::read_after_note;
   decide(clocks, reading);
 }
@@ -432,7 +433,16 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   Reading reading = std::exchange(surveyed_, std::nullopt).value();
   if (!survey) return on_error(clocks, survey.error());
   // Instances under a new name were counted as another machine's, so keep_up must be judged again.
-  if (learn_names(*survey) && reading.capacity) return read(clocks);
+  // That takes no request, because a host with a short timeout has no time left for one.
+  if (learn_names(*survey) && reading.capacity) {
+    reading.capacity = services_.take(reading.snapshot, reading.answer, request_);
+    if (auto lack = reading.capacity.value().obstacle(request_.drain_host)) {
+      if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(lack)});
+      reading.obstacles = {*std::move(lack)};
+      report_waiting(clocks, reading);
+      return read(clocks);
+    }
+  }
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
   const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
   if (!refusal) {

@@ -110,6 +110,8 @@ class AcquireMachine {
     std::int64_t window_changes_ms = 0;
     // True if the host has just tried to write the key that shows it as waiting. Do not try again.
     bool follows_note = false;
+    // The reply that `capacity` was made from, in case the survey finds further names of the host.
+    TxnResult answer{};
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };

@@ -19,8 +19,8 @@ class Cloud(Rig):
         if subprocess.run(["unshare", "-rnmu", "true"]).returncode != 0:
             self.skipTest("no namespaces may be made here")
         self.pids = {0: self.namespaces(self.start(shutil.which("unshare"), "-rnmu", "sleep", "infinity"))}
-        (self.folder / "hosts").write_text("127.0.0.1 localhost\n10.0.1.2 one.example\n10.0.2.2 two.example\n"
-                                           "203.0.113.1 public.example\n")
+        (self.folder / "hosts").write_text("127.0.0.1 localhost\n127.0.1.1 node1\n127.0.1.1 node2\n127.0.1.1 node3\n"
+                                           "10.0.1.2 one.example\n10.0.2.2 two.example\n203.0.113.1 public.example\n")
         self.shell(0, "ip link set lo up; echo 1 > /proc/sys/net/ipv4/ip_forward; mount --bind hosts /etc/hosts;"
                       "nft 'add table ip nat; add chain ip nat in { type nat hook prerouting priority -100; };"
                       "add chain ip nat out { type nat hook postrouting priority 100; }'")
@@ -38,7 +38,7 @@ class Cloud(Rig):
         return process.pid
 
     def on(self, machine: int, *words: object, output: str | None = None) -> Process:
-        return self.start(shutil.which("nsenter"), "-t", self.pids[machine], "-Unmu", "--preserve-credentials",
+        return self.start(shutil.which("nsenter"), "-t", self.pids[machine], "-U", "-n", "-m", "-u", "--preserve-credentials",
                           f"--wd={self.folder}", "env", f"PATH={os.environ['PATH']}:/usr/sbin", *words, output=output)
 
     def shell(self, machine: int, line: str) -> None:
