@@ -205,6 +205,7 @@ class ReportReader {
         continue;
       const std::string id = Keys::id_in(prefix, kv.key);
       const auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
+      seen_ms_[id] = std::max({seen_ms_[id], report.since_ms, report.repeated_ms});
       if (prefix == keys.successes) {
         if (state_.plan.is_standing()) state_.successes.push_back({id, report.since_ms});
       } else if (prefix == keys.postponements) {
@@ -248,12 +249,14 @@ class ReportReader {
 
   void add_refusal(const std::string& id, HostReport refusal, bool still_waits) {
     if (still_waits) waiting_.insert(id);
-    // A plan with a version waits for the host, so the host stays listed without its reason.
-    if (!state_.plan.is_standing() && is_in_plan(state_.plan, id)) listed(id).never_asked = false;
-    const RolloutHost host = copy_of(id);
-    const Cause cause = still_waits ? Cause::holds : cause_of(refusal, state_, host);
     const bool is_old =
         now_ms_ - std::max(refusal.since_ms, refusal.repeated_ms) >= kPastRefusalShownMs;
+    // The host is due even if its reason has gone. Under a standing plan, a host that has not asked
+    // again for long may have no work any more.
+    if (is_in_plan(state_.plan, id) && !(is_old && state_.plan.is_standing()))
+      listed(id).never_asked = false;
+    const RolloutHost host = copy_of(id);
+    const Cause cause = still_waits ? Cause::holds : cause_of(refusal, state_, host);
     if (host.state != ShownState::due || cause == Cause::gone ||
         (cause == Cause::unknown && is_old)) {
       return;
@@ -274,15 +277,15 @@ class ReportReader {
   // A host may miss one run, because it may be rebooting, or the store may be unreachable.
   // While a host waits or works, its timer starts no further run.
   void add_check_in(const std::string& id, const CheckIn& check_in) {
-    if (check_in.every.count() <= 0 || (now_ms_ - check_in.time_ms) / 2 < check_in.every.count())
-      return;
+    const std::int64_t seen_ms = std::max(check_in.time_ms, seen_ms_[id]);
+    if (check_in.every.count() <= 0 || (now_ms_ - seen_ms) / 2 < check_in.every.count()) return;
     const RolloutHost known = copy_of(id);
     if (known.state != ShownState::due || known.held || waiting_.contains(id) ||
         !is_in_plan(state_.plan, id) || has_ended()) {
       return;
     }
     RolloutHost& host = listed(id);
-    host.since_ms = host.silent_since_ms = check_in.time_ms;
+    host.since_ms = host.silent_since_ms = seen_ms;
     host.note = "it has stopped asking";
     host.activity.clear();
     host.activity_since_ms = 0;
@@ -292,8 +295,9 @@ class ReportReader {
   RolloutState& state_;
   const Snapshot& snapshot_;
   const std::int64_t now_ms_;
-  std::map<std::string, std::size_t> places_{};  // The index of each host in `state_.hosts`.
-  std::set<std::string> waiting_{};              // The hosts that are waiting for their groups.
+  std::map<std::string, std::size_t> places_{};    // The index of each host in `state_.hosts`.
+  std::set<std::string> waiting_{};                // The hosts that are waiting for their groups.
+  std::map<std::string, std::int64_t> seen_ms_{};  // The time of each host's latest report.
 };
 
 std::vector<RolloutState::Warning> warnings_in(const Keys& keys, const std::vector<KeyValue>& kvs,

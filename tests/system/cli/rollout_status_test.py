@@ -33,7 +33,7 @@ class Reasons(Candidates):
             getattr(host, end)()
             host.wait()
             self.until("its end", lambda: "127.0.0.3" not in self.order("status"))
-        self.ends(self.upgrade(2, NOTE, "--timeout", 2), 120)
+        self.ends(self.upgrade(2, NOTE, "--timeout", 2, "--every", "1h"), 120)
         self.assertIn("not admitted at its last request", self.order("status"))
         self.assertNotIn("h2 is not admitted", self.ask("status").stdout)
 
