@@ -81,6 +81,8 @@ class Host:
                      "var/lib/out-of-service", "var/log", "var/backups"):
             (self.folder / path).mkdir(parents=True)
         self.make_identity()
+        # The site has no DNS. Queries must fail at once, also on a host that has a default route.
+        self.file("/etc/resolv.conf").write_text("nameserver 127.0.0.1\n")
         shutil.copytree(GUEST, self.folder / "usr/local/sbin")
         self.add_script("reboot", "exec systemctl --no-block reboot")
         self.add_script("apt-get", "true")
