@@ -77,7 +77,8 @@ Match match(const KnownMachine& machine, const Location& location) {
     const auto [its_installation, its_network] = installation_and_network(origin.fingerprint);
     const bool is_own_record =
         installation == its_installation && (network == its_network || machine.may_have_rebooted);
-    // A reboot looks like a clone. So across boots, an address of the writer's own must match below.
+    // A clone looks like the same machine after a reboot. So a record of another boot that has its
+    // writer's own address counts only if that address is the machine's too.
     if (is_own_record && (location.is_writer || (origin.has_address && network == its_network) ||
                           std::ranges::count(machine.shared_names, location.host) > 0 ||
                           (!origin.has_address && may_be_forwarded(location.host, machine.hosts) &&

@@ -5,7 +5,8 @@
 namespace conclave {
 
 // Identifies the system on which this process runs, as "INSTALLATION/NETWORK". Instances,
-// candidates and members publish it, so that a rollout need not guess their machine from an address.
+// candidates and members publish it, so that a rollout need not guess their machine from an
+// address.
 //
 // INSTALLATION is a digest of /etc/machine-id and of the host name without its domain. It survives
 // a reboot, but clones of a virtual machine may share it. NETWORK is a digest of the kernel's boot

@@ -2,14 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/text/display.h"
@@ -155,36 +153,10 @@ class GroupSurveyor {
     return hosts;
   }
 
-  // Asks the endpoints too, because what the members advertise may not be reachable from here.
-  std::map<std::uint64_t, std::string> read_fingerprints(
-      const etcdserverpb::MemberListResponse& list) {
-    std::vector<std::string> endpoints = client_.options().endpoints;
-    for (const etcdserverpb::Member& member : list.members()) {
-      if (member.clienturls().empty() || has_item(endpoints, member.clienturls(0))) continue;
-      endpoints.push_back(member.clienturls(0));
-    }
-    const auto ask = [this](const std::string& endpoint) {
-      return client::call_at<api::StatusCall>(client_, endpoint, {}, {kFingerprintTimeout, stop_});
-    };
-    std::vector<std::future<Result<etcdserverpb::StatusResponse>>> asked;
-    asked.reserve(endpoints.size());
-    for (const std::string& endpoint : endpoints) {
-      asked.push_back(std::async(std::launch::async, ask, endpoint));
-    }
-    std::map<std::uint64_t, std::string> fingerprints;
-    for (auto& each : asked) {
-      const auto status = each.get();
-      if (!status || status->header().cluster_id() != list.header().cluster_id()) continue;
-      fingerprints[status->header().member_id()] = api::fingerprint_of(*status);
-    }
-    return fingerprints;
-  }
-
   // The addresses settle it if they name exactly one member. A cluster on loopback addresses is on
   // one machine anyway. Otherwise the members are asked for their fingerprints. A member that has
   // none, or does not answer, is recognized if it is named after its host.
-  void find_own_members(Group& group, const etcdserverpb::MemberListResponse& list,
-                        const std::vector<std::uint64_t>& ids) {
+  void find_own_members(Group& group, const std::vector<std::uint64_t>& ids) {
     std::vector<Match> matches;
     bool is_on_loopback = true;
     for (const Group::Member& member : group.members) {
@@ -200,7 +172,8 @@ class GroupSurveyor {
       member.hosts.push_back(registry::canonical_host(member.name));
     }
     if (std::ranges::count(matches, Match::yes) == 1) return;
-    if (!fingerprints_) fingerprints_ = read_fingerprints(list);
+    if (!fingerprints_)
+      fingerprints_ = console::read_fingerprints(client_, {kFingerprintTimeout, stop_});
     const KnownMachine machine{.fingerprint = whole_machine_.fingerprint,
                                .host_name = first_label(host_.host_name)};
     std::vector<Match> identified;
@@ -225,7 +198,7 @@ class GroupSurveyor {
            .hosts = hosts_of(member, list->members_size() == 1)});
       ids.push_back(member.id());
     }
-    find_own_members(group, *list, ids);
+    find_own_members(group, ids);
     if (std::ranges::none_of(group.members, &Group::Member::is_own)) return {};
     group.needed = (std::ssize(group.members) / 2) + 1;
     if (with_health) read_health(group, ids);
@@ -367,8 +340,8 @@ class GroupSurveyor {
   const runner::RolloutHostOptions& host_;
   std::stop_token stop_;
   const std::vector<std::string> own_hosts_ = runner::own_hosts();
-  // A reboot takes everything on the machine down. So for the cluster and the elections, the machine
-  // has all its addresses, also if the host drains only one of them, or nothing.
+  // A reboot takes everything on the machine down. So for the cluster and the elections, the
+  // machine has all its addresses, also if the host drains only one of them, or nothing.
   KnownMachine whole_machine_{};
   std::vector<std::string> read_rollouts_{host_.rollout};
   std::map<std::string, std::vector<std::string>> resolved_{};

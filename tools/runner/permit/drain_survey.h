@@ -49,7 +49,7 @@ class DrainSurvey {
   DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted)
       : drain_(std::move(drain)), machine_(std::move(machine)), wanted_(wanted) {}
 
-  // The entry of an election's leader moves with the leadership, so it is not counted as an instance.
+  // The entry of an election's leader moves with the leadership, so it counts as no instance.
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
   bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
