@@ -59,8 +59,10 @@ class Cloud(Rig):
                                 "--drain-time", 0, "--until", "true", *flags, "--", "sh", "-c", line)
 
     def is_refused(self, machine: int, why: str) -> None:
+        log = self.folder / "log"
+        before = log.stat().st_size
         self.assertEqual(self.turn(machine, "true", "--timeout", 0).wait(120), 120, self.recent())
-        self.assertIn(why, self.recent().splitlines()[-1])
+        self.assertIn(why, log.read_bytes()[before:].decode())
 
     def seen_in_turn(self, machine: int, command: str, *flags: object) -> list[str]:
         line = f"{CONCLAVE} --endpoints {self.endpoints} {command} > seen"
