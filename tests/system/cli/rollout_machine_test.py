@@ -122,6 +122,7 @@ class Instances(Cloud):
         self.assertEqual(self.seen_in_turn(1, "elect db --leader"), [values[2]])
         self.until("a replica", lambda: self.output("discover", "db-replica", "-w", "addr"))
         self.hold_permit(2)
+        self.assertNotIn(values[2], self.output("discover", "db-replica", "-w", "addr"))
         self.assertEqual(self.output("elect", "db", "--leader").split(), [values[1]])
         self.is_refused(1, "the election db cannot spare this host while h2 holds a permit")
 
