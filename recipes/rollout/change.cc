@@ -177,9 +177,9 @@ void Change::apply_budget(std::int64_t budget, const std::string& latest) {
 // An attempt that misses its deadline and then fails is one failure. But if an operator has
 // forgiven the delay in between, the failure is new.
 void Change::count_failure(const Holder& holder, const std::string& why) {
-  const bool is_delay_counted = std::ranges::count(failures_.overdue, holder.id) > 0 ||
-                                CONCLAVE_PLANTED(forgive_covers_later_failure);
-  if (!holder.failure.empty() || (holder.overdue && is_delay_counted)) return;
+  const bool was_forgiven = std::erase(failures_.forgiven, holder.id) > 0 &&
+                            !CONCLAVE_PLANTED(forgive_covers_later_failure);
+  if (!holder.failure.empty() || (holder.overdue && !was_forgiven)) return;
   announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
@@ -194,11 +194,12 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
                ", last " + holder.id + " (" + why + ")");
 }
 
-void Change::count_delay(const Holder& holder, const std::string& why) {
-  if (holder.is_counted()) return;
-  count_failure(holder, why);
-  if (is_current(holder) && std::ranges::count(failures_.overdue, holder.id) == 0) {
-    failures_.overdue.push_back(holder.id);
+void Change::forgive() {
+  failures_ = {};
+  for (const std::vector<Holder>* hosts : {&snapshot_.holders, &snapshot_.owed_rechecks}) {
+    for (const Holder& host : *hosts) {
+      if (host.overdue && host.failure.empty()) failures_.forgiven.push_back(host.id);
+    }
   }
 }
 
@@ -298,9 +299,10 @@ void Change::settle_overdue(const Holder& holder) {
     txn_.compares.push_back(modified_at(key, holder.mod_revision));
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     put(key, "overdue=1\n");
-    return count_delay(as_permit(holder), kLateRecheckReason);
+    if (!holder.overdue) count_failure(as_permit(holder), kLateRecheckReason);
+    return;
   }
-  count_delay(holder, kOverdueReason);
+  if (!holder.is_counted()) count_failure(holder, kOverdueReason);
   if (snapshot_.plan.value().terms.release_overdue && holder.is_counted()) {
     announce({"release", holder.id, holder.version, kOverdueReason});
     return free_permit(holder, HostState::failed,

@@ -61,6 +61,8 @@ class Change {
   void put(std::string key, std::string value);
   void erase(std::string key, std::string range_end = "");
   Failures& failures() { return failures_; }
+  // Clears the failures and the stop. Whatever fails afterwards counts.
+  void forgive();
   void apply_budget(std::int64_t budget, const std::string& latest);
 
   Txn txn();
@@ -69,7 +71,6 @@ class Change {
   bool is_current(const Holder& holder) const;
   bool is_canary(const std::string& id) const;
   void count_failure(const Holder& holder, const std::string& why);
-  void count_delay(const Holder& holder, const std::string& why);
   // Returns the permit under which a host's second health check counts as a failure.
   Holder as_permit(const Holder& owed_recheck) const;
   void count_begun(Holder& holder);

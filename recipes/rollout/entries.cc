@@ -210,7 +210,7 @@ Tally Tally::decode(std::string_view value, std::int64_t round) {
 void Failures::describe(FieldCodec& codec) {
   codec.always("count", count);
   codec.if_set("stop", stop);
-  codec.if_set("overdue", overdue);
+  codec.if_set("forgiven", forgiven);
 }
 
 std::string Failures::encode(std::int64_t round) const {

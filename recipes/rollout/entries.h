@@ -140,9 +140,9 @@ struct Tally {
 struct Failures {
   std::int64_t count = 0;
   std::string stop{};  // Why failures have stopped the rollout. Empty if they have not.
-  // The hosts whose missed deadline is part of `count`. If such a host then fails, it is not
-  // counted again. `forgive` empties the list, so that a later failure counts.
-  std::vector<std::string> overdue{};
+  // The hosts that were overdue at the latest `forgive`. If one of them then fails, that counts
+  // again. Release 0.5 drops this list, and never counts such a failure.
+  std::vector<std::string> forgiven{};
 
   void describe(session::FieldCodec& codec);
   std::string encode(std::int64_t round) const;

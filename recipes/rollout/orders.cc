@@ -179,7 +179,7 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
       if (CONCLAVE_PLANTED(resume_forgives)) change.failures() = {};
       break;
     case OrderKind::forgive:
-      change.failures() = {};
+      change.forgive();
       change.erase(keys.warnings, prefix_end(keys.warnings));
       break;
     case OrderKind::hold:
