@@ -43,11 +43,13 @@ std::vector<Drain> drains_in(const KeyValue& override_kv) {
     const std::size_t slash = mark.owner.find('/');
     if (mark.owner.starts_with(kOwnerPrefix) && slash != std::string::npos) {
       const std::string_view owner = mark.owner;
+      const session::Fields fields = session::Fields::of(layer.value);
       drains.push_back({.host = mark.host,
                         .rollout = session::decode_part(
                             owner.substr(kOwnerPrefix.size(), slash - kOwnerPrefix.size())),
                         .id = session::decode_part(owner.substr(slash + 1)),
-                        .is_late = session::Fields::of(layer.value).has("late")});
+                        .is_late = fields.has("late"),
+                        .fingerprint = fields.text("fingerprint")});
     }
     layer.value = mark.before;
   }
@@ -60,7 +62,8 @@ std::string with_drain(const KeyValue& override_kv, const Drain& drain) {
   // InstanceOverride::reason has a maximum length, so omit the rollout's name if it is too long.
   if (!drained.check()) drained.reason = "rollout";
   return registry::with_host_decision(override_kv, drain.host, drained, owner_of(drain)) +
-         (drain.is_late ? "late=1\n" : "");
+         (drain.is_late ? "late=1\n" : "") +
+         (drain.fingerprint.empty() ? "" : "fingerprint=" + drain.fingerprint + "\n");
 }
 
 std::string without_drain(const KeyValue& override_kv, const Drain& drain) {

@@ -25,6 +25,8 @@ struct Drain {
   // True if the upgrade need not wait for this service instance to come back. That is the case if
   // the instance registered after the machine was taken out of service, or was not up at that time.
   bool is_late = false;
+  // See KnownMachine::fingerprint. It is empty under --drain-host alone, and in release 0.5.
+  std::string fingerprint{};
 
   std::string permit_key() const;
   std::string plan_key() const;

@@ -54,6 +54,12 @@ struct PlantedBugs {
   bool ends_drain_of_other_plan = false;
   // An instance that returns under a new id escapes the drain of another rollout.
   bool successor_escapes_drain = false;
+  // It recognizes another rollout's drain of an instance that has gone only by the host's id.
+  bool knows_drain_by_id_only = false;
+  // A new instance inherits a drain although the instance that it replaces was in service.
+  bool inherits_outdated_drain = false;
+  // A new instance inherits nothing from a rollout in which the host still has a permit.
+  bool permit_prevents_inheritance = false;
   // It stays drained after an operator's retry, because a standing plan has no more work for it.
   bool stays_drained_after_retry = false;
   // It waits for an instance that was not up before the drain.

@@ -35,10 +35,15 @@ KeyValue instance_in(const TxnResult& answer, const registry::EntryName& name) {
   return key_in(answer, registry::instance_key(name.service, name.id));
 }
 
+bool may_stand_by(const Instance& instance) {
+  const auto standby = instance.metadata.find("standby");
+  return standby != instance.metadata.end() && standby->second == "true";
+}
+
 // A follower that has become the leader during the upgrade is up under another name.
-bool reports_itself_up(const TxnResult& answer, const registry::EntryName& name) {
+bool has_come_back(const TxnResult& answer, const registry::EntryName& name) {
   const Result<Instance> own = registry::decode_instance(name, instance_in(answer, name));
-  if (own) return own->status == InstanceStatus::up;
+  if (own) return own->status == InstanceStatus::up || may_stand_by(*own);
   const Result<Instance> leader =
       registry::decode_instance(name, key_in(answer, leader_key_for(name)));
   return leader && leader->address == name.id;
@@ -75,8 +80,12 @@ rollout::KnownMachine drained_machine(const DrainMachine::Config& config) {
   return machine;
 }
 
+bool awaits_instances(DrainMachine::Goal goal) {
+  return goal == DrainMachine::Goal::put_back || goal == DrainMachine::Goal::put_back_now;
+}
+
 DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
-  if (goal == DrainMachine::Goal::put_back) return DrainSurvey::Wanted::all_drains;
+  if (awaits_instances(goal)) return DrainSurvey::Wanted::all_drains;
   return goal == DrainMachine::Goal::undo ? DrainSurvey::Wanted::own_drains
                                           : DrainSurvey::Wanted::in_service;
 }
@@ -85,7 +94,7 @@ DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
 
 DrainMachine::DrainMachine(Config config)
     : config_(std::move(config)),
-      drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id},
+      drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id, .fingerprint = drained_machine(config_).fingerprint},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
       survey_(drain_, drained_machine(config_), wanted_for(config_.goal)),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
@@ -131,7 +140,7 @@ void DrainMachine::proceed(Instant now) {
     const DrainTarget& target = targets[inherited_];
     if (!survey_.drains_to_inherit(target).empty()) return read_other_drains(now, target);
   }
-  const bool awaits = config_.goal == Goal::put_back && !CONCLAVE_PLANTED(puts_back_before_up);
+  const bool awaits = awaits_instances(config_.goal) && !CONCLAVE_PLANTED(puts_back_before_up);
   if (awaits && awaited_ < targets.size()) {
     return read_target(now, Request::await, targets[awaited_]);
   }
@@ -343,6 +352,7 @@ bool DrainMachine::bears_refusal(Request request) {
 
 void DrainMachine::on_fenced(const TxnResult& answer) {
   fenced_at_ = answer.succeeded ? answer.revision : 0;
+  surveyed_from_ = answer.revision;
   edited_ = 0;
   for (Source& source : sources_) source = {source.prefix, source.prefix};
 }
@@ -393,7 +403,7 @@ void DrainMachine::on_leaders(const TxnResult& answer) {
 void DrainMachine::on_reading(Instant now, Request request, const TxnResult& answer) {
   const auto holder = rollout::Holder::decode("", key_in(answer, drain_.permit_key()).value, 0);
   // The permit's keeper either writes the permit back, or ends this operation.
-  if (config_.goal != Goal::undo && holder.token != config_.holder.token) {
+  if (needs_permit() && holder.token != config_.holder.token) {
     proceed_at_ = now + kDrainPollInterval;
     return;
   }
@@ -407,31 +417,35 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& ans
   proceed_at_ = now + kDrainWatchInterval;
 }
 
-// An upgrade that is still running drains new instances itself, and may be ending its drain right
-// now. So only the drain of a failed upgrade is inherited, and only while that drain exists.
+// A permit does not tell whether the other upgrade still has a process that drains new instances,
+// so its drain is inherited in any case. That upgrade may be ending its drain right now. Rewriting
+// the key from which the drain is copied makes it look for the copy; see edit().
 void DrainMachine::inherit(Instant now, const TxnResult& answer) {
   const DrainTarget& target = survey_.targets().at(inherited_);
   const KeyValue stored = key_in(answer, target.key);
   KeyValue next = stored;
-  std::vector<Compare> compares;
+  std::set<std::string> source_keys;
   for (OtherDrain& other : survey_.drains_to_inherit(target)) {
-    const KeyValue source = key_in(answer, other.key);
-    const KeyValue permit = key_in(answer, other.drain.permit_key());
-    if (!drain_in(source, other.drain) || drain_in(stored, other.drain) ||
-        other.drain.is_attended(permit) || key_in(answer, other.drain.plan_key()).value.empty()) {
+    if (!drain_in(key_in(answer, other.key), other.drain) || drain_in(stored, other.drain) ||
+        key_in(answer, other.drain.plan_key()).value.empty() ||
+        (CONCLAVE_PLANTED(permit_prevents_inheritance) &&
+         other.drain.is_attended(key_in(answer, other.drain.permit_key())))) {
       continue;
     }
     other.drain.is_late = true;
     next.value = rollout::with_drain(next, other.drain);
-    compares.push_back(modified_at(source.key, source.mod_revision));
-    compares.push_back(modified_at(permit.key, permit.mod_revision));
+    source_keys.insert(other.key);
   }
-  if (compares.empty() || is_out_by_operator(stored)) {
+  if (source_keys.empty() || is_out_by_operator(stored)) {
     ++inherited_;
     return proceed(now);
   }
   Txn txn = registry::replace_override(stored, next.value);
-  txn.compares.insert(txn.compares.end(), compares.begin(), compares.end());
+  for (const std::string& key : source_keys) {
+    const KeyValue source = key_in(answer, key);
+    txn.compares.push_back(modified_at(key, source.mod_revision));
+    txn.success.emplace_back(Put{.key = key, .value = source.value});
+  }
   send(now, Request::inheritance, std::move(txn));
 }
 
@@ -445,7 +459,7 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
   const std::optional<rollout::Drain> own = drain_in(key_in(answer, target.key), drain_);
   if (target.election.empty()) {
     const KeyValue instance = instance_in(answer, target.instance);
-    const bool is_up = reports_itself_up(answer, target.instance);
+    const bool is_up = has_come_back(answer, target.instance);
     const bool is_missed = !is_up && own && !own->is_late;
     if (is_missed && !instance.value.empty()) return wait_for(now, target.text(), is_overdue);
     Turnover& turnover = turnover_[target.instance.service];
@@ -467,6 +481,9 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
 }
 
 void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue) {
+  if (config_.goal == Goal::put_back_now) {
+    return end(Error{Errc::refused, "its instance " + instance + " is not up"});
+  }
   if (is_overdue) {
     return end(Error{Errc::timed_out, "its instance " + instance + " was not up at the deadline"});
   }
@@ -485,6 +502,11 @@ void DrainMachine::edit(Instant now, const TxnResult& answer) {
   has_instance_ = !instance_in(answer, target.instance).value.empty();
   if (new_value_ == stored.value) {
     note_edit();
+    return proceed(now);
+  }
+  // Another rollout may have copied this drain to a new instance, which the survey has missed.
+  if (!drains() && stored.mod_revision > surveyed_from_) {
+    fenced_at_.reset();
     return proceed(now);
   }
   Txn txn = registry::replace_override(stored, new_value_);
@@ -529,7 +551,7 @@ void DrainMachine::note_edit() {
     if (std::ranges::count(changed_, target.text()) > 0) return;
     changed_.push_back(target.text());
     if (config_.goal == Goal::keep) note("drained " + target.text());
-  } else if (config_.goal == Goal::put_back) {
+  } else if (awaits_instances(config_.goal)) {
     const std::vector<rollout::Drain> others = rollout::drains_in(stored);
     note(target.text() + " stays out of service, because " +
              (others.empty()

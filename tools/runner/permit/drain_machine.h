@@ -24,11 +24,12 @@ namespace conclave::runner {
 // A leader that sees the drain hands over by itself (election/failover/rules/drain.h). The drain
 // time begins when it has, or when it is clear that it will not.
 //
-// Only the instances that were up before the drain have to be up afterwards.
+// Only the instances that were up before the drain have to be up afterwards. One with the metadata
+// standby=true only has to be registered, because another machine may have taken its work over.
 //
 // A drain covers the machine, whose instances may get new ids at each start. So an instance that
 // has gone counts as up if a new instance of its service is up on the machine, one for one. For the
-// same reason, a new instance inherits the drain that another rollout has left on its service.
+// same reason, a new instance inherits the drain that another rollout has on its predecessor.
 //
 // Each operation first rewrites the permit's receipt, and all its writes compare that key. A
 // delayed request of an earlier operation therefore has no effect.
@@ -43,6 +44,8 @@ class DrainMachine {
     put_back,  // first waits until those that were up report themselves up again
     undo,      // puts them back at once, and needs no permit
     keep,      // drains what appears, and what the store has lost; see keeper()
+    // Like put_back, but it needs no permit, and fails at once if an instance is not up.
+    put_back_now,
   };
   struct Config {
     std::string rollout{};
@@ -148,6 +151,9 @@ class DrainMachine {
   void note(std::string text, bool is_warning = false);
   void end(Result<void> result);
   bool drains() const { return config_.goal == Goal::drain || config_.goal == Goal::keep; }
+  bool needs_permit() const {
+    return config_.goal != Goal::undo && config_.goal != Goal::put_back_now;
+  }
 
   Config config_;
   rollout::Drain drain_;
@@ -157,6 +163,7 @@ class DrainMachine {
 
   // The steps in their order. Each is taken again if something makes it due again.
   std::optional<std::int64_t> fenced_at_{};  // the receipt's revision, once it has been rewritten
+  std::int64_t surveyed_from_ = 0;           // the store's revision before the sources were read
   bool is_surveyed_ = false;                 // all sources have been read once
   std::size_t inherited_ = 0;  // the number of targets that have the drains of other rollouts
   std::size_t awaited_ = 0;    // the number of targets that are up

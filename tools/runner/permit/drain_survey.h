@@ -80,6 +80,7 @@ class DrainSurvey {
   void add_namesakes();
   void mark_newcomers(bool has_begun);
   bool is_drain_of_machine(const rollout::Drain& drain, const DrainTarget& target) const;
+  bool is_outdated(const OtherDrain& other) const;
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
@@ -91,6 +92,8 @@ class DrainSurvey {
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
   std::vector<OtherDrain> other_drains_{};
+  // All drains of each key in `own_drains_`.
+  std::map<std::string, std::vector<rollout::Drain>> shared_drains_{};
   std::set<std::string> idle_keys_{};  // of the targets that were not up in the first pass
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};

@@ -164,22 +164,19 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
 
 HostStep RolloutHostMachine::on_rechecked(std::string failure, int signal) {
   if (signal != 0) return exit(Outcome{.signal = signal});
-  if (recheck_ticket_ == 0) return end_left_drain(failure);
+  if (recheck_ticket_ == 0) {
+    ends_left_drain_ = failure.empty();
+    return ends_left_drain_ ? Step::undo_drain : keep_left_drain(failure);
+  }
   if (failure.empty()) host_.tell(options_.request.id + " has passed its recheck");
   options_.request.rechecked = RolloutRecheck{recheck_ticket_, std::move(failure)};
   return Step::acquire;
 }
 
-// Under --resume a failed check is an error, so that systemd starts the line again.
-HostStep RolloutHostMachine::end_left_drain(const std::string& check_failure) {
-  if (check_failure.empty()) {
-    host_.tell(options_.request.id + " is healthy again, so its drain ends");
-    run_.may_undo_drain = true;
-    return Step::undo_drain;
-  }
-  const Error error{Errc::refused, options_.request.id + " stays drained: " + check_failure};
-  if (options_.resume_only) return exit(error);
-  host_.warn(error.message);
+// This is no error. systemd would restart the line at once, and keep the host's lock from the line
+// that brings about the next reboot.
+HostStep RolloutHostMachine::keep_left_drain(const std::string& why) {
+  host_.warn(options_.request.id + " stays drained: " + why);
   return outcome_ ? Step::exit : acquire();
 }
 
@@ -389,6 +386,11 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
 HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signal) {
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
   has_tried_undo_ = true;
+  if (std::exchange(ends_left_drain_, false)) {
+    if (!done) return keep_left_drain(done.error().message);
+    host_.tell(options_.request.id + " is healthy again, so its drain has ended");
+    run_.may_undo_drain = true;
+  }
   if (done && std::exchange(run_.may_undo_drain, false)) {
     run_.is_drained = false;
     save_or_warn();
@@ -508,7 +510,7 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
       DrainMachine::Config{.rollout = options_.rollout,
                            .holder = permit().holder,
                            .host = drain_host(),
-                           .goal = goal,
+                           .goal = ends_left_drain_ ? DrainMachine::Goal::put_back_now : goal,
                            .drain_time = waits ? Duration(options_.drain_time) : Duration(),
                            .is_proven = options_.has_check,
                            .awaits_hand_over = waits,

@@ -125,7 +125,7 @@ class RolloutHostMachine {
   Step begin(const RolloutPermit& given, int signal);
   Step work();
   Step end_work(bool lost);
-  Step end_left_drain(const std::string& check_failure);
+  Step keep_left_drain(const std::string& why);
   Step postpone(std::string why);
   Step record();
   void note_recorded(bool is_held);
@@ -152,6 +152,7 @@ class RolloutHostMachine {
   bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started
   bool has_tried_undo_ = false;
   bool has_checked_left_drain_ = false;
+  bool ends_left_drain_ = false;  // in the present step `undo_drain`
   bool has_put_back_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // during the work
