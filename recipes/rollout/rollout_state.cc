@@ -196,6 +196,10 @@ class ReportReader {
   // `kvs` must be sorted by key, so that a host's check-in is judged after its reports.
   void read(const Keys& keys, const std::vector<KeyValue>& kvs) {
     for (const KeyValue& kv : kvs) {
+      if (!kv.key.starts_with(keys.gate) && !kv.key.starts_with(keys.zones)) continue;
+      waiting_.insert(session::decode_record<Waiter>(session::Fields::of(kv.value)).id);
+    }
+    for (const KeyValue& kv : kvs) {
       const std::string prefix = kv.key.substr(0, keys.reports.size());
       if (prefix == keys.check_ins) {
         add_check_in(Keys::id_in(prefix, kv.key),
@@ -249,8 +253,9 @@ class ReportReader {
 
   void add_refusal(const std::string& id, HostReport refusal, bool still_waits) {
     if (still_waits) waiting_.insert(id);
+    // A host of release 0.5 does not repeat its report, however long it waits.
     const bool is_old =
-        now_ms_ - std::max(refusal.since_ms, refusal.repeated_ms) >= kPastRefusalShownMs;
+        refusal.repeated_ms != 0 && now_ms_ - refusal.repeated_ms >= kPastRefusalShownMs;
     // The host is due even if its reason has gone. Under a standing plan, a host that has not asked
     // again for long may have no work any more.
     if (is_in_plan(state_.plan, id) && !(is_old && state_.plan.is_standing()))
@@ -275,16 +280,18 @@ class ReportReader {
   }
 
   // A host may miss one run, because it may be rebooting, or the store may be unreachable.
-  // While a host waits or works, its timer starts no further run.
+  // The key of a host that waits for a window has no lease, so it is no sign of life.
   void add_check_in(const std::string& id, const CheckIn& check_in) {
     const std::int64_t seen_ms = std::max(check_in.time_ms, seen_ms_[id]);
     if (check_in.every.count() <= 0 || (now_ms_ - seen_ms) / 2 < check_in.every.count()) return;
     const RolloutHost known = copy_of(id);
-    if (known.state != ShownState::due || known.held || waiting_.contains(id) ||
+    const bool is_idle = known.state == ShownState::due || known.state == ShownState::waiting;
+    if (!is_idle || known.held || waiting_.contains(id) ||
         !is_in_plan(state_.plan, id) || has_ended()) {
       return;
     }
     RolloutHost& host = listed(id);
+    if (std::exchange(host.state, ShownState::due) == ShownState::waiting) --state_.waiting;
     host.since_ms = host.silent_since_ms = seen_ms;
     host.note = "it has stopped asking";
     host.activity.clear();
@@ -296,7 +303,7 @@ class ReportReader {
   const Snapshot& snapshot_;
   const std::int64_t now_ms_;
   std::map<std::string, std::size_t> places_{};    // The index of each host in `state_.hosts`.
-  std::set<std::string> waiting_{};                // The hosts that are waiting for their groups.
+  std::set<std::string> waiting_{};                // The hosts that have a key with a lease.
   std::map<std::string, std::int64_t> seen_ms_{};  // The time of each host's latest report.
 };
 

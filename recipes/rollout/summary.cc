@@ -45,16 +45,17 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   });
   const auto is_blocked = [&state](const RolloutHost& host) {
     return state.outcome == RolloutState::Outcome::under_way && !host.held &&
-           host.is_reason_current &&
            (host.activity == name_of(RolloutReason::group_short) ||
             host.activity == name_of(RolloutReason::no_drain_host));
   };
   if_any_host(state, is_blocked, [&](const RolloutHost& host, std::int64_t count) {
     // Report a notice instead of a problem during the first minute, because a machine that has just
     // been upgraded may need time to catch up.
+    const std::string who = host.is_reason_current
+                                ? summary::first_and_more(host.id, count, "is", "are")
+                                : summary::first_and_more(host.id, count, "was", "were");
     out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
-                            summary::first_and_more(host.id, count, "is", "are") + " " + host.note,
-                            host.activity_since_ms});
+                            who + " " + host.note, host.activity_since_ms});
   });
   if_any_host(state, is_silent, [&](const RolloutHost& host, std::int64_t count) {
     out.problem("silent",

@@ -25,10 +25,14 @@ constexpr BooleanFlag kRebootIfNeededFlag{"reboot-if-needed"};
 constexpr BooleanFlag kRebootFlag{"reboot"};
 constexpr BooleanFlag kHostResumeFlag{"resume"};
 constexpr DurationFlag kHostEveryFlag{"every"};
+constexpr BooleanFlag kCheckInFlag{"check-in"};
 constexpr TextFlag kBootIdFileFlag{"boot-id-file", ValueKind::path};
 
 Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments) {
-  if (arguments.command.empty() && !arguments.has(kHostEveryFlag)) {
+  if (arguments.get(kCheckInFlag)) {
+    if (!arguments.command.empty()) return usage_error("--check-in runs no COMMAND");
+    if (!arguments.has(kHostEveryFlag)) return usage_error("--check-in needs --every");
+  } else if (arguments.command.empty()) {
     return usage_error("conclave rollout run needs a COMMAND, after --");
   }
   runner::RolloutRunOptions options;
@@ -85,7 +89,7 @@ int check_in(const Arguments& arguments, const runner::RolloutRunOptions& option
 int run_rollout_run(const Arguments& arguments) {
   const auto options = rollout_run_options(arguments);
   if (!options) return fail(options.error());
-  if (arguments.command.empty()) return check_in(arguments, *options);
+  if (arguments.get(kCheckInFlag)) return check_in(arguments, *options);
   return finish(arguments, runner::run_rollout_host(*options));
 }
 
@@ -117,6 +121,7 @@ constexpr Flag kRolloutRunFlags[] = {
     {kHostEveryFlag,
      {.help = "promise to run this often; conclave status reports a host that is silent for twice "
               "as long"}},
+    {kCheckInFlag, {.help = "only renew the promise of --every, and ask for no permit"}},
     kConflictRow,
     kQuietRow,
     {kStateDirFlag,
@@ -170,6 +175,7 @@ constexpr std::string_view kRolloutRunDetails =
     "instances are drained before COMMAND starts, and later ones when they register. They return "
     "to service when --until has succeeded and those that were up before are up again, and only "
     "then is the permit released. If they are not up by the plan's deadline, the host has failed. "
+    "An instance that is registered with --meta standby=true may come back with any status. "
     "A failed host stays drained until a later run of the same rollout succeeds, or until you run "
     "conclave override --host HOST --clear.\n"
     "\n"
@@ -180,9 +186,8 @@ constexpr std::string_view kRolloutRunDetails =
     "the check of --until once more. With --timeout or --resume, conclave may exit earlier. "
     "The host's next rollout run then does the recheck, and the next wave waits for it.\n"
     "\n"
-    "With --every and without COMMAND, conclave only checks in: it renews the host's promise, and "
-    "asks for no permit. Use that on a host that asks only when it has work. conclave rollout "
-    "retire ends the promise.\n"
+    "A host that asks only when it has work can keep the promise of --every with --check-in, "
+    "which takes no COMMAND. conclave rollout retire ends the promise.\n"
     "\n"
     "The default --state-dir is /var/lib/conclave-pinned for root, and "
     "~/.local/state/conclave-pinned for other users.\n"

@@ -1,5 +1,6 @@
 #include "conclave/runner/permit/rollout_policy.h"
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <memory>
@@ -120,6 +121,7 @@ class RolloutPolicy {
   }
 
   Result<Outcome> run(const std::optional<RolloutRun>& saved) {
+    const std::jthread check_ins = keep_checking_in();
     for (Step step = machine_.start(saved); step != Step::exit;) step = take(step);
     // A line with --resume only gives a permit back, and never asks for the next.
     if (!machine_.declined().empty() && !options_.host.resume_only) {
@@ -128,10 +130,6 @@ class RolloutPolicy {
     if (machine_.run().phase == RolloutRun::Phase::rebooting) {
       report(rollout::kRebootingActivity, "it waits for a reboot");
     }
-    // While this process waited or worked, the host's timer could not start another to check in.
-    if (options_.every.count() != 0) {
-      static_cast<void>(reporter_.check_in(options_.every, std::chrono::seconds(1)));
-    }
     return machine_.outcome();
   }
 
@@ -139,6 +137,19 @@ class RolloutPolicy {
   using Step = RolloutHostMachine::Step;
   using Goal = rollout::RolloutKeeper::Goal;
   using DrainGoal = DrainMachine::Goal;
+
+  // While this process waits or works, the host's timer starts no other that could check in.
+  // The last check-in comes when the returned thread is destroyed.
+  std::jthread keep_checking_in() const {
+    if (options_.every.count() == 0) return {};
+    return std::jthread([this](const std::stop_token& stop) {
+      constexpr Duration kTimeout = std::chrono::seconds(1);
+      do {
+        sleep_for(std::max<Duration>(options_.every / 2, kTimeout), stop);
+        static_cast<void>(reporter_.check_in(options_.every, kTimeout));
+      } while (!stop.stop_requested());
+    });
+  }
 
   Step take(Step step) {
     if (step != Step::drain && step != Step::run_command && step != Step::put_back) keeper_.reset();
