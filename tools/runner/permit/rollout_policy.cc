@@ -45,11 +45,12 @@ constexpr int kNoRebootNeededStatus = 3;
 // lists them here. Conclave's own units do not count, because they are about to end. A reboot does
 // not cure everything that needrestart reports, such as a newer kernel that is not the default.
 // A version reboots a host at most once, but a standing plan would do so for ever. So there the
-// verdict counts only if dpkg has changed a package since the boot.
+// verdict counts only if dpkg has changed a package since the boot. A needrestart that runs out of
+// time cannot tell, which counts as outdated. Cron's PATH lacks the folder of needrestart.
 constexpr const char* kRebootIfNeededLine = R"sh(
 is_outdated() {
-  verdict=$(timeout 45 needrestart -b -r l 2>/dev/null </dev/null)
-  echo "$verdict" | grep -Ev ': conclave-(rollout@|reboot)' |
+  verdict=$(PATH=$PATH:/usr/sbin:/sbin timeout 45 needrestart -b -r l 2>/dev/null </dev/null)
+  test $? = 124 || echo "$verdict" | grep -Ev ': conclave-(rollout@|reboot)' |
     grep -Eq '^NEEDRESTART-(KSTA: [23]|UCSTA: 2|SVC:|SESS:)' || return
   test -n "$CONCLAVE_ROLLOUT_VERSION" ||
     find /var/lib/dpkg/info -maxdepth 0 -newermt "@$(sed -n 's/^btime //p' /proc/stat)" \
@@ -479,6 +480,11 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   const std::optional<RolloutRun>& saved = *loaded;
   // A unit that runs at every boot then needs neither a password nor the store.
   if (!saved && host.resume_only) return Outcome{};
+  // Looking names up can be slow, and would keep the lock from a process that has work.
+  if (host.resume_only && saved.value().phase == RolloutRun::Phase::ended &&
+      !saved.value().is_drained && options.every.count() == 0) {
+    return Outcome{};
+  }
   const Result<std::string> boot_id =
       read_boot_id(options.boot_id_file,
                    host.reboots || host.reboots_if_needed || (saved && saved->needs_reboot));
