@@ -286,8 +286,8 @@ class ReportReader {
     if (check_in.every.count() <= 0 || (now_ms_ - seen_ms) / 2 < check_in.every.count()) return;
     const RolloutHost known = copy_of(id);
     const bool is_idle = known.state == ShownState::due || known.state == ShownState::waiting;
-    if (!is_idle || known.held || waiting_.contains(id) ||
-        !is_in_plan(state_.plan, id) || has_ended()) {
+    if (!is_idle || known.held || waiting_.contains(id) || !is_in_plan(state_.plan, id) ||
+        has_ended()) {
       return;
     }
     RolloutHost& host = listed(id);

@@ -94,7 +94,10 @@ DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
 
 DrainMachine::DrainMachine(Config config)
     : config_(std::move(config)),
-      drain_{.host = config_.host, .rollout = config_.rollout, .id = config_.holder.id, .fingerprint = drained_machine(config_).fingerprint},
+      drain_{.host = config_.host,
+             .rollout = config_.rollout,
+             .id = config_.holder.id,
+             .fingerprint = drained_machine(config_).fingerprint},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
       survey_(drain_, drained_machine(config_), wanted_for(config_.goal)),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
