@@ -38,7 +38,6 @@ class Unit:
     stop_line: str = ""
     reload_line: str = ""
     success_statuses: tuple[int, ...] = (0,)
-    wants: tuple[str, ...] = ()  # the units that start with it, unless they are running
     process: subprocess.Popen | None = None
     start_at: float | None = None
 
@@ -314,8 +313,7 @@ class Host:
             if not unit.stop_line and (status not in unit.success_statuses or unit.restarts_after_success):
                 unit.start_at = time.monotonic() + unit.restart_s
         if not unit.process and unit.start_at is not None and unit.start_at <= time.monotonic():
-            for each in *(self.units[wanted] for wanted in unit.wants), unit:
-                each.process, each.start_at = each.process or self.spawn(each.line, self.output), None
+            unit.process, unit.start_at = self.spawn(unit.line, self.output), None
 
     def serve(self, request: pathlib.Path, words: list[str]) -> None:
         """Carries out a call of systemctl."""

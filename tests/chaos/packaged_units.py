@@ -33,11 +33,11 @@ def unit_of(name: str, service_file: str, variables: dict[str, str], timer_s: fl
     def lines(key: str) -> list[str]:
         return [command_line(text, name.partition("@")[2], variables) for found, text in assignments(service_file) if found == key]
 
-    # A leading dash tells systemd to ignore the command's failure.
-    conditions = "".join(f"{line[1:]} || true\n" if line.startswith("-") else f"{line} || exit 0\n" for line in lines("ExecCondition"))
+    # ExecStopPost is played only after a condition that has failed. Its leading dash tells systemd to ignore a failure.
+    skip = "".join(f"SERVICE_RESULT=exec-condition {line.removeprefix('-')} || true; " for line in lines("ExecStopPost"))
+    conditions = "".join(f"{line} || {{ {skip}exit 0; }}\n" for line in lines("ExecCondition"))
     unit = Unit(f"export UNIT={name}\n{conditions}exec {lines('ExecStart')[0]}",
-                success_statuses=(0, *map(int, " ".join(lines("SuccessExitStatus")).split())),
-                wants=tuple(re.findall(r"(conclave-\S+)\.service", " ".join(lines("Wants")))))
+                success_statuses=(0, *map(int, " ".join(lines("SuccessExitStatus")).split())))
     if timer_s is not None:
         unit.restart_s, unit.restarts_after_success = timer_s, True
     return unit

@@ -136,17 +136,16 @@ class Settings(unittest.TestCase):
 class PackagedUnits(unittest.TestCase):
     def test_a_line_is_expanded_as_systemd_does_it(self):
         variables = variables_in('#PLAN=other\nPLAN=reboots\nOPTIONS=--drain --ttl 8\nHEALTHY="a b"\n')
-        unit = unit_of("job@night", "ExecCondition=-first\nExecCondition=second\nSuccessExitStatus=75 120\n"
-                       "Wants=network-online.target conclave-other.service\n"
+        unit = unit_of("job@night", "ExecCondition=first\nExecStopPost=-last\nSuccessExitStatus=75 120\n"
                        "ExecStart=run %i ${PLAN} $OPTIONS ${HEALTHY} '\\\necho $${x%%y}'\n", variables)
         *before, start = unit.line.splitlines()
-        self.assertEqual(before, ["export UNIT=job@night", "first || true", "second || exit 0"])
+        self.assertEqual(before, ["export UNIT=job@night", "first || { SERVICE_RESULT=exec-condition last || true; exit 0; }"])
         self.assertEqual(shlex.split(start), ["exec", "run", "night", "reboots", "--drain", "--ttl", "8", "a b", " echo ${x%y}"])
-        self.assertEqual((unit.success_statuses, unit.wants, unit.restarts_after_success), ((0, 75, 120), ("conclave-other",), False))
+        self.assertEqual((unit.success_statuses, unit.restarts_after_success), ((0, 75, 120), False))
 
     def test_the_packaged_services_drain_without_an_address_and_need_no_control_groups(self):
         units = packaged_units(Release(TREE, TREE), "--ttl 8", 12)
         for unit in units.values():
             self.assertRegex(unit.line, "exec conclave rollout run (upgrades|reboots) .*--drain ")
             self.assertNotRegex(unit.line, r"--drain-host|\*/cgroup")
-            self.assertLessEqual(set(unit.wants), set(units))
+        self.assertIn("systemctl start --no-block conclave-reboot-done", units["conclave-reboot"].line)

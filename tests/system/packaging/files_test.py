@@ -104,7 +104,8 @@ class Files(Rig):
 
     def test_systemctl_cat_has_the_instructions_of_a_timer(self) -> None:
         for timer in (PACKAGING / "systemd").glob("*.timer"):
-            self.assertIn("systemctl enable --now " + timer.name.replace("@", "@NAME"), timer.read_text())
+            [enabled] = re.findall("^PartOf=(.*)", timer.read_text(), re.M) or [timer.name]
+            self.assertIn("systemctl enable --now " + enabled.replace("@", "@NAME"), timer.read_text())
 
     def test_the_packaged_manual_is_whole(self) -> None:
         if not shutil.which("dpkg-query"):

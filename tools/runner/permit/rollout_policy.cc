@@ -145,10 +145,10 @@ class RolloutPolicy {
     if (options_.every.count() == 0) return {};
     return std::jthread([this](const std::stop_token& stop) {
       constexpr Duration kTimeout = std::chrono::seconds(1);
-      do {
-        sleep_for(std::max<Duration>(options_.every / 2, kTimeout), stop);
-        static_cast<void>(reporter_.check_in(options_.every, kTimeout));
-      } while (!stop.stop_requested());
+      const auto check_in = [&] { static_cast<void>(reporter_.check_in(options_.every, kTimeout)); };
+      check_in();
+      while (sleep_for(std::max<Duration>(options_.every / 2, kTimeout), stop)) check_in();
+      check_in();
     });
   }
 
