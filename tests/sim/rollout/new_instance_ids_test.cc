@@ -211,10 +211,55 @@ TEST_F(NewIdsOfAFailedMachine, TheDrainOfADeletedRolloutIsNotInherited) {
   EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
 }
 
-TEST_F(NewIdsOfAFailedMachine, AnUpgradeThatRunsAgainIsLeftToDrainByItself) {
+TEST_F(NewIdsOfAFailedMachine, TheDrainOfAnUpgradeThatHasKeptItsPermitIsInheritedToo) {
   put(failed_.plan_key(), "round=1\n");
   put(failed_.permit_key(), holder_.encode());
-  EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
+  EXPECT_EQ(overrides_after_reboot(false), (Names{"web/1", "web/2"}));
+}
+
+TEST_F(NewIdsOfAFailedMachine, TheSuccessorOfAnInstanceInServiceInheritsNothing) {
+  put(failed_.plan_key(), "round=1\n");
+  put("+svc/web/0/override", rollout::with_drain({}, failed_));
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  announce("web/2");
+  ASSERT_TRUE(begin(Goal::drain, /*has_begun=*/true));
+  EXPECT_TRUE(begin(Goal::put_back));
+  EXPECT_EQ(overrides(), Names{"web/0"});
+}
+
+// Both machines have the same address, and the other plan knows them under other ids.
+TEST_F(NewInstanceIds, TheFingerprintTellsWhoseDrainCoversWhatHasGone) {
+  for (const std::string owner : {"mine", "theirs"}) {
+    rollout::Drain drain{.host = "here", .rollout = "other", .id = owner, .fingerprint = owner + "/1"};
+    put(drain.plan_key(), "round=1\n");
+    put(registry::override_key(owner, "1"), rollout::with_drain({}, drain));
+    announce(owner + "/2", "starting");
+    drain.rollout = "r";
+    put("+elect/db/s/drain/" + owner, rollout::with_drain({}, drain));
+  }
+  DrainMachine::Config config{
+      .rollout = "r", .holder = holder_, .host = "here", .is_proven = true, .fingerprint = "mine/2"};
+  config.holder.fingerprint = "mine/1";
+  ASSERT_TRUE(begin(DrainMachine(config)));
+  config.goal = Goal::put_back;
+  ASSERT_TRUE(begin(DrainMachine(config)));
+  EXPECT_EQ(overrides(), (Names{"mine/1", "mine/2", "theirs/1"}));
+  EXPECT_EQ(store_.find("+elect/db/s/drain/mine"), nullptr);
+  EXPECT_NE(store_.find("+elect/db/s/drain/theirs"), nullptr);
+}
+
+TEST_F(NewInstanceIds, ADrainThatIsCopiedWhileItEndsEndsOnTheCopyToo) {
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  announce("web/1", "starting");
+  ASSERT_FALSE(begin(Goal::put_back));
+  const std::string drained = store_.find("+svc/web/1/override")->value;
+  for (const char* key : {"+svc/web/1/override", "+svc/web/2/override"}) put(key, drained + "late=1\n");
+  announce("web/1");
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
 }
 
 TEST_F(NewInstanceIds, AnInstanceThatAnOperatorHasDrainedReplacesNothing) {

@@ -110,10 +110,18 @@ std::optional<rollout::Drain> RolloutChecker::drain_of(const std::string& id,
 bool RolloutChecker::set_unproven(const std::string& id, bool is_unproven) {
   const bool was_unproven = unproven_.erase(id) > 0;
   if (is_unproven && drain_of(id)) unproven_.insert(id);
+  if (!unproven_.contains(id)) awaiting_repair_.erase(id);
+  if (unproven_.contains(id) && !was_unproven && known_.plan) awaiting_repair_.insert(id);
   return was_unproven;
 }
 
+std::int64_t RolloutChecker::idle_since(const std::string& id) const {
+  const auto found = idle_since_.find(id);
+  return found == idle_since_.end() ? 1 : found->second;
+}
+
 void RolloutChecker::check_drains() {
+  if (!known_.plan) awaiting_repair_.clear();
   std::erase_if(unproven_, [this](const std::string& id) {
     if (drain_of(id)) return false;
     if (known_.plan) fail(id + " was revived without passing the check of " + keys_.name);
@@ -198,6 +206,7 @@ void RolloutChecker::check_stop() {
 
 void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
   const std::string id = rollout::Keys::id_in(keys_.holders, event.kv.key);
+  idle_since_[machine_of(id)] = event.type == Event::Type::put ? 0 : event.kv.mod_revision;
   if (event.type != Event::Type::put) {
     const rollout::Holder gone = known_.holders.at(id);
     known_.holders.erase(id);
@@ -331,7 +340,7 @@ void RolloutChecker::check_majority(const rollout::Holder& holder) {
 void RolloutChecker::take_pair_override(const std::string& id, const KeyValue& kv) {
   pair_changes_[id] = simulation_.world.now();
   for (const rollout::Drain& drain : rollout::drains_in(kv)) {
-    if (drain.id != id) fail(drain.id + " has drained the instance of another machine");
+    if (machine_of(drain.id) != id) fail(drain.id + " has drained the instance of another machine");
   }
 }
 
@@ -341,15 +350,15 @@ void RolloutChecker::check_pair(const rollout::Holder& holder) {
   const auto is_in_pair = [&store](const std::string& id) {
     return store.find(registry::instance_key(kPairService, id)) != nullptr;
   };
-  if (!is_in_pair(holder.id) ||
-      store.find(registry::override_key(kPairService, holder.id)) != nullptr ||
-      simulation_.world.now() < pair_changes_[holder.id] + kLatestArrival) {
+  const std::string own = machine_of(holder.id);
+  if (!is_in_pair(own) || store.find(registry::override_key(kPairService, own)) != nullptr ||
+      simulation_.world.now() < pair_changes_[own] + kLatestArrival) {
     return;
   }
   simulation_.count("pair checked");
   for (const State* state : {&known(), &other_rollout_->known()}) {
     for (const auto& [id, permit] : state->holders) {
-      if (id == holder.id || !is_in_pair(id)) continue;
+      if (machine_of(id) == own || !is_in_pair(machine_of(id))) continue;
       fail(holder.id + " takes the last instance of a service while " + id + " is away");
     }
   }

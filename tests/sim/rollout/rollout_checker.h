@@ -24,6 +24,14 @@ inline constexpr const char* kRolloutService = "web";
 // If two rollouts run, two of the hosts also have an instance of this service, which is always up.
 // Its id is the host's, and its address does not tell on which machine it runs.
 inline constexpr const char* kPairService = "pair";
+// If two rollouts run, each machine has an instance of this service with a new id at each boot.
+inline constexpr const char* kWorkerService = "worker";
+// The second rollout knows each machine by its id in the first one, followed by this.
+inline constexpr const char* kDomain = ".lan";
+
+inline std::string machine_of(const std::string& id) {
+  return id.substr(0, id.find(kDomain));
+}
 
 // Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of
 // its rules, and counts hosts and failures itself.
@@ -79,6 +87,10 @@ class RolloutChecker {
   // A host is unproven from the start of its command until its check passes. This rollout's drain
   // of such a host must stay, unless the rollout is deleted. Returns the former value.
   bool set_unproven(const std::string& id, bool is_unproven);
+  // Whether the host is unproven, and the rollout has not been deleted since its command started.
+  bool awaits_repair(const std::string& id) const { return awaiting_repair_.contains(id); }
+  // The revision since which the machine has had no permit. It is 0 while it has one.
+  std::int64_t idle_since(const std::string& id) const;
 
   // The hosts that have a member of a cluster, and since when that is down; max: it is up. The
   // simulated store does not depend on them.
@@ -120,6 +132,8 @@ class RolloutChecker {
   std::map<std::string, Instant> repaired_;
   std::map<std::string, Instant> pair_changes_;  // the latest of each override, by host
   std::set<std::string> unproven_;
+  std::set<std::string> awaiting_repair_;
+  std::map<std::string, std::int64_t> idle_since_;
   std::set<std::string> tokens_;
   std::set<std::string> freed_;
   std::set<std::pair<std::string, std::int64_t>> worked_;  // host and round

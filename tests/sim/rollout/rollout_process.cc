@@ -1,6 +1,8 @@
 #include "tests/sim/rollout/rollout_process.h"
 
+#include <algorithm>
 #include <csignal>
+#include <iterator>
 #include <utility>
 
 #include <sys/wait.h>
@@ -251,10 +253,73 @@ void RolloutProcess::check_start_of_command() {
       !checker_.drain_of(id(), kPairService) && !checker_.was_freed(own.token)) {
     simulation_.fail(own.id + " has not recognized its own instance");
   }
+  if (instance == nullptr || instance->mod_revision != computer_.up_revision) return;
+  computer_.was_up = true;
   const std::optional<rollout::Drain> drain = checker_.drain_of(id());
-  if (setting_.has_no_faults && drain && drain->is_late) {
+  if (drain && drain->is_late && !computer_.shares_id) {
     simulation_.fail(own.id + " will not wait for an instance that was up");
   }
+}
+
+std::set<std::string> RolloutProcess::workers_drained_by(const RolloutChecker& rollout) const {
+  std::set<std::string> keys;
+  for (const auto& [key, kv] : simulation_.server.store().keys()) {
+    if (!key.starts_with(registry::service_prefix(kWorkerService) + id() + "-")) continue;
+    if (std::ranges::count(rollout::drains_in(kv), rollout.keys().name, &rollout::Drain::rollout) > 0) {
+      keys.insert(key);
+    }
+  }
+  return keys;
+}
+
+std::string RolloutProcess::present_worker() const {
+  for (const auto& [key, kv] : simulation_.server.store().keys()) {
+    if (!key.starts_with(registry::service_prefix(kWorkerService) + id() + "-")) continue;
+    const registry::EntryName name = registry::parse_key(key).value();
+    if (name.kind == registry::EntryName::Kind::instance) {
+      return registry::override_key(name.service, name.id);
+    }
+  }
+  return "";
+}
+
+// A drain that an earlier process has begun keeps what was noted for it.
+void RolloutProcess::note_state_before_drain() {
+  const bool is_first = host().run().starts == 0;
+  if (!checker_.drain_of(id())) {
+    const KeyValue* instance = own_entry(false);
+    const bool is_up = instance != nullptr && !instance->value.ends_with("restarting\n") &&
+ !instance->value.ends_with("status=down\n");
+    computer_.up_revision = is_first && is_up ? instance->mod_revision : 0;
+    computer_.was_up = false;
+  }
+  const RolloutChecker* other = checker_.other_rollout();
+  if (other == nullptr || !workers_drained_by(checker_).empty()) return;
+  const bool serves = is_first && !workers_drained_by(*other).contains(present_worker());
+  computer_.served_since = serves ? other->idle_since(id()) : 0;
+}
+
+// Returns the check for the time when this run has put the machine back. Under whatever id, the
+// worker must be as the other rollout has left it.
+std::function<void()> RolloutProcess::check_of_worker() {
+  const RolloutChecker* other = checker_.other_rollout();
+  if (other == nullptr) return [] {};
+  std::vector<std::string> shared;
+  std::ranges::set_intersection(workers_drained_by(checker_), workers_drained_by(*other),
+                                std::back_inserter(shared));
+  const bool was_broken = !shared.empty() && other->awaits_repair(id());
+  return [this, other, shared, was_broken] {
+    const std::set<std::string> drained = workers_drained_by(*other);
+    const bool serves = !drained.contains(present_worker());
+    if (was_broken && other->awaits_repair(id())) {
+      if (std::ranges::count(shared, present_worker()) == 0) simulation_.count("drain inherited");
+      if (serves) simulation_.fail(id() + " serves under a new id without its repair");
+    }
+    if (computer_.served_since != 0 && computer_.served_since == other->idle_since(id())) {
+      if (!drained.empty()) simulation_.count("an outdated drain");
+      if (!serves) simulation_.fail(id() + " has not come back as it was");
+    }
+  };
 }
 
 // The result changes with each order and each failure, so an equal one shows an unbroken stop.
@@ -332,13 +397,15 @@ void RolloutProcess::change_drain(DrainGoal goal) {
                                   : host().on_put_back(ended, 0, lost));
   };
   const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
+  if (goal == DrainGoal::drain) note_state_before_drain();
   std::function<void()> check_other_drain = [] {};
+  if (goal == DrainGoal::put_back) check_other_drain = check_of_worker();
   if (goal == DrainGoal::put_back && !computer_.shares_id && checker_.other_rollout() == nullptr &&
       world_.chance(1, 4)) {
     check_other_drain = add_other_drain();
   }
-  const std::optional<rollout::Drain> drain = checker_.drain_of(id());
-  const bool was_up = drain && !drain->is_late && !computer_.is_reboot_timer;
+  // An upgrade may restart the instance at any moment of the reboot plan's run.
+  const bool was_up = computer_.was_up && !computer_.is_reboot_timer;
   const auto driver = std::make_shared<machine::OperationDriver<DrainMachine>>(
       client_, drainer,
       [this, goal, drainer, go_on, check_other_drain, was_up](const Result<void>& ended) {
@@ -437,7 +504,10 @@ void RolloutProcess::record() {
     }
     const bool is_new_success = ended && host().run().phase == RolloutRun::Phase::ending &&
                                 host().run().result == RolloutResult{} && checker_.restores() == 0;
-    if (is_new_success && checker_.drain_of(id()) && !holder().machine.empty() &&
+    const bool is_drained = checker_.other_rollout() == nullptr
+                                ? own_entry(true) != nullptr
+                                : checker_.drain_of(id()) || !workers_drained_by(checker_).empty();
+    if (is_new_success && is_drained && !holder().machine.empty() &&
         !computer_.shares_id && checker_.state_of(holder().id) == RolloutHost::State::done) {
       simulation_.fail(holder().id + " has succeeded, and is still drained");
     }

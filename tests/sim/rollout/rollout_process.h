@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "conclave/rollout/groups.h"
@@ -42,6 +43,11 @@ struct RolloutComputer {
   // with --resume, whose command says "not now".
   bool is_reboot_timer = false;
   bool needs_reboot = false;
+  // What the simulation has seen when the host's present drain began, whatever the host has noted.
+  std::int64_t up_revision = 0;  // of its instance of kRolloutService; 0 if that was not up
+  bool was_up = false;           // and that instance was unchanged when the command started
+  // RolloutChecker::idle_since() of the other rollout, if the machine's worker was in service.
+  std::int64_t served_since = 0;
 };
 
 // One boot of a host, whose timer starts `rollout run` again and again. The shipped machine decides
@@ -77,7 +83,13 @@ class RolloutProcess final : public RecipeProcess {
   void settle();
   void reboot_if_needed();
   rollout::GroupSurvey survey() const;
-  const std::string& id() const { return computer_.options.request.id; }
+  std::string id() const { return machine_of(computer_.options.request.id); }
+  // The override keys of the machine's past and present instances of kWorkerService, if they have a
+  // drain of that rollout.
+  std::set<std::string> workers_drained_by(const RolloutChecker& rollout) const;
+  std::string present_worker() const;  // its override key; empty if there is no worker
+  void note_state_before_drain();
+  std::function<void()> check_of_worker();
   const KeyValue* own_entry(bool is_override);
   int draw_wait_status();
   void work_for(Duration longest, const std::function<void(bool lost)>& then);

@@ -35,13 +35,17 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
 TEST(RolloutSimulation, HoldsWithTwoPlansOnTheSameHosts) {
   expect_no_violation(
       40, rollout_on(RolloutDay::two_plans),
-      {"stays drained for the other rollout", "healthy after a retry", "pair checked"});
+      {"stays drained for the other rollout", "healthy after a retry", "pair checked", "drain inherited", "an outdated drain"});
 }
 
 TEST(RolloutSimulation, FindsEachPlantedBugOfTwoPlans) {
   expect_bugs_found(1000, rollout_on(RolloutDay::two_plans), bugs_of_two_plans());
   expect_bugs_found(1000, rollout_on(RolloutDay::two_plans),
                     {{PLANTED_BUG(runner, ends_drain_of_other_plan), "was revived"},
+                     {PLANTED_BUG(runner, successor_escapes_drain), "without its repair"},
+                     {PLANTED_BUG(runner, knows_drain_by_id_only), "without its repair"},
+                     {PLANTED_BUG(runner, permit_prevents_inheritance), "without its repair"},
+                     {PLANTED_BUG(runner, inherits_outdated_drain), "as it was"},
                      {PLANTED_BUG(runner, stays_drained_after_retry), "stays drained"}});
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <memory>
 #include <set>
 #include <utility>
@@ -125,6 +126,7 @@ class RolloutSimulation final : public Simulation {
                                         .request = computers_[i].options.request,
                                         .has_check = true},
                             .is_reboot_timer = true});
+      computers_.back().options.request.id += kDomain;
     }
     RolloutPlan plan{.fleet = fleet_};
     draw_limits(plan);
@@ -138,7 +140,7 @@ class RolloutSimulation final : public Simulation {
     computers_.at(static_cast<std::size_t>(fleet_ + number)).needs_reboot = true;
     if (world.chance(1, 3)) help_reboots();
     if (world.chance(1, 6)) {
-      order({.kind = Order::release, .host = host(draw(fleet_))}, reboots_->checker.keys());
+      order({.kind = Order::release, .host = host(draw(fleet_)) + kDomain}, reboots_->checker.keys());
     }
   }
 
@@ -146,8 +148,8 @@ class RolloutSimulation final : public Simulation {
   void help_reboots() {
     const RolloutChecker& checker = reboots_->checker;
     for (std::int64_t i = 0; i < fleet_; ++i) {
-      if (has_failed(checker, host(i)))
-        order({.kind = Order::retry, .host = host(i)}, checker.keys());
+      const std::string id = host(i) + kDomain;
+      if (has_failed(checker, id)) order({.kind = Order::retry, .host = id}, checker.keys());
     }
     if (checker.known().stored_failures.find("stop=") != std::string::npos) {
       order({.kind = Order::forgive}, checker.keys());
@@ -161,16 +163,23 @@ class RolloutSimulation final : public Simulation {
                : checker.state_of(id) == RolloutHost::State::failed;
   }
 
-  // Gives the machine the fingerprint of its new boot, and registers its instance of kPairService.
-  // The first host's instance is behind NAT, and the second host's is on the bridge.
+  std::string worker_key(const std::string& id) {
+    return registry::instance_key(kWorkerService, id + "-" + std::to_string(boots_[id]));
+  }
+
+  // Gives the machine the fingerprint of its new boot, and registers its instances. In
+  // kPairService, the first host's is behind NAT, and the second host's is on the bridge.
   // Returns false if the store is full.
   bool identify(RolloutComputer& computer) {
     RolloutRequest& request = computer.options.request;
-    request.fingerprint = request.id + "/" + request.id + "-boot-" + std::to_string(computer.boot);
-    const bool is_on_bridge = request.id == host(1);
-    if (request.id != host(0) && !is_on_bridge) return true;
+    const std::string id = machine_of(request.id);
+    request.fingerprint = id + "/" + id + "-boot-" + std::to_string(boots_[id]);
+    const Put worker{.key = worker_key(id), .value = "address=" + request.drain_host + ":84\n"};
+    if (!commit({.success = {worker}})) return false;
+    const bool is_on_bridge = id == host(1);
+    if (id != host(0) && !is_on_bridge) return true;
     const Instance instance{.address = (is_on_bridge ? kBridgeAddress : "203.0.113.1") + ":83"s};
-    const Put put{.key = registry::instance_key(kPairService, request.id),
+    const Put put{.key = registry::instance_key(kPairService, id),
                   .value = registry::encode(instance, {1, 1}, {request.fingerprint, is_on_bridge})};
     return commit({.success = {put}}).has_value();
   }
@@ -255,9 +264,12 @@ class RolloutSimulation final : public Simulation {
     if (process.executor().crashed()) return;
     const Duration outage = world.between(1s, !ending && world.chance(1, 3) ? 60s : 5s);
     const RolloutRequest& request = process.computer().options.request;
+    const std::string id = machine_of(request.id);
+    if (reboots_) apply(Delete{.key = worker_key(id)});
+    ++boots_[id];
     for (const auto& each : processes_) {
       RolloutComputer& computer = each->computer();
-      const bool is_on_machine = computer.options.request.id == request.id &&
+      const bool is_on_machine = machine_of(computer.options.request.id) == id &&
                                  computer.options.request.machine == request.machine;
       if (!is_on_machine || each->executor().crashed()) continue;
       each->executor().crash();
@@ -513,6 +525,7 @@ class RolloutSimulation final : public Simulation {
   const std::int64_t fleet_;
   const bool forgets_;  // the store is restored and wiped
   int versions_ = 0;
+  std::map<std::string, int> boots_;  // by machine
   std::optional<std::pair<ModelStore, RolloutChecker::State>> backup_;
   std::deque<RolloutComputer> computers_;
   std::vector<std::unique_ptr<RolloutProcess>> processes_;
