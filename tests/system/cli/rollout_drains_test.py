@@ -4,6 +4,7 @@ import re
 import shlex
 import shutil
 import time
+from unittest import mock
 
 from rig import Process
 from rollout_election_test import Candidates
@@ -94,6 +95,21 @@ class Drains(Machine):
         self.ends(self.host("a", NOTE, *DRAIN))
         self.assertEqual((self.hosts(), self.drains()), ({"a": "done"}, []))
 
+    def test_an_active_instance_may_come_back_as_the_standby_if_it_says_so(self) -> None:
+        register = ("register", "pair", "127.0.0.7:81", "--id", "a", "--drain", 0, "--meta", "standby=true")
+        active = self.conclave(*register)
+        self.until("the instance", lambda: self.serving("pair"))
+        self.order("start", "--version", "v1")
+        host = self.host("a", BLOCK, *DRAIN)
+        self.until("its start", self.lines)
+        active.terminate()
+        active.wait()
+        (self.folder / "go").touch()
+        self.until("its wait", lambda: "pair/a reports itself up" in self.recent())
+        self.conclave(*register, "--check", "false")
+        self.ends(host)
+        self.assertEqual((self.hosts(), self.drains()), ({"a": "done"}, []))
+
     def test_a_failure_after_a_forgiven_deadline_stops_the_later_waves(self) -> None:
         self.order("start", "--version", "v1", "--fleet", 3, "--waves", "1,2,3")
         self.ends(self.host("first"))
@@ -128,7 +144,7 @@ class RebootTimer(Machine):
         (stand_ins / "conclave").symlink_to(CONCLAVE)
         for name in "cat", "find", "grep", "sed", "timeout":
             (stand_ins / name).symlink_to(str(shutil.which(name)))
-        for name, line in {"systemctl": '[ "$1" != is-system-running ] || [ ! -e sick ]', "busctl": "true",
+        for name, line in {"systemctl": 'echo "$*" >> systemctl; [ "$1" != is-system-running ] || [ ! -e sick ]', "busctl": "true",
                            "needrestart": 'echo "$*" > asked_with; cat verdict'}.items():
             (stand_ins / name).write_text(f"#!/bin/sh\n{line}\n")
             (stand_ins / name).chmod(0o755)
@@ -140,7 +156,7 @@ class RebootTimer(Machine):
                          ("${HEALTHY}", "'systemctl is-system-running'"),
                          ("$OPTIONS", f"--id a --state-dir a --boot-id-file a.boot {shlex.join(DRAIN)}")):
             text = text.replace(old, new)
-        line = re.findall(rf"^{key}=(.*)", text, re.MULTILINE)[-1]
+        line = re.findall(rf"^{key}=-?(.*)", text, re.MULTILINE)[-1]
         return self.start("/usr/bin/env", f"PATH={self.folder}/bin", f"CONCLAVE_ENDPOINTS={self.endpoints}", *shlex.split(line))
 
     def reboot(self, *plan_flags: str) -> None:
@@ -166,13 +182,31 @@ class RebootTimer(Machine):
         self.assertIn("conclave rollout retry up a", self.advice())
         self.order("retry", "a")
         (self.folder / "sick").touch()
-        self.ends(self.unit("conclave-reboot-done"), 1)
+        self.ends(self.unit("conclave-reboot-done"))
         self.assertEqual(self.serving("web"), "")
         (self.folder / "sick").unlink()
         self.ends(self.unit("conclave-reboot-done"))
         self.assertEqual(self.drains(), [])
-        # Only this dependency makes the timer run that unit when no reboot is needed.
-        self.assertRegex((UNITS / "conclave-reboot.service").read_text(), r"\nWants=.*conclave-reboot-done\.service")
+
+    def test_a_retry_does_not_return_a_host_whose_instance_is_missing(self) -> None:
+        self.reboot("--deadline", "1s")
+        self.do("del", "+svc/web/a/instance")
+        self.ends(self.unit("conclave-reboot-done"), 1)
+        self.order("retry", "a")
+        self.order("forgive")
+        self.ends(self.unit("conclave-reboot-done"), 75)
+        self.assertIn("its instance web/a is not up", self.recent())
+        self.assertIn("left drained", self.advice())
+        self.announce("web/b")
+        self.ends(self.unit("conclave-reboot-done"))
+        self.assertEqual(self.drains(), [])
+
+    def test_the_second_service_starts_only_if_no_reboot_is_needed(self) -> None:
+        self.assertNotRegex((UNITS / "conclave-reboot.service").read_text(), r"\nWants=.*conclave-reboot-done")
+        for result in "success", "exit-code", "exec-condition":
+            with mock.patch.dict(os.environ, SERVICE_RESULT=result):
+                self.ends(self.unit("conclave-reboot", "ExecStopPost"))
+        self.assertEqual(self.lines("systemctl"), ["start --no-block conclave-reboot-done"])
 
     def test_a_forgiven_host_has_time_for_its_instances(self) -> None:
         self.reboot("--deadline", "8s")

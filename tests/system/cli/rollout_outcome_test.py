@@ -15,7 +15,7 @@ class Outcomes(Candidates):
         stubs = self.folder / "stubs"
         stubs.mkdir()
         for name, line in {"systemctl": 'case $1 in reboot) touch rebooted; ! [ -e refuses ];; *) cat "$1";; esac', "busctl": "true",
-                           "zypper": "false", "dnf": "cat dnf", "needrestart": 'echo "$*" > asked_with; cat verdict',
+                           "zypper": "false", "dnf": "cat dnf", "needrestart": 'echo "$*" > asked_with; echo $PATH > path; cat verdict; ! [ -e slow ] || exit 124',
                            "find": "cat changed_packages",
                            "grep": 'case $2 in reboot-required) exit 1;; esac; exec /bin/grep "$@"'}.items():
             (stubs / name).write_text(f"#!/bin/sh\n{line}\n")
@@ -69,6 +69,9 @@ class Outcomes(Candidates):
         for number, (verdict, reboots) in enumerate(NEEDRESTART_VERDICTS.items()):
             self.assertEqual(self.reboots_after(f"h{number}", verdict), reboots, verdict)
         self.assertTrue(self.reboots_after("unknown", "KSTA: 0"))
+        self.assertIn(":/usr/sbin:/sbin", self.lines("path")[0][-16:])
+        (self.folder / "slow").touch()
+        self.assertTrue(self.reboots_after("slow", "KSTA: 1"))
 
     def test_a_verdict_that_no_reboot_cures_causes_no_loop(self) -> None:
         self.assertTrue(self.reboots_after("a", "KSTA: 3"))

@@ -4,6 +4,7 @@ import os
 import pty
 import subprocess
 import termios
+import time
 
 from rollout_election_test import Candidates
 from rollout_test import BLOCK, CONCLAVE, NOTE
@@ -35,7 +36,7 @@ class Reasons(Candidates):
             self.until("its end", lambda: "127.0.0.3" not in self.order("status"))
         self.ends(self.upgrade(2, NOTE, "--timeout", 2, "--every", "1h"), 120)
         self.assertIn("not admitted at its last request", self.order("status"))
-        self.assertNotIn("h2 is not admitted", self.ask("status").stdout)
+        self.assertIn("h2 was not admitted at its last request", self.ask("status").stdout)
 
     def test_a_planned_reboot_is_no_reason_to_forget_a_candidate(self) -> None:
         rebooting = self.database()[2]
@@ -59,10 +60,12 @@ class Reasons(Candidates):
             self.assertEqual((shown.count("nobody is admitted"), shown.count("the canary a has failed")), (1, 1), shown)
 
     def test_a_host_that_stops_asking_is_a_problem_until_it_returns_or_is_retired(self) -> None:
-        check_in = ("run", "--id", "a", "--every")
+        check_in = ("run", "--id", "a", "--check-in", "--every")
         self.order(*check_in, "1h", status=1)
         self.order("start")
         self.order(*check_in, 0, status=123)
+        for wrong in ("--every", "1h", "--drain"), ("--check-in",), ("--check-in", "--every", "1h", "--", "true"):
+            self.order("run", *wrong, status=123)
         self.ends(self.host("without a promise"))
         for remedy in (*check_in, "1h"), ("retire", "a"):
             self.ends(self.host("a", NOTE, "--every", "100ms"))
@@ -70,6 +73,13 @@ class Reasons(Candidates):
             self.assertRegex(self.ask("status").stdout, "a has stopped asking; .* conclave rollout retire up a")
             self.order(*remedy)
             self.assertEqual((self.ask("status").returncode, self.hosts()), (0, {}))
+
+    def test_a_waiting_host_checks_in_until_it_dies(self) -> None:
+        self.order("start", "--window", time.strftime("%H:00-%H:30 UTC", time.gmtime(time.time() + 6 * 3600)))
+        host, seen = self.host("a", NOTE, "--every", "1s"), set()
+        self.until("its check-ins", lambda: seen.add(self.output("get", "+rollout/up/v/a")) or len(seen) > 3)
+        host.kill()
+        self.until("the problem", lambda: "a has stopped asking" in self.ask("status").stdout)
 
 
 class Progress(Candidates):

@@ -446,12 +446,12 @@ class OnEtcd(OnConclaved):
 
 
 class Units(Fleet):
-    def unit(self, name: str, key: str = "ExecStart", number: int = -1) -> Process:
+    def unit(self, name: str, key: str = "ExecStart") -> Process:
         """Runs a line of a unit. Its PATH has stand-ins alone, so nothing can reach the real systemctl."""
         settings = dict(word.split("=", 1) for word in shlex.split((UNITS / "conclave-reboot.default").read_text(), True))
         text = (UNITS / f"{name}.service").read_text().replace("\\\n", " ").replace("/run/", f"{self.folder}/")
         text = text.replace("/proc/", f"{self.folder}/proc/").replace("$$", "$").replace("%%", "%")
-        line = re.findall(rf"^{key}=-?(.*)", text, re.MULTILINE)[number]
+        line = re.findall(rf"^{key}=-?(.*)", text, re.MULTILINE)[-1]
         line = line.replace("$OPTIONS", "--id a --state-dir a --boot-id-file a.boot")
         words = [settings[word[2:-1]] if word.startswith("${") else word for word in shlex.split(line)]
         return self.start("/usr/bin/env", f"PATH={self.folder}/bin", f"CONCLAVE_ENDPOINTS={self.endpoints}", *words)
@@ -507,7 +507,7 @@ class Units(Fleet):
 
     def test_a_host_that_needs_no_reboot_checks_in(self) -> None:
         self.do("rollout", "start", "reboots")
-        self.ends(self.unit("conclave-reboot", "ExecCondition", 0))
+        self.ends(self.unit("conclave-reboot-check-in"))
         self.assertIn("every_ms=5400000", self.output("get", "+rollout/reboots/v/a"))
         self.assertEqual(json.loads(self.output("rollout", "status", "reboots", "-w", "json"))["hosts"], [])
 

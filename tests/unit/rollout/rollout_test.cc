@@ -643,9 +643,39 @@ TEST_F(RolloutReportsTest, AGroupIsNotBlamedByAHostThatMayHaveStoppedWaiting) {
   const std::string refusal =
       "kind=group_short\ntext=until m3 is healthy\nsince_ms=" + ago(5h) + "\n";
   apply(Put{.key = keys.reports + "a", .value = refusal});
-  EXPECT_EQ(shown(), "");
+  // Release 0.5 never repeats a report, although the host may still be waiting.
+  const std::string blocked =
+      "a (not admitted at its last request; its log has the reason) !blocked";
+  EXPECT_EQ(shown(), blocked);
   apply(Put{.key = keys.reports + "a", .value = refusal + "repeated_ms=" + ago(1h) + "\n"});
-  EXPECT_EQ(shown(), "a (not admitted at its last request; its log has the reason)");
+  EXPECT_EQ(shown(), blocked);
+  apply(Put{.key = keys.reports + "a", .value = refusal + "repeated_ms=" + ago(3h) + "\n"});
+  EXPECT_EQ(shown(), "");
+}
+
+TEST_F(RolloutReportsTest, AHostThatDiesWhileItWaitsForAWindowHasStoppedAsking) {
+  start({.windows = {"03:00-04:00 local"}});
+  const rollout::Waiter waiter{.id = "a", .until_ms = store.executor().wall_clock_ms() + 60'000};
+  apply(Put{.key = keys.notes + "a", .value = session::encode_record(waiter)});
+  check_in("a", 119min);
+  EXPECT_EQ(rollout.status().value().waiting, 1);
+  check_in("a", 121min);
+  EXPECT_EQ(shown(), "a (it has stopped asking) !silent");
+  EXPECT_EQ(rollout.status().value().waiting, 0);
+  apply(Put{.key = keys.gate + "ticket", .value = session::encode_record(waiter)});
+  EXPECT_EQ(shown(), "");
+}
+
+// Release 0.5 marks the permit and counts its delay, and notes nothing else.
+TEST_F(RolloutTest, ADelayThatAnEarlierReleaseHasCountedIsOneFailure) {
+  start({.version = "1", .failure_budget = 2});
+  const RolloutPermit permit = ask("a").permit.value();
+  rollout::Holder late = rollout::SavedPermit::decode(permit.saved).value().holder;
+  late.overdue = true;
+  apply(Put{.key = keys.holders + "a", .value = late.encode()});
+  apply(Put{.key = keys.failures, .value = rollout::Failures{.count = 1}.encode(late.round)});
+  rollout.finish(permit, {.kind = RolloutResult::Kind::failure}).value();
+  EXPECT_EQ(rollout.status().value().failures, 1);
 }
 
 TEST_F(RolloutReportsTest, OnlyAnIdleHostThatBreaksItsPromiseHasStoppedAsking) {
