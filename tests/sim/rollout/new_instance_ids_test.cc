@@ -232,15 +232,19 @@ TEST_F(NewIdsOfAFailedMachine, TheSuccessorOfAnInstanceInServiceInheritsNothing)
 // Both machines have the same address, and the other plan knows them under other ids.
 TEST_F(NewInstanceIds, TheFingerprintTellsWhoseDrainCoversWhatHasGone) {
   for (const std::string owner : {"mine", "theirs"}) {
-    rollout::Drain drain{.host = "here", .rollout = "other", .id = owner, .fingerprint = owner + "/1"};
+    rollout::Drain drain{
+        .host = "here", .rollout = "other", .id = owner, .fingerprint = owner + "/1"};
     put(drain.plan_key(), "round=1\n");
     put(registry::override_key(owner, "1"), rollout::with_drain({}, drain));
     announce(owner + "/2", "starting");
     drain.rollout = "r";
     put("+elect/db/s/drain/" + owner, rollout::with_drain({}, drain));
   }
-  DrainMachine::Config config{
-      .rollout = "r", .holder = holder_, .host = "here", .is_proven = true, .fingerprint = "mine/2"};
+  DrainMachine::Config config{.rollout = "r",
+                              .holder = holder_,
+                              .host = "here",
+                              .is_proven = true,
+                              .fingerprint = "mine/2"};
   config.holder.fingerprint = "mine/1";
   ASSERT_TRUE(begin(DrainMachine(config)));
   config.goal = Goal::put_back;
@@ -256,7 +260,8 @@ TEST_F(NewInstanceIds, ADrainThatIsCopiedWhileItEndsEndsOnTheCopyToo) {
   announce("web/1", "starting");
   ASSERT_FALSE(begin(Goal::put_back));
   const std::string drained = store_.find("+svc/web/1/override")->value;
-  for (const char* key : {"+svc/web/1/override", "+svc/web/2/override"}) put(key, drained + "late=1\n");
+  for (const char* key : {"+svc/web/1/override", "+svc/web/2/override"})
+    put(key, drained + "late=1\n");
   announce("web/1");
   EXPECT_TRUE(serve());
   EXPECT_EQ(overrides(), Names{});

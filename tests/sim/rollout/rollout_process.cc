@@ -265,7 +265,8 @@ std::set<std::string> RolloutProcess::workers_drained_by(const RolloutChecker& r
   std::set<std::string> keys;
   for (const auto& [key, kv] : simulation_.server.store().keys()) {
     if (!key.starts_with(registry::service_prefix(kWorkerService) + id() + "-")) continue;
-    if (std::ranges::count(rollout::drains_in(kv), rollout.keys().name, &rollout::Drain::rollout) > 0) {
+    if (std::ranges::count(rollout::drains_in(kv), rollout.keys().name, &rollout::Drain::rollout) >
+        0) {
       keys.insert(key);
     }
   }
@@ -289,7 +290,7 @@ void RolloutProcess::note_state_before_drain() {
   if (!checker_.drain_of(id())) {
     const KeyValue* instance = own_entry(false);
     const bool is_up = instance != nullptr && !instance->value.ends_with("restarting\n") &&
- !instance->value.ends_with("status=down\n");
+                       !instance->value.ends_with("status=down\n");
     computer_.up_revision = is_first && is_up ? instance->mod_revision : 0;
     computer_.was_up = false;
   }
@@ -507,8 +508,8 @@ void RolloutProcess::record() {
     const bool is_drained = checker_.other_rollout() == nullptr
                                 ? own_entry(true) != nullptr
                                 : checker_.drain_of(id()) || !workers_drained_by(checker_).empty();
-    if (is_new_success && is_drained && !holder().machine.empty() &&
-        !computer_.shares_id && checker_.state_of(holder().id) == RolloutHost::State::done) {
+    if (is_new_success && is_drained && !holder().machine.empty() && !computer_.shares_id &&
+        checker_.state_of(holder().id) == RolloutHost::State::done) {
       simulation_.fail(holder().id + " has succeeded, and is still drained");
     }
     take(host().on_recorded(ended, 0));

@@ -33,9 +33,9 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
 }
 
 TEST(RolloutSimulation, HoldsWithTwoPlansOnTheSameHosts) {
-  expect_no_violation(
-      40, rollout_on(RolloutDay::two_plans),
-      {"stays drained for the other rollout", "healthy after a retry", "pair checked", "drain inherited", "an outdated drain"});
+  expect_no_violation(40, rollout_on(RolloutDay::two_plans),
+                      {"stays drained for the other rollout", "healthy after a retry",
+                       "pair checked", "drain inherited", "an outdated drain"});
 }
 
 TEST(RolloutSimulation, FindsEachPlantedBugOfTwoPlans) {

@@ -140,7 +140,8 @@ class RolloutSimulation final : public Simulation {
     computers_.at(static_cast<std::size_t>(fleet_ + number)).needs_reboot = true;
     if (world.chance(1, 3)) help_reboots();
     if (world.chance(1, 6)) {
-      order({.kind = Order::release, .host = host(draw(fleet_)) + kDomain}, reboots_->checker.keys());
+      order({.kind = Order::release, .host = host(draw(fleet_)) + kDomain},
+            reboots_->checker.keys());
     }
   }
 

@@ -145,7 +145,9 @@ class RolloutPolicy {
     if (options_.every.count() == 0) return {};
     return std::jthread([this](const std::stop_token& stop) {
       constexpr Duration kTimeout = std::chrono::seconds(1);
-      const auto check_in = [&] { static_cast<void>(reporter_.check_in(options_.every, kTimeout)); };
+      const auto check_in = [&] {
+        static_cast<void>(reporter_.check_in(options_.every, kTimeout));
+      };
       check_in();
       while (sleep_for(std::max<Duration>(options_.every / 2, kTimeout), stop)) check_in();
       check_in();
