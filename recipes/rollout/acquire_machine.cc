@@ -465,8 +465,8 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   // Give each attempt its own token. An earlier attempt whose reply was lost may have created a
   // permit that was revoked since, and the two permits must not be confused.
   token_ = session::hex16(random_.next());
-  attempt_ = {{change.admit(request_, token_, survey.lines()), snapshot.plan.value()},
-              snapshot.tally_revision};
+  Holder permit = change.admit(request_, token_, survey.lines(), survey.own_services);
+  attempt_ = {{std::move(permit), snapshot.plan.value()}, snapshot.tally_revision};
   for (const std::string& key : {gate_.key, zone_.key}) {
     if (!key.empty()) change.erase(key);
   }

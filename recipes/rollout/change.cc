@@ -126,7 +126,7 @@ void Change::count_begun(Holder& holder) {
 }
 
 Holder Change::admit(const RolloutRequest& request, const std::string& token,
-                     std::vector<std::string> groups) {
+                     std::vector<std::string> groups, std::vector<std::string> services) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   // A host that has already upgraded gets a new permit only if its machine was reinstalled. The
@@ -157,7 +157,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                 .drain_aliases = request.drain_aliases,
                 .groups = std::move(groups),
                 .fingerprint = request.fingerprint,
-                .drain_names = request.drain_names};
+                .drain_names = request.drain_names,
+                .services = std::move(services)};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
   start_deadline(holder, plan.deadline);
   admits_ = true;

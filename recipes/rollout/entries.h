@@ -181,6 +181,7 @@ struct Holder {
   std::vector<std::string> groups{};  // The cluster and elections that the host is a member of.
   std::string fingerprint{};          // See KnownMachine::fingerprint.
   std::vector<std::string> drain_names{};  // See KnownMachine::shared_names.
+  std::vector<std::string> services{};     // Those that had an instance on the host's machine.
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,

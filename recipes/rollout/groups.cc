@@ -12,6 +12,14 @@ namespace {
 
 constexpr std::int64_t kLeaderCooldownMs = 3'600'000;
 
+bool leads_here(const Group::Member& member) {
+  return member.is_own && member.leads;
+}
+
+bool could_lead_elsewhere(const Group::Member& member) {
+  return !member.is_own && member.may_lead;
+}
+
 bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
   if (permit.groups.empty()) return is_permit_at(permit, member.hosts);
   return std::ranges::count(permit.groups, group.line_of(member)) > 0;
@@ -38,17 +46,19 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   if (other != permits.end()) {
     busy = {RolloutReason::group_busy, refuses + "while " + other->id + " holds a permit"};
   }
-  if (group.cannot_spare_host() || (busy && group.has_positions)) return busy;
+  if (busy && group.has_positions) return busy;
+  if (group.is_paused && group.has_positions && std::ranges::any_of(group.members, leads_here)) {
+    return RolloutRefusal{RolloutReason::group_busy,
+                          refuses + "during its pause; end that with conclave elect " +
+                              shell_word(group.election) + " --resume"};
+  }
+  // Waiting for the members' health cannot help a group that is too small anyway.
+  if (group.cannot_spare_host()) return busy;
 
   std::int64_t staying = 0;
   bool has_leader = false;
   std::vector<std::string> unhealthy;
   for (const Group::Member& member : group.members) {
-    if (member.is_own && member.leads && group.is_paused && group.has_positions) {
-      return RolloutRefusal{RolloutReason::group_busy,
-                            refuses + "during its pause; end that with conclave elect " +
-                                shell_word(group.election) + " --resume"};
-    }
     const auto is_its = [&](const Holder& permit) { return is_permit_of(permit, group, member); };
     if (member.is_own || std::ranges::any_of(permits, is_its)) continue;
     bool stays = member.is_healthy;
@@ -75,8 +85,10 @@ std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& 
     return std::nullopt;
   }
   for (const Group& group : survey.groups) {
-    const auto leads_here = [](const Group::Member& one) { return one.is_own && one.leads; };
-    if (group.cannot_spare_host() || std::ranges::none_of(group.members, leads_here)) continue;
+    if (std::ranges::none_of(group.members, leads_here) ||
+        std::ranges::none_of(group.members, could_lead_elsewhere)) {
+      continue;
+    }
     return RolloutRefusal{RolloutReason::group_busy,
                           "this host leads " + group.election +
                               ", and its command has said \"not now\" within the last hour; to try "
@@ -99,9 +111,8 @@ void Group::mark_own(const std::vector<Match>& matches) {
 }
 
 bool Group::cannot_spare_host() const {
-  const auto could_lead = [](const Member& one) { return !one.is_own && one.may_lead; };
   return std::ranges::count(members, false, &Member::is_own) < needed ||
-         std::ranges::none_of(members, could_lead);
+         std::ranges::none_of(members, could_lead_elsewhere);
 }
 
 std::vector<std::string> GroupSurvey::lines() const {

@@ -52,6 +52,8 @@ struct GroupSurvey {
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
   std::vector<std::string> warnings{};  // To be shown if the host is admitted.
+  // The services that have an instance on the host's machine. They are stored in its permit.
+  std::vector<std::string> own_services{};
   // The remaining fields are set only for a host that drains.
   std::vector<ServiceGroup> services{};
   // Names that lead to the host's machine, and that its request may lack. The permit gets them as

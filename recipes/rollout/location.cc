@@ -4,8 +4,6 @@
 #include <string_view>
 #include <utility>
 
-#include <arpa/inet.h>
-
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/entries.h"
@@ -13,23 +11,6 @@
 
 namespace conclave::rollout {
 namespace {
-
-bool is_public_ipv4(const std::string& host) {
-  struct Block {
-    std::uint32_t first;
-    int prefix_bits;
-  };
-  // 0/8, 10/8, 100.64/10, 127/8, 169.254/16, 172.16/12 and 192.168/16.
-  constexpr Block kPrivateBlocks[] = {{0, 8},          {0x0a000000, 8},  {0x64400000, 10},
-                                      {0x7f000000, 8}, {0xa9fe0000, 16}, {0xac100000, 12},
-                                      {0xc0a80000, 16}};
-  in_addr parsed{};
-  if (::inet_pton(AF_INET, host.c_str(), &parsed) != 1) return false;
-  const std::uint32_t address = ntohl(parsed.s_addr);
-  return std::ranges::none_of(kPrivateBlocks, [address](const Block& block) {
-    return (address ^ block.first) >> (32 - block.prefix_bits) == 0;
-  });
-}
 
 // Returns the two parts of a fingerprint, which own_fingerprint() describes.
 std::pair<std::string_view, std::string_view> installation_and_network(std::string_view text) {
@@ -59,6 +40,12 @@ KnownMachine KnownMachine::of(const std::string& drain_host,
   };
   add(drain_host);
   std::ranges::for_each(aliases, add);
+  // With aliases, the host has --drain, so its drain_host is one of them unless a person gave it.
+  if (!drain_host.empty() && machine.hosts.size() > 1) {
+    const std::string& first = machine.hosts.front();
+    const bool is_everywhere = first.starts_with("127.") || is_default_bridge_address(first);
+    if (!is_everywhere && std::ranges::count(machine.hosts, first) == 1) machine.named_host = first;
+  }
   return machine;
 }
 
@@ -70,35 +57,39 @@ KnownMachine KnownMachine::of_permit(const Holder& permit) {
 }
 
 Match match(const KnownMachine& machine, const Location& location) {
+  if (!machine.named_host.empty() && location.host == machine.named_host) return Match::yes;
   const registry::Origin& origin = location.origin;
-  bool may_be_namesake = true;
   if (!machine.fingerprint.empty() && !origin.fingerprint.empty()) {
-    const auto [installation, network] = installation_and_network(machine.fingerprint);
-    const auto [its_installation, its_network] = installation_and_network(origin.fingerprint);
-    const bool is_own_record =
-        installation == its_installation && (network == its_network || machine.may_have_rebooted);
+    const bool has_network = is_same_network(machine.fingerprint, origin.fingerprint);
+    const bool is_own_record = installation_and_network(machine.fingerprint).first ==
+                                   installation_and_network(origin.fingerprint).first &&
+                               (has_network || machine.may_have_rebooted);
+    const bool is_shared_name = std::ranges::count(machine.shared_names, location.host) > 0 &&
+                                !CONCLAVE_PLANTED(forwarded_instance_missed);
     // A clone looks like the same machine after a reboot. So a record of another boot that has its
     // writer's own address counts only if that address is the machine's too.
-    if (is_own_record && (location.is_writer || (origin.has_address && network == its_network) ||
-                          std::ranges::count(machine.shared_names, location.host) > 0 ||
-                          (!origin.has_address && may_be_forwarded(location.host, machine.hosts) &&
-                           !CONCLAVE_PLANTED(forwarded_instance_missed)))) {
+    if (is_own_record &&
+        (location.is_writer || (origin.has_address && has_network) || is_shared_name)) {
       return Match::yes;
     }
     // A container on the machine's own network has the machine's interfaces.
-    const bool shares_interfaces = network == its_network || is_own_record;
-    if (origin.has_address && !shares_interfaces && !CONCLAVE_PLANTED(shared_address_counts)) {
+    if (origin.has_address && !has_network && !is_own_record &&
+        !CONCLAVE_PLANTED(shared_address_counts)) {
       return Match::no;
     }
-    may_be_namesake = network == its_network || installation == its_installation;
   }
   if (std::ranges::count(machine.hosts, location.host) > 0) return Match::yes;
   const bool has_its_name = !location.host_name.empty() && location.host_name == machine.host_name;
-  return has_its_name && may_be_namesake ? Match::namesake : Match::no;
+  return has_its_name ? Match::namesake : Match::no;
 }
 
-bool may_be_forwarded(const std::string& host, const std::vector<std::string>& own_hosts) {
-  return is_public_ipv4(host) && std::ranges::none_of(own_hosts, is_public_ipv4);
+bool is_same_network(const std::string& fingerprint, const std::string& other) {
+  const std::string_view network = installation_and_network(fingerprint).second;
+  return !network.empty() && network == installation_and_network(other).second;
+}
+
+bool is_default_bridge_address(const std::string& host) {
+  return host == "172.17.0.1" || host == "10.88.0.1" || host == "192.168.122.1";
 }
 
 }  // namespace conclave::rollout

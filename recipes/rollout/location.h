@@ -30,12 +30,15 @@ struct KnownMachine {
   std::vector<std::string> hosts{};  // Its addresses and names, in canonical form.
   // See own_fingerprint(). If this is empty, as under --drain-host alone, only `hosts` count.
   std::string fingerprint{};
-  // Names that lead to this machine, but perhaps to others too, or only when this machine resolves
-  // them. They count only in records that have its fingerprint.
+  // Names and forwarded addresses that lead to this machine, but perhaps to others too. They count
+  // only in records that have its fingerprint. NameFinder finds them.
   std::vector<std::string> shared_names{};
   std::string host_name{};
   // True if `fingerprint` comes from a permit, so that the machine may have booted since.
   bool may_have_rebooted = false;
+  // An address that the machine lacks, but that an operator has named with --drain-host, such as
+  // that of a container or of a virtual machine on it.
+  std::string named_host{};
 
   // The first of `hosts` is `drain_host`, unless that is empty.
   static KnownMachine of(const std::string& drain_host, const std::vector<std::string>& aliases,
@@ -52,14 +55,17 @@ enum class Match : std::uint8_t {
 
 // Whether the thing at `location` runs on `machine`. The first of these rules that applies decides:
 //
-// 1. The machine wrote the record itself, and it is not on behalf of another machine: yes.
-// 2. Another machine wrote the record, and has that address on its own interfaces: no.
-// 3. The address is one of the machine's: yes.
+// 1. An operator has named the address for this machine: yes.
+// 2. The machine wrote the record itself, and it is not on behalf of another machine: yes.
+// 3. Another machine wrote the record, and has that address on its own interfaces: no.
+// 4. The address is one of the machine's: yes.
 Match match(const KnownMachine& machine, const Location& location);
 
-// Whether a router may forward `host` to a machine that has only the addresses `own_hosts`. That is
-// assumed for a public IPv4 address if the machine has none. A private address that the machine
-// lacks is more likely another machine's.
-bool may_be_forwarded(const std::string& host, const std::vector<std::string>& own_hosts);
+// Whether two fingerprints are of processes that share their network interfaces, as a container on
+// the machine's own network does with the machine.
+bool is_same_network(const std::string& fingerprint, const std::string& other);
+
+// Whether `host` is an address that Docker, Podman or libvirt gives its bridge on every machine.
+bool is_default_bridge_address(const std::string& host);
 
 }  // namespace conclave::rollout

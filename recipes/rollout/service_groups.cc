@@ -12,6 +12,8 @@
 namespace conclave::rollout {
 namespace {
 
+constexpr std::size_t kAmpleMachines = 50;
+
 // A machine other than the asking one, and its permit.
 struct AbsentMachine {
   const Holder* permit;
@@ -20,7 +22,8 @@ struct AbsentMachine {
   bool runs(const Location& instance) const { return match(machine, instance) == Match::yes; }
   bool is_in(const ServiceGroup& service) const {
     const auto is_its = [this](const Location& instance) { return runs(instance); };
-    return std::ranges::count(service.drains, permit->id, &Drain::id) > 0 ||
+    return std::ranges::count(permit->services, service.name) > 0 ||
+           std::ranges::count(service.drains, permit->id, &Drain::id) > 0 ||
            std::ranges::any_of(service.serving, is_its) ||
            std::ranges::any_of(service.idle, is_its);
   }
@@ -35,6 +38,14 @@ bool is_own_permit(const KnownMachine& holder, const KnownMachine& own) {
 }
 
 }  // namespace
+
+bool ServiceGroup::is_ample() const {
+  std::set<std::pair<std::string, std::string>> machines;
+  for (const Location& instance : serving) {
+    machines.emplace(instance.host, instance.origin.fingerprint);
+  }
+  return machines.size() >= kAmpleMachines;
+}
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.
 std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs,

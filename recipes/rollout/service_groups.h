@@ -23,6 +23,9 @@ struct ServiceGroup {
   std::vector<Location> idle{};     // The remaining instances on other machines.
   // The drains in the service. They remain while a rebooting machine's instances are absent.
   std::vector<Drain> drains{};
+
+  // Whether so many other machines serve that a survey need not read the rest of the service.
+  bool is_ample() const;
 };
 
 // Returns the services that would lose an instance if `own` were drained. `kvs` are keys of the

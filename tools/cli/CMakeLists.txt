@@ -24,7 +24,7 @@ cli_folder(sources election elect.cc election_text.cc election_verbs.cc)
 cli_folder(sources once once.cc once_text.cc)
 cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
 cli_folder(sources rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_orders.cc rollout_run.cc
-  rollout_status.cc rollout_text.cc group_survey.cc)
+  rollout_status.cc rollout_text.cc group_survey.cc member_survey.cc registry_survey.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
 cli_folder(sources status status.cc)

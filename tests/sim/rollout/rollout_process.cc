@@ -141,8 +141,8 @@ rollout::GroupSurvey RolloutProcess::survey() const {
     if (key.starts_with(registry::service_prefix(kPairService))) entries.push_back(kv);
   }
   const RolloutRequest& request = computer_.options.request;
-  survey.machine =
-      rollout::KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint, {});
+  survey.machine = rollout::KnownMachine::of(request.drain_host, request.drain_aliases,
+                                             request.fingerprint, request.drain_names);
   survey.services = rollout::service_groups(entries, survey.machine);
   return survey;
 }

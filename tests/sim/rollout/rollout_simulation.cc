@@ -179,6 +179,7 @@ class RolloutSimulation final : public Simulation {
     if (!commit({.success = {worker}})) return false;
     const bool is_on_bridge = id == host(1);
     if (id != host(0) && !is_on_bridge) return true;
+    if (!is_on_bridge) request.drain_names = {"203.0.113.1"};
     const Instance instance{.address = (is_on_bridge ? kBridgeAddress : "203.0.113.1") + ":83"s};
     const Put put{.key = registry::instance_key(kPairService, id),
                   .value = registry::encode(instance, {1, 1}, {request.fingerprint, is_on_bridge})};

@@ -7,13 +7,15 @@
 
 #include "conclave/registry/own_origin.h"
 #include "conclave/rollout/capacity.h"
+#include "conclave/rollout/groups.h"
 #include "conclave/rollout/service_groups.h"
 
 namespace conclave::rollout {
 namespace {
 
 KnownMachine own_machine() {
-  KnownMachine machine = KnownMachine::of("10.0.0.7", {"172.18.0.1", "Node7"}, "a/1", {"pool"});
+  KnownMachine machine = KnownMachine::of("10.0.0.7", {"10.0.0.7", "172.18.0.1", "Node7"}, "a/1",
+                                          {"pool", "203.0.113.1"});
   machine.host_name = "node7";
   return machine;
 }
@@ -36,10 +38,9 @@ TEST(MachineMatch, SharedAddressesOfOtherMachinesAndOfClonesAreNotOwn) {
 }
 
 TEST(MachineMatch, WhatIsRegisteredForAnotherMachineBelongsToThatMachine) {
-  for (const char* host : {"10.0.0.8", "172.31.0.8", "192.168.1.8", "100.64.0.8", "fd00::8", "db"})
+  for (const char* host :
+       {"10.0.0.8", "172.31.0.8", "192.168.1.8", "100.64.0.8", "fd00::8", "db", "198.51.100.8"})
     EXPECT_EQ(match(own_machine(), {host, {"a/1"}}), Match::no) << host;
-  const KnownMachine in_public = KnownMachine::of("198.51.100.7", {}, "a/1", {});
-  EXPECT_EQ(match(in_public, {"198.51.100.8", {"a/1"}}), Match::no);
   EXPECT_EQ(match(own_machine(), {"10.0.0.7", {"b/2"}}), Match::yes);
 }
 
@@ -54,20 +55,37 @@ TEST(MachineMatch, TheAddressDecidesForContainersAndWithoutAFingerprint) {
 }
 
 TEST(MachineMatch, APermitOutlastsAReboot) {
-  const auto holder = KnownMachine::of_permit({.drain_host = "10.0.0.7", .fingerprint = "a/1"});
+  const auto holder = KnownMachine::of_permit(
+      {.drain_host = "10.0.0.7", .fingerprint = "a/1", .drain_names = {"203.0.113.1"}});
   EXPECT_EQ(match(holder, {"10.0.0.7", {"a/2", true}}), Match::yes);
   EXPECT_EQ(match(holder, {"203.0.113.1", {"a/2"}}), Match::yes);
   EXPECT_EQ(match(holder, {"10.0.0.7", {"b/2", true}}), Match::no);
   EXPECT_EQ(match(holder, {"10.0.0.8", {"a/clone", true}}), Match::no);
 }
 
-TEST(MachineMatch, AHostNameCountsUnlessTheFingerprintContradictsIt) {
+TEST(MachineMatch, AHostNameCountsAlsoForAContainer) {
   const auto named = [](const char* fingerprint) {
     return match(own_machine(), {.origin = {fingerprint}, .is_writer = true, .host_name = "node7"});
   };
   EXPECT_EQ(named(""), Match::namesake);
   EXPECT_EQ(named("a/earlier-boot"), Match::namesake);
-  EXPECT_EQ(named("b/2"), Match::no);
+  EXPECT_EQ(named("container/2"), Match::namesake);
+}
+
+TEST(MachineMatch, AnAddressThatAnOperatorHasNamedTakesAContainerOrAVirtualMachine) {
+  const auto named = [](const char* host) {
+    return match(KnownMachine::of(host, {"10.0.0.7"}, "a/1", {}), {host, {"b/2", true}});
+  };
+  EXPECT_EQ(named("172.17.0.2"), Match::yes);
+  EXPECT_EQ(named("192.168.122.10"), Match::yes);
+  for (const char* host : {"10.0.0.7", "172.17.0.1", "127.0.0.1"})
+    EXPECT_EQ(named(host), Match::no) << host;
+}
+
+TEST(MachineMatch, ANetworkIsSharedWhateverTheHostNameIs) {
+  EXPECT_TRUE(is_same_network("a/1", "container/1"));
+  EXPECT_FALSE(is_same_network("a/1", "a/2"));
+  EXPECT_FALSE(is_same_network("", ""));
 }
 
 TEST(MachineMatch, AnExternalInstanceHasNoFingerprint) {
@@ -101,7 +119,8 @@ class LastInstance : public testing::Test {
 
   std::vector<KeyValue> kvs_;
   // Each machine has the same private address.
-  const Holder other_{.id = "b", .drain_host = "10.0.0.7", .fingerprint = "b/2"};
+  const Holder other_{
+      .id = "b", .drain_host = "10.0.0.7", .fingerprint = "b/2", .drain_names = {"203.0.113.1"}};
 };
 
 TEST_F(LastInstance, WaitsFromTheOtherMachinesAdmissionOn) {
@@ -116,6 +135,12 @@ TEST_F(LastInstance, WaitsWhileTheOtherMachineReboots) {
   drain("b");
   EXPECT_TRUE(waits_for({other_}));
   EXPECT_FALSE(waits_for({}));
+}
+
+TEST_F(LastInstance, WaitsWhileAMachineRebootsWithoutADrain) {
+  const Holder stored = Holder::decode("b", Holder{.id = "b", .services = {"web"}}.encode(), 1);
+  EXPECT_TRUE(waits_for({stored}));
+  EXPECT_FALSE(waits_for({{.id = "b", .services = {"api"}}}));
 }
 
 TEST_F(LastInstance, DoesNotWaitWhereThatCannotHelp) {
@@ -146,7 +171,44 @@ TEST_F(LastInstance, KeepUpTellsTheMachinesApart) {
   };
   EXPECT_FALSE(is_refused({}));
   EXPECT_TRUE(is_refused({other_}));
-  EXPECT_TRUE(is_refused({{.id = "b", .drain_host = "10.0.0.8", .fingerprint = "b/earlier"}}));
+  EXPECT_TRUE(is_refused({{.id = "b",
+                           .drain_host = "10.0.0.8",
+                           .fingerprint = "b/earlier",
+                           .drain_names = {"203.0.113.1"}}}));
+}
+
+// Two machines under --copies 2, so that the election can never spare this host, which leads.
+class SmallDatabase : public testing::Test {
+ protected:
+  SmallDatabase() { snapshot_.plan.emplace(); }
+
+  std::string refusal() const {
+    const auto found = group_obstacle(Keys("up"), snapshot_, survey_, 2000);
+    return found ? found->text : "";
+  }
+  Group& group() { return survey_.groups.front(); }
+
+  Snapshot snapshot_;
+  GroupSurvey survey_{.groups = {{.election = "db",
+                                  .members = {{.name = "a", .is_own = true, .leads = true},
+                                              {.name = "b", .is_healthy = true}},
+                                  .needed = 2,
+                                  .has_positions = true}}};
+};
+
+TEST_F(SmallDatabase, OnlyThePrimaryWaitsForTheEndOfAPause) {
+  EXPECT_EQ(refusal(), "");
+  group().is_paused = true;
+  EXPECT_NE(refusal().find("during its pause"), std::string::npos);
+  std::swap(group().members[0].leads, group().members[1].leads);
+  EXPECT_EQ(refusal(), "");
+}
+
+TEST_F(SmallDatabase, ALeaderRestsAfterNotNowIfItWouldHandOver) {
+  survey_.not_now_ms = 1000;
+  EXPECT_NE(refusal().find("within the last hour"), std::string::npos);
+  group().members[1].may_lead = false;
+  EXPECT_EQ(refusal(), "");
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -72,7 +73,14 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
     options.every = arguments.get(kHostEveryFlag);
     if (options.every.count() <= 0) return usage_error("--every must be longer than 0");
   }
-  options.survey = survey_groups;
+  const auto surveyor = std::make_shared<RegistrySurveyor>();
+  options.survey = [surveyor](Client& client, const auto& host, const std::stop_token& stop) {
+    return survey_groups(client, host, *surveyor, stop);
+  };
+  // If this fails, the survey tries again and reports the error.
+  options.prepare_survey = [surveyor](Client& client, const auto& host) {
+    static_cast<void>(surveyor->scan(client, host));
+  };
   options.boot_id_file = arguments.get(kBootIdFileFlag);
   return options;
 }
@@ -170,8 +178,8 @@ constexpr std::string_view kRolloutRunDetails =
     "the boot, COMMAND runs again only if it had saved a checkpoint. Status 75 still releases "
     "the permit at once.\n"
     "\n"
-    "--drain finds the machine's instances by itself, also under a DNS alias or behind NAT with a "
-    "public address. For any other address, give --drain-host its host part, such as 10.0.0.7. The "
+    "--drain finds the machine's instances by itself, also under a DNS alias or behind NAT, and "
+    "warns if it is not sure. If it misses one, give --drain-host its host, such as 10.0.0.7. The "
     "instances are drained before COMMAND starts, and later ones when they register. They return "
     "to service when --until has succeeded and those that were up before are up again, and only "
     "then is the permit released. If they are not up by the plan's deadline, the host has failed. "

@@ -363,19 +363,14 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
   return cluster;
 }
 
-// Asks the endpoints too, because what the members advertise may not be reachable from here.
-std::map<std::uint64_t, std::string> read_fingerprints(Client& client, const CallOptions& options) {
-  std::vector<MemberState> members;
-  const auto list = list_members(client, {}, {.stop = options.stop}, members);
-  std::vector<std::string> endpoints = client.options().endpoints;
-  for (const MemberState& member : members) {
-    if (!member.address.empty()) endpoints.push_back(member.address);
-  }
+std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
+                                                       const std::vector<std::string>& endpoints,
+                                                       const CallOptions& options) {
   EndpointAnswers answers;
   ask_at_once(client, endpoints, options, answers);
   std::map<std::uint64_t, std::string> fingerprints;
   for (const auto& [endpoint, answer] : answers) {
-    if (!answer.status || answer.cluster_id != list.header().cluster_id()) continue;
+    if (!answer.status || answer.cluster_id != cluster_id) continue;
     fingerprints[answer.member_id] = api::fingerprint_of(*answer.status);
   }
   return fingerprints;

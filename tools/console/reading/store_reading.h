@@ -55,8 +55,10 @@ Result<void> check_open_to_all(Client& client, const std::stop_token& stop = {})
 ClusterState read_cluster(Client& client, const ClusterState& before,
                           const std::stop_token& stop = {});
 
-// The own_fingerprint() that each member states, by its id. A member that does not answer is left
-// out. Never fails.
-std::map<std::uint64_t, std::string> read_fingerprints(Client& client, const CallOptions& options);
+// Asks the endpoints at once. Returns, by member id, the own_fingerprint() of each member of that
+// cluster that has answered. It is empty if the member states none. Never fails.
+std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
+                                                       const std::vector<std::string>& endpoints,
+                                                       const CallOptions& options);
 
 }  // namespace conclave::console

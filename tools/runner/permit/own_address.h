@@ -1,7 +1,11 @@
 #pragma once
 
+#include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
+
+#include "conclave/base/result.h"
 
 namespace conclave::runner {
 
@@ -16,5 +20,13 @@ std::vector<std::string> own_addresses();
 std::vector<std::string> own_hosts();
 // `host`, and the addresses that it stands for. It may block in the same way.
 std::vector<std::string> with_addresses(const std::string& host);
+// The same, but it fails with `io` if no name server answers.
+Result<std::vector<std::string>> look_up_addresses(const std::string& host);
+
+// The addresses of this machine's Docker, Podman and libvirt bridges, if they are the defaults that
+// other machines have too. own_hosts() leaves them out. It does not block.
+std::vector<std::string> default_bridge_addresses();
+// The TCP ports that listen on this machine, other than on a loopback address. It does not block.
+std::set<std::uint16_t> listening_ports();
 
 }  // namespace conclave::runner

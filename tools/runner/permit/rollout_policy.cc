@@ -24,6 +24,7 @@
 #include "conclave/runner/permit/own_address.h"
 #include "conclave/runner/permit/state_directory.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/session/store_calls.h"
 
 namespace conclave::runner {
 namespace {
@@ -202,23 +203,29 @@ class RolloutPolicy {
   }
 
   Step acquire() {
-    const RolloutRequest& request = machine_.request();
+    RolloutRequest request = machine_.request();
+    // The instances of a host that is still drained may be gone, and with them their names.
+    const auto last = rollout::SavedPermit::decode(machine_.run().permit);
+    if (last && machine_.run().is_drained) request.drain_names = last->holder.drain_names;
+    RolloutHostOptions host = options_.host;
+    host.request = request;
     // After a recheck or a drain the time may be over, and the host still needs the store's answer.
     const bool asks_again = std::exchange(has_asked_, true) || request.rechecks_only;
     const bool tries_once =
         options_.supervisor.timeout == std::chrono::milliseconds(0) ||
         (asks_again && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
     RolloutWait wait{.deadline = deadline_,
-                     .on_refusal =
-                         [this](const RolloutRefusal& why) {
-                           tell("waiting: " + why.text);
-                           report_wait(why);
-                         },
                      .on_note = [this](const std::string& note) { tell(note); }};
+    wait.on_refusal = [&](const RolloutRefusal& why) {
+      tell("waiting: " + why.text);
+      report_wait(why);
+      const session::ScopedCallLimit limit(deadline_, wait.stop);
+      if (options_.prepare_survey) options_.prepare_survey(supervisor_.client(), host);
+    };
     Result<RolloutAdmission> answer = RolloutAdmission{};
     std::vector<std::string> warnings;
     const auto survey = [&] {
-      auto found = options_.survey(supervisor_.client(), options_.host, wait.stop);
+      auto found = options_.survey(supervisor_.client(), host, wait.stop);
       if (!found) return found;
       found->not_now_ms = machine_.run().not_now_ms;
       warnings = found->warnings;

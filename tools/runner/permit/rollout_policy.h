@@ -21,6 +21,8 @@ struct RolloutRunOptions : PermitRunOptions {
                                              const std::stop_token&)>
       survey{};
   std::chrono::milliseconds every{};  // how often the host promises to run; 0: it promises nothing
+  // Does the slow part of `survey` in advance, while the host waits. It may block.
+  std::function<void(Client&, const RolloutHostOptions&)> prepare_survey{};
 };
 
 // Carries out the steps of a RolloutHostMachine. Call it while the process has one thread.

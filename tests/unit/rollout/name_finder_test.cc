@@ -1,0 +1,124 @@
+#include "conclave/rollout/name_finder.h"
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+namespace conclave::rollout {
+namespace {
+
+// The machine node7 has the fingerprint a/1 and the address 10.0.0.7, and listens on port 80.
+class FindingNames : public testing::Test {
+ protected:
+  using Ids = std::vector<std::string>;
+
+  void add(const std::string& id, const std::string& address,
+           const registry::Origin& origin = {"a/1"},
+           const std::map<std::string, std::string>& metadata = {},
+           registry::Announcer announcer = {1, 1}) {
+    const Instance instance{.address = address, .metadata = metadata};
+    kvs_.push_back({.key = registry::instance_key("web", id),
+                    .value = registry::encode(instance, announcer, origin)});
+  }
+
+  // Returns the ids of the machine's instances.
+  Ids find() {
+    LocalFacts facts{.machine = KnownMachine::of(drain_host_, {"10.0.0.7"}, "a/1", remembered_),
+                     .bridges = {"172.17.0.1"},
+                     .ports = {80}};
+    facts.machine.host_name = "node7";
+    facts.resolve = [this](const std::string& host) {
+      return names_.contains(host) ? Ids{host, names_.at(host)} : Ids{host};
+    };
+    NameFinder finder(facts);
+    for (const KeyValue& kv : kvs_) finder.take(kv);
+    found_ = std::move(finder).finish();
+    Ids ids;
+    for (const KeyValue& kv : found_.instances)
+      ids.push_back(registry::parse_key(kv.key).value().id);
+    return ids;
+  }
+  bool has_warned(const std::string& text) const {
+    return found_.warnings.size() == 1 && found_.warnings.front().find(text) != std::string::npos;
+  }
+
+  const std::map<std::string, std::string> names_{
+      {"www.example", "10.0.0.7"}, {"node7.example", "10.0.0.7"}, {"out.example", "192.168.7.2"}};
+  std::string drain_host_ = "10.0.0.7";
+  Ids remembered_;
+  std::vector<KeyValue> kvs_;
+  FoundNames found_;
+};
+
+TEST_F(FindingNames, ANameThatEachMachineResolvesToItselfTakesOnlyOwnInstances) {
+  add("own", "www.example:80");
+  add("other", "www.example:80", {"b/2"});
+  add("earlier-release", "www.example:80", {});
+  EXPECT_EQ(find(), Ids{"own"});
+  EXPECT_EQ(found_.warnings, Ids{});
+}
+
+TEST_F(FindingNames, ANameAfterTheHostTakesRecordsWithoutAFingerprint) {
+  add("a", "node7.example:80", {});
+  add("elsewhere", "node7.other.example:80", {});
+  EXPECT_EQ(find(), Ids{"a"});
+  remembered_ = found_.machine.shared_names;
+  kvs_.clear();
+  find();
+  EXPECT_EQ(found_.aliases, Ids{"node7.example"});
+}
+
+TEST_F(FindingNames, TheOnlyForeignAddressIsForwardedIfItsPortListens) {
+  add("a", "192.168.7.2:80");
+  add("b", "out.example:8443");
+  add("neighbor", "192.168.7.2:81", {"b/2"});
+  EXPECT_EQ(find(), (Ids{"a", "b"}));
+  EXPECT_TRUE(has_warned("web/a at 192.168.7.2:80 (and 1 more) is drained"));
+}
+
+TEST_F(FindingNames, ARegistrarOfSeveralMachinesHasNoneOfThem) {
+  for (const std::string n : {"1", "2", "3"}) add(n, "198.51.100." + n + ":80");
+  EXPECT_EQ(find(), Ids{});
+  EXPECT_TRUE(has_warned("(and 2 more) is not drained"));
+}
+
+TEST_F(FindingNames, AManagedDatabaseIsNotItsRegistrars) {
+  add("db", "198.51.100.1:5432");
+  EXPECT_EQ(find(), Ids{});
+  EXPECT_TRUE(has_warned("is not drained"));
+}
+
+TEST_F(FindingNames, AnAddressThatAnotherMachineHasIsThatMachines) {
+  add("registered-here", "10.0.0.8:80");
+  add("its-own", "10.0.0.8:81", {"b/2", true});
+  add("forwarded", "203.0.113.1:80");
+  EXPECT_EQ(find(), Ids{"forwarded"});
+}
+
+TEST_F(FindingNames, MetadataAndAnOwnCandidateSettleIt) {
+  add("stated", "203.0.113.1:8080", {"a/1"}, {{"external", "false"}});
+  add("replica", "192.168.7.2:5432", {"a/1"}, {}, {});
+  add("beside-it", "192.168.7.2:8080");
+  EXPECT_EQ(find(), (Ids{"stated", "replica", "beside-it"}));
+  EXPECT_EQ(found_.warnings, Ids{});
+}
+
+TEST_F(FindingNames, AMachineWithANamedOutsideAddressHasNoSecondOne) {
+  drain_host_ = "203.0.113.1";
+  add("named", "203.0.113.1:80");
+  add("other", "198.51.100.1:80");
+  EXPECT_EQ(find(), Ids{"named"});
+}
+
+TEST_F(FindingNames, ABridgesAddressCountsIfNoOtherMachineSeemsToUseIt) {
+  add("a", "172.17.0.1:80", {"container/3"});
+  EXPECT_EQ(find(), Ids{"a"});
+  add("b", "172.17.0.1:80", {"container/4"});
+  EXPECT_EQ(find(), Ids{});
+  EXPECT_TRUE(has_warned("add --drain-host 172.17.0.1"));
+}
+
+}  // namespace
+}  // namespace conclave::rollout

@@ -1,0 +1,136 @@
+#include "conclave/cli/rollout/registry_survey.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/runner/permit/own_address.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave::cli {
+namespace {
+
+constexpr std::int64_t kRegistryPageKeys = 2000;
+constexpr std::int64_t kServicePageKeys = 200;
+// A host without a name server must not block the hosts behind it for ever.
+constexpr int kMostFailedLookups = 2;
+
+rollout::LocalFacts local_facts_of(const runner::RolloutHostOptions& host) {
+  const RolloutRequest& request = host.request;
+  const bool drains = !request.drain_host.empty();
+  rollout::LocalFacts facts{
+      .machine = rollout::KnownMachine::of(request.drain_host,
+                                           drains ? request.drain_aliases : runner::own_hosts(),
+                                           request.fingerprint, request.drain_names)};
+  // --drain-host alone stands for one address, and for no other name.
+  if (host.drains_own_hosts || !drains) {
+    facts.machine.host_name = host.host_name;
+    facts.bridges = runner::default_bridge_addresses();
+  }
+  return facts;
+}
+
+}  // namespace
+
+Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64_t page_keys,
+                           const std::function<bool(GetResult& page)>& take) {
+  for (Get get{.key = prefix, .range_end = prefix_end(prefix), .limit = page_keys};;) {
+    Result<GetResult> page = session::read(client, get);
+    if (!page) return page.error();
+    const bool has_more = page->more && !page->kvs.empty();
+    if (has_more) get.key = page->kvs.back().key + '\0';
+    if (get.revision == 0) get.revision = page->revision;
+    if (!take(*page) || !has_more) return {};
+  }
+}
+
+std::vector<std::string> RegistrySurveyor::look_up(const std::string& host) {
+  if (const auto known = addresses_.find(host); known != addresses_.end()) return known->second;
+  // Each further lookup would wait for the silent name server too.
+  if (lookup_error_) return {host};
+  const Result<std::vector<std::string>> found = runner::look_up_addresses(host);
+  if (found) return addresses_[host] = *found;
+  lookup_error_ = Error{Errc::unavailable, "cannot look up " + host + ": " + found.error().message};
+  return {host};
+}
+
+Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOptions& host) {
+  Scan next{.ports = runner::listening_ports()};
+  if (scan_ && scan_->ports == next.ports) return {};
+  rollout::LocalFacts facts = local_facts_of(host);
+  facts.ports = next.ports;
+  facts.resolve = [this](const std::string& name) { return look_up(name); };
+  rollout::NameFinder finder(std::move(facts));
+  // A host that does not drain only names its services in its permit. That is worth one request.
+  const bool drains = !host.request.drain_host.empty();
+  int pages = 0;
+  const Result<void> read =
+      read_in_pages(client, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
+        for (const KeyValue& kv : page.kvs) finder.take(kv);
+        if (++pages == 1 && !page.more) next.whole = std::move(page.kvs);
+        return drains;
+      });
+  // The drain names the missing right.
+  if (!read && read.error().code != Errc::permission_denied) return read;
+  next.names = std::move(finder).finish();
+  if (const std::optional<Error> error = std::exchange(lookup_error_, std::nullopt)) {
+    if (drains && ++failed_lookups_ <= kMostFailedLookups) return *error;
+    next.names.warnings.push_back(error->message);
+  }
+  scan_ = std::move(next);
+  return {};
+}
+
+// Reads the service until it is clear that it can spare the machine. The machine's instances that
+// lie beyond that point are taken from the scan.
+Result<void> RegistrySurveyor::read_service(Client& client, const std::string& name,
+                                            rollout::GroupSurvey& survey) {
+  const std::string prefix = registry::service_prefix(name);
+  std::vector<KeyValue> kvs;
+  std::vector<rollout::ServiceGroup> groups;
+  Result<void> read = read_in_pages(client, prefix, kServicePageKeys, [&](GetResult& page) {
+    std::ranges::move(page.kvs, std::back_inserter(kvs));
+    const std::size_t read_keys = kvs.size();
+    for (const KeyValue& own : scan_.value().names.instances) {
+      if (page.more && own.key.starts_with(prefix) && own.key > kvs.at(read_keys - 1).key) {
+        kvs.push_back(own);
+      }
+    }
+    groups = rollout::service_groups(kvs, survey.machine);
+    kvs.resize(read_keys);
+    return !groups.empty() && !groups.front().is_ample();
+  });
+  std::ranges::move(groups, std::back_inserter(survey.services));
+  return read;
+}
+
+Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostOptions& host,
+                                      rollout::GroupSurvey& survey) {
+  if (scan_ && scan_->whole) scan_.reset();
+  const bool drains = !host.request.drain_host.empty();
+  if (Result<void> read = scan(client, host); !read) return drains ? read : Result<void>();
+  const Scan& scanned = scan_.value();
+  std::set<std::string> services;
+  for (const KeyValue& kv : scanned.names.instances) {
+    const registry::EntryName name = registry::parse_key(kv.key).value();
+    if (!registry::is_election_entry(name, kv)) services.insert(name.service);
+  }
+  survey.own_services.assign(services.begin(), services.end());
+  if (!drains) return {};
+  survey.machine = scanned.names.machine;
+  survey.aliases = scanned.names.aliases;
+  survey.shared_names = survey.machine.shared_names;
+  std::ranges::copy(scanned.names.warnings, std::back_inserter(survey.warnings));
+  if (scanned.whole) {
+    survey.services = rollout::service_groups(*scanned.whole, survey.machine);
+    return {};
+  }
+  for (const std::string& name : services) {
+    if (Result<void> read = read_service(client, name, survey); !read) return read;
+  }
+  return {};
+}
+
+}  // namespace conclave::cli

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "conclave/client/client.h"
+#include "conclave/rollout/groups.h"
+#include "conclave/rollout/name_finder.h"
+#include "conclave/runner/permit/rollout_host.h"
+
+namespace conclave::cli {
+
+// Reads the keys below `prefix` at one revision, in pages of `page_keys`, until `take` returns
+// false. Blocks. Errors: those of a read.
+Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64_t page_keys,
+                           const std::function<bool(GetResult& page)>& take);
+
+// Finds a host's names and services in the registry. All functions block.
+//
+// Hosts are admitted one after the other, so an admission must not read a large registry. A host
+// scans that once, while it waits, and at its admission reads only the beginning of its own
+// services. It scans again if the ports that listen on its machine have changed. A registry that
+// fits into one page is read whole at each admission.
+class RegistrySurveyor {
+ public:
+  // Scans the registry, unless the last scan is still good. Errors: those of a read; unavailable:
+  // a name server has not answered, and the caller should try again.
+  Result<void> scan(Client& client, const runner::RolloutHostOptions& host);
+  // Fills in the names and the services of `survey`, and adds warnings about the names. If the user
+  // may not read the registry, it finds nothing. Errors: as for scan().
+  Result<void> survey(Client& client, const runner::RolloutHostOptions& host,
+                      rollout::GroupSurvey& survey);
+
+ private:
+  struct Scan {
+    rollout::FoundNames names{};
+    std::set<std::uint16_t> ports{};
+    std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
+  };
+
+  std::vector<std::string> look_up(const std::string& host);
+  Result<void> read_service(Client& client, const std::string& name, rollout::GroupSurvey& survey);
+
+  std::optional<Scan> scan_{};
+  std::map<std::string, std::vector<std::string>> addresses_{};  // by name
+  std::optional<Error> lookup_error_{};                          // of the scan that is running
+  int failed_lookups_ = 0;
+};
+
+}  // namespace conclave::cli
