@@ -44,7 +44,7 @@ conclave_python_test(rollout_election_etcd long rollout_election_test.OnEtcd)
 conclave_python_test(rollout_groups processes rollout_groups_test.Elections rollout_groups_test.Members
   rollout_groups_test.Services)
 conclave_python_test(rollout_groups_etcd long rollout_groups_test.ElectionsOnEtcd rollout_groups_test.MembersOnEtcd
-  rollout_groups_test.ServicesOnEtcd)
+  rollout_groups_test.ServicesOnEtcd rollout_groups_test.LargeRegistry)
 conclave_python_test(rollout_machine long rollout_machine_test)
 conclave_python_test(rollout_outcome processes rollout_outcome_test.Outcomes rollout_outcome_test.Reports)
 conclave_python_test(rollout_status processes rollout_status_test)

@@ -1,7 +1,10 @@
 """A rollout admits a host only if the cluster and the host's elections and services can spare it."""
-from rig import PEERS, Process, Rig
+import re
+import subprocess
+
+from rig import PEERS, Process, Rig, get
 from rollout_election_test import Candidates
-from rollout_test import BLOCK, NOTE
+from rollout_test import BLOCK, CONCLAVE, NOTE
 
 
 class Groups(Candidates):
@@ -50,6 +53,14 @@ class Elections(Groups):
         self.is_refused(1, "run conclave rollout skip up h1")
         self.order("skip", "h1")
         self.ends(self.upgrade(broken, NOTE))
+
+    def test_a_paused_primary_waits_also_if_the_election_can_never_spare_it(self) -> None:
+        self.candidate(1, "--stay", "--priority-from", "echo 5")
+        self.do("elect", "db", "--pause")
+        self.order("start")
+        self.is_refused(1, "during its pause")
+        self.do("elect", "db", "--resume")
+        self.ends(self.upgrade(1, NOTE))
 
     def test_a_host_that_says_not_now_does_not_keep_moving_the_leader(self) -> None:
         self.candidates(2)
@@ -111,6 +122,66 @@ class Services(Groups):
             self.do(*line.split())
         self.ends(self.upgrade(2, NOTE, "--user", "host:secret"))
         self.assertIn("grant-permission ROLE read +rollout/other/ --prefix", self.recent().replace("'", ""))
+
+
+class LargeRegistry(Groups):
+    """Each host has one instance of `web`. That of the host that asks has the last key."""
+
+    def put_all(self, addresses: dict[str, str]) -> None:
+        puts = [f"put +svc/{name}/instance address={address}\n" for name, address in addresses.items()]
+        for first in range(0, len(puts), 125):
+            subprocess.run([str(CONCLAVE), "--endpoints", self.endpoints, "txn"], input="".join(["\n", *puts[first:first + 125], "\n\n"]),
+                           text=True, check=True, stdout=subprocess.DEVNULL)
+
+    def register(self, numbers: range) -> None:
+        self.put_all({f"web/{n:05}": f"10.1.{n // 256}.{n % 256}:80" for n in numbers})
+
+    def calls(self) -> int:
+        metrics = get(int(self.endpoints.split(":")[1]), "/metrics")[1]
+        counts = re.findall(r'^grpc_server_started_total{.*"(?:Range|Txn|MemberList|Status)".*} (\d+)$', metrics, re.MULTILINE)
+        return sum(map(int, counts))
+
+    def settled_calls(self) -> int:
+        counts = [-1]
+
+        def is_settled() -> bool:
+            counts.append(self.calls())
+            return len(counts) > 10 and counts[-10] == counts[-1]
+        self.until("silence", is_settled)
+        return counts[-1]
+
+    def calls_of_admission(self, version: str) -> int:
+        """Counts from the end of a hold until --only-if is asked with the permit, which is before the drain."""
+        self.order("start", "--version", version)
+        self.order("hold", "h1")
+        asks = f'test -z "$CONCLAVE_ROLLOUT_VERSION" || {{ touch {version}; until test -e go{version}; do sleep 0.1; done; }}'
+        before = self.calls()
+        host = self.upgrade(1, NOTE, "--only-if", asks)
+        self.until("its wait", lambda: self.calls() > before + 1)
+        waiting = self.settled_calls()
+        self.order("unhold", "h1")
+        self.until("its permit", (self.folder / version).exists)
+        calls = self.settled_calls() - waiting
+        (self.folder / f"go{version}").touch()
+        self.ends(host)
+        print(f"{version}: {waiting - before} calls before the admission, and {calls} for it")
+        return calls
+
+    def test_an_admission_costs_no_more_with_ten_times_the_hosts(self) -> None:
+        self.do("put", "+svc/web/own/instance", "address=127.0.0.1:80")
+        self.register(range(1000))
+        few = self.calls_of_admission("1000")
+        self.register(range(1000, 10000))
+        self.assertIn(self.calls_of_admission("10000"), range(1, few + 1))
+
+    def test_the_last_instance_of_a_large_service_waits(self) -> None:
+        self.register(range(2125))
+        self.put_all({f"api/{n}": f"127.0.0.2:{n}" for n in range(1, 251)})
+        self.do("put", "+svc/api/own/instance", "address=127.0.0.1:80")
+        self.order("start", "--limit", 2)
+        self.upgrade(2, BLOCK)
+        self.until("its start", self.lines)
+        self.is_refused(1, "the service api cannot spare this host while h2 holds a permit")
 
 
 class Members(Groups):

@@ -3,10 +3,12 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 
 from rig import BIN, PEERS, Process, Rig
 from rollout_test import CONCLAVE
 
+LISTEN = "import signal, socket, sys; s = socket.create_server(('', int(sys.argv[1]))); open(sys.argv[2], 'w'); signal.pause()"
 HOOKS = ("--stay", "--on-leader", "true", "--on-follower", "true")
 
 
@@ -30,8 +32,8 @@ class Cloud(Rig):
                           f"ip address add 10.0.{n}.1/24 dev to{n}; nft 'add rule ip nat in ip daddr 203.0.113.{n} dnat to 10.0.{n}.2;"
                           f"add rule ip nat out ip saddr 10.0.{n}.2 snat to 203.0.113.{n}'")
             self.shell(n, f"hostname node{n}; ip link set lo up; ip address add 10.0.{n}.2/24 dev eth0; ip link set eth0 up;"
-                          f"ip route add default via 10.0.{n}.1; ip address add 172.17.0.1/16 dev eth0;"
-                          "ip address add 172.18.0.1/16 dev eth0")
+                          f"ip route add default via 10.0.{n}.1; ip address add 172.18.0.1/16 dev eth0;"
+                          "ip link add docker0 type veth peer name inside; ip address add 172.17.0.1/16 dev docker0")
 
     def namespaces(self, process: Process) -> int:
         self.until("namespaces", lambda: pathlib.Path(f"/proc/{process.pid}/comm").read_text() == "sleep\n")
@@ -43,6 +45,11 @@ class Cloud(Rig):
 
     def shell(self, machine: int, line: str) -> None:
         self.assertEqual(self.on(machine, "sh", "-ec", line).wait(), 0, self.recent())
+
+    def listen(self, machine: int, port: int) -> None:
+        note = self.folder / f"listens-{machine}-{port}"
+        self.on(machine, sys.executable, "-c", LISTEN, port, note)
+        self.until("a listener", note.exists)
 
     def conclave_on(self, machine: int, *words: object, output: str | None = None) -> Process:
         return self.on(machine, CONCLAVE, "--endpoints", self.endpoints, *words, output=output)
@@ -89,19 +96,63 @@ class Instances(Cloud):
 
     def test_a_drain_takes_the_machines_instances_and_no_others(self) -> None:
         self.shell(2, "hostname node1")
+        self.listen(1, 1)
         self.register(1, "203.0.113.1:1", "one.example:1", "public.example:1", "172.17.0.1:1", "172.18.0.1:1", "127.0.0.1:1")
         self.register(2, "10.0.1.2:1")
-        clones = ["203.0.113.1:2", "public.example:2", "172.17.0.1:2", "172.18.0.1:2", "127.0.0.1:2"]
+        clones = ["203.0.113.1:2", "public.example:2", "172.17.0.1:2", "172.18.0.1:2", "127.0.0.1:2", "one.example:2"]
         self.register(2, *clones)
+        self.register(2, "10.0.2.2:3")
         self.register(1, "10.0.2.2:2", "two.example:2")
         self.register(1, "198.51.100.1:2", flags=("--meta", "external=true"))
         self.assertEqual(self.seen_in_turn(1, "discover web -w addr"),
-                         sorted([*clones, "10.0.2.2:2", "two.example:2", "198.51.100.1:2"]))
-        self.assertIn("add --drain-host 10.0.2.2", self.recent())
-        self.assertEqual(len(self.output("discover", "web", "-w", "addr").split()), 15)
+                         sorted([*clones, "10.0.2.2:2", "10.0.2.2:3", "two.example:2", "198.51.100.1:2"]))
+        self.assertIn("seems to run on this machine behind NAT", self.recent())
+        self.assertEqual(len(self.output("discover", "web", "-w", "addr").split()), 17)
+
+    def test_a_private_outside_address_is_drained_but_not_what_a_registrar_announces(self) -> None:
+        for machine in 1, 2:
+            self.listen(machine, 80)
+        self.register(1, "192.168.7.1:80")
+        announced = [f"198.51.100.{n}:80" for n in (1, 2, 3)]
+        self.register(2, *announced)
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), announced)
+        self.assertEqual(self.seen_in_turn(2, "discover web -w addr"), ["192.168.7.1:80", *announced])
+        self.assertIn("(and 2 more) is not drained", self.recent())
+
+    def test_a_named_virtual_machine_and_a_container_on_the_bridge_are_drained(self) -> None:
+        self.register(3, "10.0.3.2:80")
+        self.register(2, "10.0.2.2:80")
+        self.listen(1, 8080)
+        self.do("put", "+svc/web/container/instance", "address=172.17.0.1:8080")
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr", "--drain-host", "10.0.3.2"), ["10.0.2.2:80"])
+
+    def test_a_repair_finds_an_alias_whose_instance_has_gone(self) -> None:
+        self.do("rollout", "start", "up", "--version", "v1")
+        broken = self.conclave_on(1, "register", "web", "one.example:1", "--id", "first", "--drain", 0)
+        self.until("the instance", lambda: self.output("discover", "web", "-w", "addr"))
+        self.assertEqual(self.turn(1, "false").wait(120), 1, self.recent())
+        broken.terminate()
+        broken.wait()
+        self.do("rollout", "start", "up", "--version", "v2")
+        repair = self.turn(1, "touch began; until test -e go; do sleep 0.1; done")
+        self.until("its start", (self.folder / "began").exists)
+        self.conclave_on(1, "register", "web", "one.example:1", "--id", "second")
+        self.until("its drain", lambda: self.output("get", "+svc/web/second/override"))
+        (self.folder / "go").touch()
+        self.assertEqual(repair.wait(120), 0, self.recent())
+
+    def test_a_reboot_without_a_drain_keeps_the_last_instance_in_service(self) -> None:
+        self.do("put", "+svc/web/gone/instance", "address=10.0.1.2:80")
+        self.register(2, "10.0.2.2:80")
+        self.conclave_on(1, "rollout", "run", "up", "--id", "h1", "--state-dir", "h1", "--", "sh", "-c", "touch began; exec sleep infinity")
+        self.until("its start", (self.folder / "began").exists)
+        self.do("del", "+svc/web/gone/instance")
+        self.is_refused(2, "the service web cannot spare this host while h1 holds a permit")
 
     def test_keep_up_counts_an_alias_and_a_forwarded_address(self) -> None:
         self.do("rollout", "set", "up", "--keep-up", "web=1")
+        self.listen(1, 1)
+        self.listen(2, 2)
         self.register(1, "one.example:1", "203.0.113.1:1")
         self.is_refused(1, "only 0 instances would stay up")
         self.register(2, "203.0.113.1:2")
@@ -109,6 +160,8 @@ class Instances(Cloud):
         self.is_refused(2, "only 0 instances would stay up")
 
     def test_a_service_behind_one_router_keeps_an_instance(self) -> None:
+        self.listen(1, 1)
+        self.listen(2, 2)
         self.register(1, "203.0.113.1:1")
         self.register(2, "203.0.113.1:2")
         self.hold_permit(1)
@@ -128,22 +181,43 @@ class Instances(Cloud):
 
 
 class Members(Cloud):
-    prefix = "member"
-
-    def test_a_forwarded_member_is_not_rebooted_beside_a_dead_one(self) -> None:
+    def cluster(self) -> dict[int, Process]:
         self.endpoints = ",".join(f"203.0.113.{n}:2379" for n in (1, 2, 3))
-        cluster = ",".join(f"{self.prefix}{n}=http://203.0.113.{n}:2380" for n in (1, 2, 3))
-        members = {n: self.on(n, self.store, "--name", f"{self.prefix}{n}", "--data-dir", f"m{n}", "--initial-cluster", cluster,
+        cluster = ",".join(f"member{n}=http://203.0.113.{n}:2380" for n in (1, 2, 3))
+        members = {n: self.on(n, self.store, "--name", f"member{n}", "--data-dir", f"m{n}", "--initial-cluster", cluster,
                               "--listen-client-urls", "http://0.0.0.0:2379", "--listen-peer-urls", "http://0.0.0.0:2380",
                               "--advertise-client-urls", f"http://203.0.113.{n}:2379",
                               "--initial-advertise-peer-urls", f"http://203.0.113.{n}:2380") for n in (1, 2, 3)}
         self.until("a cluster", lambda: self.conclave("endpoint", "health").wait() == 0)
         self.do("rollout", "start", "up", "--limit", 3)
+        return members
+
+    def test_a_forwarded_member_is_not_rebooted_beside_a_dead_one(self) -> None:
+        members = self.cluster()
+        self.shell(1, "hostname renamed")
         self.assertEqual(self.turn(1, "true").wait(120), 0, self.recent())
         members[3].kill()
         self.until("a leader", lambda: self.conclave("put", "x", "y").wait() == 0)
-        self.is_refused(1, f"until {self.prefix}3 is healthy")
+        self.is_refused(1, "until member3 is healthy")
+        self.shell(3, "hostname member3")
+        self.hold_permit(3)
+        self.assertIn("member3", self.output("get", "+rollout/up/s/h/h3").partition("groups=")[2].partition("\n")[0])
+
+    def test_members_that_cannot_reach_their_own_address_take_turns(self) -> None:
+        self.cluster()
+        for n in 1, 2:
+            self.shell(n, f"ip route add prohibit 203.0.113.{n}")
+        self.hold_permit(1)
+        self.is_refused(2, "the cluster cannot spare this host while h1 holds a permit")
+
+    def test_a_machine_without_a_member_asks_no_dead_member(self) -> None:
+        self.cluster()[3].kill()
+        self.endpoints = "203.0.113.1:2379"
+        self.until("a leader", lambda: self.conclave("put", "x", "y").wait() == 0)
+        self.shell(3, "nft 'add table ip t; add chain ip t out { type filter hook output priority 0; };"
+                      "add rule ip t out ip daddr != 203.0.113.1 tcp dport 2379 counter'")
         self.assertEqual(self.turn(3, "true").wait(120), 0, self.recent())
+        self.shell(3, "nft list table ip t | grep -q 'packets 0 '")
 
 
 class InstancesOnEtcd(Instances):
@@ -151,6 +225,4 @@ class InstancesOnEtcd(Instances):
 
 
 class MembersOnEtcd(Members):
-    """etcd has no fingerprint, so its members must be named after their hosts."""
     store = PEERS / "etcd"
-    prefix = "node"
