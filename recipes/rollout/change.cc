@@ -362,6 +362,8 @@ void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
   }
   Holder holder = permit.holder;
   holder.mod_revision = 0;
+  // The store has lost the count of the missed deadline together with the permit.
+  if (holder.overdue && is_current(holder)) failures_.forgiven.push_back(holder.id);
   if (!holder.timer.empty()) start_deadline(holder, std::chrono::milliseconds(holder.timer_ms));
   count_begun(holder);
   write(holder);
@@ -371,13 +373,14 @@ void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
 void Change::record_late(const Holder& holder, const RolloutResult& result) {
   txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
   const bool good = result.kind == ResultKind::success;
+  Holder late = holder;
   // A revoked permit leaves a marker key (`receipt`), and an ended attempt is counted in the host's
   // result. If neither trace exists, the store was restored from a backup, so pause the rollout.
   if (!holder.machine.empty() && !snapshot_.receipt && snapshot_.record.attempts < holder.attempt) {
     pause_after_restore(std::max(holder.round, holder.approval),
                         "the store had lost the result of " + holder.id);
+    late.overdue = false;  // The count of a missed deadline is lost too.
   }
-  Holder late = holder;
   if (!good) count_failure(late, result.reason);
   late.first_wave = late.first_wave && good;
   count_begun(late);

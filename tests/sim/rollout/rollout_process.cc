@@ -313,7 +313,7 @@ std::function<void()> RolloutProcess::check_of_worker() {
     const std::set<std::string> drained = workers_drained_by(*other);
     const bool serves = !drained.contains(present_worker());
     if (was_broken && other->awaits_repair(id())) {
-      if (std::ranges::count(shared, present_worker()) == 0) simulation_.count("drain inherited");
+      if (shared.size() > 1) simulation_.count("drained by both under a new id");
       if (serves) simulation_.fail(id() + " serves under a new id without its repair");
     }
     if (computer_.served_since != 0 && computer_.served_since == other->idle_since(id())) {

@@ -35,7 +35,7 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
 TEST(RolloutSimulation, HoldsWithTwoPlansOnTheSameHosts) {
   expect_no_violation(40, rollout_on(RolloutDay::two_plans),
                       {"stays drained for the other rollout", "healthy after a retry",
-                       "pair checked", "drain inherited", "an outdated drain"});
+                       "pair checked", "drained by both under a new id", "an outdated drain"});
 }
 
 TEST(RolloutSimulation, FindsEachPlantedBugOfTwoPlans) {
