@@ -162,30 +162,6 @@ class Agent(Rig):
         answers.set()
         self.comes_to(a="up", b="up")
 
-    def test_a_forbidden_service_does_not_cost_the_others_their_takeover(self) -> None:
-        def entry() -> str:
-            return self.output("get", "--user", "root:secret", "--prefix", "+svc/web/", "-w", "json").partition('"kvs"')[2]
-
-        for words in ("user add root:secret", "user grant-role root root", "role add web", "user add agent:secret",
-                      "user grant-role agent web", "role grant-permission web readwrite +svc/web/ --prefix", "auth enable"):
-            self.do(*words.split())
-        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        check = {"HTTP": f"http://127.0.0.1:{listener.getsockname()[1]}/", "Interval": "1h", "Timeout": "5m"}
-        agent = self.start_agent("--ttl", "1h", "--user", "agent:secret")
-        self.register("b", Name="forbidden", Check=check)
-        self.register("a", Check=check)
-        for _ in range(2):
-            with listener.accept()[0] as probe:
-                probe.recv(4096)
-                probe.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-        self.until("the instance", lambda: "up" in self.output("discover", "web", "--user", "root:secret").split())
-        former = re.findall(r'"lease":\W*(\d+)', entry())
-        agent.kill()
-        agent.wait()
-        self.start_agent("--ttl", "1h", "--user", "agent:secret")
-        self.until("the takeover", lambda: re.findall(r'"lease":\W*(\d+)', entry()) not in ([], former))
-        self.assertIn("up", self.output("discover", "web", "--user", "root:secret").split())
-
     def test_an_unreadable_file_costs_only_its_service(self) -> None:
         agent = self.start_agent()
         for name in "ab":

@@ -144,10 +144,6 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
            sleep_for(kReadRetryPause, stop)) {
       answer = session::commit(store_, reads);
     }
-    // A service that the agent's role does not cover must not cost the others their takeover.
-    if (!answer && answer.error().code == Errc::permission_denied && instances.size() > 1) {
-      for (std::size_t i = 0; i < instances.size(); ++i) find_listed(instances.subspan(i, 1), stop);
-    }
     if (!answer) return;
     for (const OpResult& result : answer->results) {
       for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
