@@ -196,7 +196,7 @@ class RebootTimer(Machine):
         self.order("forgive")
         self.ends(self.unit("conclave-reboot-done"), 75)
         self.assertIn("its instance web/a is not up", self.recent())
-        self.assertIn("left drained", self.advice())
+        self.assertEqual(self.drains(), ["+svc/web/a/override"])
         self.announce("web/b")
         self.ends(self.unit("conclave-reboot-done"))
         self.assertEqual(self.drains(), [])

@@ -71,7 +71,7 @@ class Outcomes(Candidates):
         self.assertTrue(self.reboots_after("unknown", "KSTA: 0"))
         self.assertIn(":/usr/sbin:/sbin", self.lines("path")[0][-16:])
         (self.folder / "slow").touch()
-        self.assertTrue(self.reboots_after("slow", "KSTA: 1"))
+        self.assertTrue(self.reboots_after("unfinished", "KSTA: 1"))
 
     def test_a_verdict_that_no_reboot_cures_causes_no_loop(self) -> None:
         self.assertTrue(self.reboots_after("a", "KSTA: 3"))
