@@ -23,8 +23,8 @@ struct WriteFile {
   std::string text;
   unsigned mode = kPublic;
   std::string group{};  // empty: the writer's
-  // If the path is a symbolic link, a file takes the link's place, and the link's target stays as it
-  // is. Set this when the new text leaves out a key, of which the target may have the only copy.
+  // If the path is a symbolic link, a file takes the link's place, and the link's target is kept.
+  // Set this when the new text leaves out a key, of which the target may have the only copy.
   bool replaces_link = false;
 };
 // Makes the directory for `to`. Fails if `to` itself is a directory that is not empty.
