@@ -1,6 +1,6 @@
 // Takes locks and permits through the library, as a user's program does. Each contender is a
-// thread. go/ and curator/ have twins with the same arguments and
-// output.
+// thread. go/ and curator/ have twins with the same arguments and output. The benchmark also builds
+// this file against the last release, so it may use only what that release's headers have.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -8,10 +8,12 @@
 #include <cstdlib>
 #include <ctime>
 #include <latch>
+#include <map>
 #include <memory>
 #include <sstream>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "conclave/client/client.h"
@@ -32,11 +34,18 @@ constexpr char kLoadUsage[] = R"(usage: lock-load ENDPOINTS NAME SECONDS WARM_UP
   names:N        N threads share one client and session, and each turn locks a new name
   busy:N         the same, while the process also leads an election and is registered
   permits:N:P    N threads share one client and session, and a semaphore of P permits
+  clients:C:N:P  C clients with N threads each, and a semaphore of P permits
+  zones:N:P      as permits, in 8 zones that may each have a quarter of the permits
+  ids:N:P        as permits, and each thread names its run with an id
+  durable:N:P    as ids, with durable permits
+  acquire:H      one thread takes the last permit, while another client holds H
+  try:H          the same with a try
+  refusal:H      the same with a try for two permits, which is refused
   tries:N        N threads of one session try once, at the same time, with room for all
   age:N          one contender takes the lock N times; nothing is measured
 
 Contenders are spread over the ENDPOINTS (a,b,c). A round prints `begin` after its warm-up, `end`,
-and its figures. Of several clients, only turns that follow another's turn are counted.
+and its figures. In lock and semaphore, only turns that follow another's turn are counted.
 Latency is that of acquire and release together. Exit status 1: an error, or too many holders.
 )";
 
@@ -124,35 +133,120 @@ void try_at_once(const Settings& settings, const std::string& round) {
   checked(connection.session.close());
 }
 
+enum class Kind : char {
+  lock,
+  semaphore,
+  names,
+  busy,
+  permits,
+  clients,
+  zones,
+  ids,
+  durable,
+  acquire,
+  try_acquire,
+  refusal,
+  age
+};
+
+// What the text of a round asks for.
+struct Plan {
+  Kind kind = Kind::lock;
+  int contenders = 1;
+  int shared_clients = 0;  // 0: each contender has its own
+  int permits = 0;         // 0: the round takes locks
+  int idle_holders = 0;    // they keep that many of the permits
+  int turns_max = 0;       // 0: the time ends the round
+};
+
+Plan plan_of(const std::string& text) {
+  const std::vector<std::string> parts = split(text, ':');
+  const auto is = [&](const char* name, std::size_t numbers) {
+    return parts.size() == numbers + 1 && parts[0] == name;
+  };
+  const auto at = [&](std::size_t i) { return static_cast<int>(number_of(parts[i], 1)); };
+  if (is("lock", 1)) return {.contenders = at(1)};
+  if (is("age", 1)) return {.kind = Kind::age, .turns_max = at(1)};
+  if (is("semaphore", 2)) return {.kind = Kind::semaphore, .contenders = at(1), .permits = at(2)};
+  for (const auto& [name, kind] : {std::pair("names", Kind::names), {"busy", Kind::busy}}) {
+    if (is(name, 1)) return {.kind = kind, .contenders = at(1), .shared_clients = 1};
+  }
+  for (const auto& [name, kind] : {std::pair("permits", Kind::permits),
+                                   {"zones", Kind::zones},
+                                   {"ids", Kind::ids},
+                                   {"durable", Kind::durable}}) {
+    if (!is(name, 2)) continue;
+    return {.kind = kind, .contenders = at(1), .shared_clients = 1, .permits = at(2)};
+  }
+  if (is("clients", 3) && at(1) <= 1'000'000 / at(2)) {
+    return {.kind = Kind::clients,
+            .contenders = at(1) * at(2),
+            .shared_clients = at(1),
+            .permits = at(3)};
+  }
+  for (const auto& [name, kind] : {std::pair("acquire", Kind::acquire),
+                                   {"try", Kind::try_acquire},
+                                   {"refusal", Kind::refusal}}) {
+    if (is(name, 1)) return {.kind = kind, .permits = at(1) + 1, .idle_holders = at(1)};
+  }
+  give_up("'" + text + "' is no round");
+}
+
+conclave::Semaphore semaphore_of(conclave::Session& session, const Settings& settings,
+                                 const Plan& plan) {
+  std::string name = settings.name + "-" + std::to_string(plan.permits);
+  conclave::SemaphoreLimit limit{.total = {plan.permits}};
+  if (plan.idle_holders > 0) name += "-held";
+  if (plan.kind == Kind::zones) {
+    name += "-zones";
+    limit.zone = conclave::Share{std::max(1, plan.permits / 4)};
+  }
+  return {session, name, {.limit = limit}};
+}
+
+// A client that holds all permits but one.
+class IdleHolders {
+ public:
+  IdleHolders(const Settings& settings, const Plan& plan)
+      : connection_(settings.endpoints.front()) {
+    conclave::Semaphore semaphore = semaphore_of(connection_.session, settings, plan);
+    permits_.reserve(plan.idle_holders);
+    for (int i = 0; i < plan.idle_holders; ++i) permits_.push_back(checked(semaphore.acquire()));
+  }
+  ~IdleHolders() {
+    if (!std::ranges::all_of(permits_, [](const auto& permit) { return permit.valid(); })) {
+      give_up("an idle holder has lost its permit");
+    }
+    checked(connection_.session.close());
+  }
+  IdleHolders(const IdleHolders&) = delete;
+  IdleHolders& operator=(const IdleHolders&) = delete;
+
+ private:
+  Connection connection_;
+  std::vector<conclave::Permit> permits_;
+};
+
 class Round {
  public:
-  Round(const Settings& settings, std::string text) : settings_(settings), text_(std::move(text)) {
-    const std::vector<std::string> parts = split(text_, ':');
-    is_semaphore_ = parts.size() == 3 && (parts[0] == "semaphore" || parts[0] == "permits");
-    has_new_names_ = parts.size() == 2 && (parts[0] == "names" || parts[0] == "busy");
-    if (!is_semaphore_ && !has_new_names_ &&
-        (parts.size() != 2 || (parts[0] != "lock" && parts[0] != "age"))) {
-      give_up("'" + text_ + "' is no round");
+  Round(const Settings& settings, std::string text, const Plan& plan)
+      : settings_(settings), text_(std::move(text)), plan_(plan) {
+    for (int i = 0; i < plan_.shared_clients; ++i) shared_.push_back(connect(i));
+    if (plan_.kind == Kind::busy) {
+      others_ = std::make_unique<OtherRecipes>(*shared_.front(), settings.name);
     }
-    (parts[0] == "age" ? turns_max_ : contenders_) = static_cast<int>(number_of(parts[1], 1));
-    if (is_semaphore_) permits_ = static_cast<int>(number_of(parts[2], 1));
-    if (has_new_names_) permits_ = contenders_;
-    if (has_new_names_ || parts[0] == "permits") {
-      shared_ = std::make_shared<Connection>(settings.endpoints.front());
-    }
-    if (parts[0] == "busy") others_ = std::make_unique<OtherRecipes>(*shared_, settings.name);
   }
 
   void run() {
-    std::latch connected(contenders_);
-    std::vector<std::vector<double>> latencies_us(contenders_);
+    std::latch connected(plan_.contenders);
+    std::vector<std::vector<double>> latencies_us(plan_.contenders);
     std::vector<std::jthread> threads;
-    threads.reserve(contenders_);
-    for (int i = 0; i < contenders_; ++i) {
+    threads.reserve(plan_.contenders);
+    for (int i = 0; i < plan_.contenders; ++i) {
       threads.emplace_back([&, i] { contend(i, connected, latencies_us[i]); });
     }
     connected.wait();
-    if (turns_max_ > 0) return;
+    if (plan_.turns_max > 0) return;
     std::this_thread::sleep_for(settings_.warm_up);
     std::puts("begin");
     const std::clock_t cpu_before = std::clock();
@@ -168,7 +262,8 @@ class Round {
     std::puts("end");
     threads.clear();
     if (others_ && !others_->leadership.valid()) give_up("the load has cost the leadership");
-    if (permits_ == 1 && guarded_count_ != turns_) give_up("the shared counter has lost a count");
+    if (holders_max() == 1 && guarded_count_ != turns_)
+      give_up("the shared counter has lost a count");
     std::vector<double> all;
     for (const auto& some : latencies_us) all.insert(all.end(), some.begin(), some.end());
     if (all.empty()) give_up(text_ + ": no turn in the measured time");
@@ -182,22 +277,52 @@ class Round {
  private:
   enum class Phase : char { warming_up, measuring, over };
 
+  std::shared_ptr<Connection> connect(int client) const {
+    return std::make_shared<Connection>(settings_.endpoints[client % settings_.endpoints.size()]);
+  }
+  bool has_new_names() const { return plan_.kind == Kind::names || plan_.kind == Kind::busy; }
+  int holders_max() const {
+    return has_new_names() ? plan_.contenders : std::max(1, plan_.permits - plan_.idle_holders);
+  }
+
+  conclave::PermitOptions options_of(int self) const {
+    constexpr int kZones = 8;
+    conclave::PermitOptions options;
+    options.durable = plan_.kind == Kind::durable;
+    if (options.durable || plan_.kind == Kind::ids) options.id = "run-" + std::to_string(self);
+    if (plan_.kind == Kind::zones) options.zone = "zone-" + std::to_string(self % kZones);
+    if (plan_.kind == Kind::refusal) options.weight = 2;
+    return options;
+  }
+
   void contend(int self, std::latch& connected, std::vector<double>& latencies_us) {
-    const std::string& endpoint = settings_.endpoints[self % settings_.endpoints.size()];
-    const auto connection = shared_ ? shared_ : std::make_shared<Connection>(endpoint);
+    const auto connection = shared_.empty() ? connect(self) : shared_[self % shared_.size()];
     conclave::Session& session = connection->session;
     conclave::Mutex mutex(session, settings_.name);
-    conclave::Semaphore semaphore(session, settings_.name + "-" + std::to_string(permits_),
-                                  {.limit = conclave::SemaphoreLimit{.total = {permits_}}});
+    conclave::Semaphore semaphore = semaphore_of(session, settings_, plan_);
+    const conclave::PermitOptions options = options_of(self);
+    const auto take_turn = [&] {
+      if (has_new_names()) return hold(self, checked(lock_new_name(session)));
+      if (plan_.permits == 0) return hold(self, checked(mutex.acquire()));
+      if (plan_.kind == Kind::refusal) return expect_refusal(semaphore.try_acquire(options));
+      const bool tries = plan_.kind == Kind::try_acquire;
+      return hold(self,
+                  checked(tries ? semaphore.try_acquire(options) : semaphore.acquire(options)));
+    };
     connected.arrive_and_wait();
-    while (phase_ != Phase::over && (turns_max_ == 0 || turns_ < turns_max_)) {
+    while (phase_ != Phase::over && (plan_.turns_max == 0 || turns_ < plan_.turns_max)) {
       const Clock::time_point began = Clock::now();
-      const bool counts =
-          is_semaphore_
-              ? hold(self, checked(semaphore.acquire()))
-              : hold(self, checked(has_new_names_ ? lock_new_name(session) : mutex.acquire()));
-      if (counts) latencies_us.push_back(1e6 * Seconds(Clock::now() - began).count());
+      if (!take_turn()) continue;
+      has_counted_ = true;
+      latencies_us.push_back(1e6 * Seconds(Clock::now() - began).count());
     }
+  }
+
+  // Returns whether the try counts.
+  bool expect_refusal(const conclave::Result<conclave::Permit>& permit) const {
+    if (permit) give_up("a try was admitted beyond the limit");
+    if (permit.error().code != conclave::Errc::would_block) give_up(permit.error().message);
+    return phase_ == Phase::measuring;
   }
 
   conclave::Result<conclave::Lock> lock_new_name(conclave::Session& session) const {
@@ -208,11 +333,11 @@ class Round {
   // Returns whether the turn counts.
   template <class Handle>
   bool hold(int self, Handle handle) {
-    if (++holders_ > permits_) give_up("there are more holders than permits");
+    if (++holders_ > holders_max()) give_up("there are more holders than permits");
     const int count = guarded_count_;
     const bool is_handover = last_holder_.exchange(self) != self;
-    const bool counts = phase_ == Phase::measuring && (contenders_ == 1 || shared_ || is_handover);
-    if (counts) has_counted_ = true;
+    const bool counts =
+        phase_ == Phase::measuring && (plan_.contenders == 1 || !shared_.empty() || is_handover);
     ++turns_;
     guarded_count_ = count + 1;
     --holders_;
@@ -222,13 +347,9 @@ class Round {
 
   const Settings& settings_;
   std::string text_;
-  bool is_semaphore_ = false;
-  bool has_new_names_ = false;
-  std::shared_ptr<Connection> shared_;  // null: each contender has its own
+  const Plan plan_;
+  std::vector<std::shared_ptr<Connection>> shared_;
   std::unique_ptr<OtherRecipes> others_;
-  int contenders_ = 1;
-  int permits_ = 1;
-  int turns_max_ = 0;  // 0: the time ends the round
 
   std::atomic<Phase> phase_ = Phase::warming_up;
   std::atomic<bool> has_counted_ = false;
@@ -251,11 +372,15 @@ int main(int argc, char** argv) {
                           .name = words[1],
                           .length = Seconds(number_of(words[2], 0.001)),
                           .warm_up = Seconds(number_of(words[3], 0))};
+  // By their number. They stay for later rounds, because a thousand take long to admit.
+  std::map<int, IdleHolders> idle_holders;
   for (std::size_t i = 4; i < words.size(); ++i) {
     if (words[i].starts_with("tries:")) {
       try_at_once(settings, words[i]);
-    } else {
-      Round(settings, words[i]).run();
+      continue;
     }
+    const Plan plan = plan_of(words[i]);
+    if (plan.idle_holders > 0) idle_holders.try_emplace(plan.idle_holders, settings, plan);
+    Round(settings, words[i], plan).run();
   }
 }

@@ -1,9 +1,12 @@
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
@@ -19,14 +22,18 @@ public final class LockLoad {
   private record Settings(String[] endpoints, String name, long lengthMs, long warmUpMs) {}
 
   private static final AtomicInteger NAMES = new AtomicInteger();
+  // The clients that hold all permits but one, by that number. They stay for later rounds.
+  private static final Map<Integer, CuratorFramework> IDLE_HOLDERS = new HashMap<>();
 
   private final Settings settings;
   private final String text;
   private final boolean isSemaphore;
   private final boolean hasNewNames;
-  private final CuratorFramework shared; // null: each contender has its own
+  private final boolean tries;
+  private final List<CuratorFramework> shared = new ArrayList<>(); // empty: each contender has its own
   private final int contenders;
-  private final int permits;
+  private final int idleHolders;
+  private final int permits; // for the contenders, beside those of the idle holders
   private final int turnsMax; // 0: the time ends the round
 
   private volatile Phase phase = Phase.WARMING_UP;
@@ -36,17 +43,33 @@ public final class LockLoad {
   private volatile int guardedCount; // read and written in two steps, so only the lock guards it
   private final List<Long> latenciesNs = Collections.synchronizedList(new ArrayList<>());
 
-  private LockLoad(Settings settings, String text) {
-    if (!text.matches("(lock|age|names|(semaphore|permits):[1-9]\\d*):[1-9]\\d*")) giveUp("'" + text + "' is no round");
+  private LockLoad(Settings settings, String text) throws Exception {
+    if (!text.matches("(lock|age|names|acquire|try|(semaphore|permits|clients:[1-9]\\d*):[1-9]\\d*):[1-9]\\d*")) {
+      giveUp("'" + text + "' is no round");
+    }
     String[] parts = text.split(":");
+    String kind = parts[0];
+    int first = Integer.parseInt(parts[1]);
     this.settings = settings;
     this.text = text;
-    isSemaphore = parts.length == 3;
-    hasNewNames = parts[0].equals("names");
-    shared = hasNewNames || parts[0].equals("permits") ? connect(settings.endpoints[0]) : null;
-    turnsMax = parts[0].equals("age") ? Integer.parseInt(parts[1]) : 0;
-    contenders = turnsMax > 0 ? 1 : Integer.parseInt(parts[1]);
-    permits = isSemaphore ? Integer.parseInt(parts[2]) : hasNewNames ? contenders : 1;
+    tries = kind.equals("try");
+    idleHolders = tries || kind.equals("acquire") ? first : 0;
+    isSemaphore = parts.length >= 3 || idleHolders > 0;
+    hasNewNames = kind.equals("names");
+    turnsMax = kind.equals("age") ? first : 0;
+    contenders = turnsMax > 0 || idleHolders > 0 ? 1 : kind.equals("clients") ? first * Integer.parseInt(parts[2]) : first;
+    permits = parts.length >= 3 ? Integer.parseInt(parts[parts.length - 1]) : hasNewNames ? contenders : 1;
+    int clients = kind.equals("clients") ? first : hasNewNames || kind.equals("permits") ? 1 : 0;
+    for (int i = 0; i < clients; ++i) shared.add(connect(settings.endpoints[i % settings.endpoints.length]));
+    if (idleHolders > 0 && !IDLE_HOLDERS.containsKey(idleHolders)) {
+      IDLE_HOLDERS.put(idleHolders, connect(settings.endpoints[0]));
+      semaphoreOf(IDLE_HOLDERS.get(idleHolders)).acquire(idleHolders);
+    }
+  }
+
+  private InterProcessSemaphoreV2 semaphoreOf(CuratorFramework client) {
+    int limit = permits + idleHolders;
+    return new InterProcessSemaphoreV2(client, "/" + settings.name + "-" + limit + (idleHolders > 0 ? "-held" : ""), limit);
   }
 
   private static CuratorFramework connect(String endpoint) {
@@ -89,7 +112,7 @@ public final class LockLoad {
     double cpuUs = cpuTime().minus(cpuBefore).toNanos() / 1e3;
     System.out.println("end");
     for (Thread thread : threads) thread.join();
-    if (shared != null) shared.close();
+    shared.forEach(CuratorFramework::close);
     if (permits == 1 && guardedCount != turns.get()) giveUp("the shared counter has lost a count");
     int counted = latenciesNs.size();
     if (counted == 0) giveUp(text + ": no turn in the measured time");
@@ -101,19 +124,19 @@ public final class LockLoad {
 
   private void contend(int self, CountDownLatch connected) {
     String endpoint = settings.endpoints[self % settings.endpoints.length];
-    try (CuratorFramework own = shared == null ? connect(endpoint) : null) {
-      CuratorFramework client = shared == null ? own : shared;
+    try (CuratorFramework own = shared.isEmpty() ? connect(endpoint) : null) {
+      CuratorFramework client = shared.isEmpty() ? own : shared.get(self % shared.size());
       client.blockUntilConnected();
       InterProcessMutex mutex = new InterProcessMutex(client, "/" + settings.name);
-      InterProcessSemaphoreV2 semaphore =
-          new InterProcessSemaphoreV2(client, "/" + settings.name + "-" + permits, permits);
+      InterProcessSemaphoreV2 semaphore = semaphoreOf(client);
       connected.countDown();
       connected.await();
       while (phase != Phase.OVER && (turnsMax == 0 || turns.get() < turnsMax)) {
         long began = System.nanoTime();
         boolean counts;
         if (isSemaphore) {
-          Lease lease = semaphore.acquire();
+          Lease lease = tries ? semaphore.acquire(0, TimeUnit.SECONDS) : semaphore.acquire();
+          if (lease == null) giveUp("a try was refused, though there was room");
           counts = hold(self);
           lease.close();
         } else {
@@ -134,14 +157,14 @@ public final class LockLoad {
     if (holders.incrementAndGet() > permits) giveUp("there are more holders than permits");
     int count = guardedCount;
     boolean isHandover = lastHolder.getAndSet(self) != self;
-    boolean counts = phase == Phase.MEASURING && (contenders == 1 || shared != null || isHandover);
+    boolean counts = phase == Phase.MEASURING && (contenders == 1 || !shared.isEmpty() || isHandover);
     turns.incrementAndGet();
     guardedCount = count + 1;
     holders.decrementAndGet();
     return counts;
   }
 
-  public static void main(String[] words) throws InterruptedException {
+  public static void main(String[] words) throws Exception {
     if (words.length < 5) {
       System.err.println("usage: LockLoad ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...; see lock-load");
       System.exit(2);
@@ -149,5 +172,6 @@ public final class LockLoad {
     Settings settings = new Settings(words[0].split(","), words[1],
         Math.round(1000 * Double.parseDouble(words[2])), Math.round(1000 * Double.parseDouble(words[3])));
     for (int i = 4; i < words.length; ++i) new LockLoad(settings, words[i]).run();
+    IDLE_HOLDERS.values().forEach(CuratorFramework::close);
   }
 }
