@@ -94,11 +94,16 @@ mutants: $(BUILD)/build.ninja
 	@$(BUILD)/bin/mutants --jobs $(JOBS)
 
 # One workload: make bench BENCH='--only W2 --repetitions 1'
+# W31 and W32 compare with the last release, which is built for them unless BENCH names its programs.
+LAST_RELEASE = af5918ea
+runs_locks = $(if $(findstring --only,$(BENCH)),$(findstring W31,$(BENCH))$(findstring W32,$(BENCH)),all)
+bench_release = $(if $(findstring --release,$(BENCH)),,$(if $(runs_locks),$(BUILD)/releases/bench-$(LAST_RELEASE)))
 bench: $(BUILD)/build.ninja
 	@scripts/setup.sh bench
 	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave-bench
-	@$(BUILD)/bin/conclave-bench $(BENCH)
+	@$(if $(bench_release),JOBS=$(JOBS) PRESET=$(PRESET) bench/locks/build_release.sh $(LAST_RELEASE) $(bench_release))
+	@$(BUILD)/bin/conclave-bench $(BENCH) $(if $(bench_release),$$(test ! -d $(bench_release) || echo --release $(bench_release)/build/bin))
 
 bench-failover: build
 	@scripts/setup.sh bench-failover

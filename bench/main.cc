@@ -62,7 +62,8 @@ Result<std::vector<Row>> run_once(const Options& options, const Workload& worklo
   settle_machine();
   ServerCluster servers(program, options.directory, workload.members);
   servers.launch();
-  Peers peers{CONCLAVE_BIN_DIR, CONCLAVE_PEERS_DIR, options.directory, std::nullopt};
+  Peers peers{CONCLAVE_BIN_DIR, CONCLAVE_PEERS_DIR, options.directory,
+              std::nullopt,     options.release,    options.lock_rows};
   if (options.servers.size() > 1) peers.etcd = options.servers[1];
   Rig rig(servers, options.parameters, std::move(peers));
   const Result<void> serving = rig.wait_until_serving(kStartLimit);
@@ -134,7 +135,7 @@ int measure(const Options& options, Preface preface) {
   std::cout << table_text(preface, results) << "\nwritten: " << options.output.string()
             << "/results.{md,csv,json,svg}\n";
   if (is_interrupted()) std::cerr << "conclave-bench: interrupted, the rest was not run\n";
-  return results.failures().empty() && written && !is_interrupted() ? 0 : 1;
+  return all_failures(results).empty() && written && !is_interrupted() ? 0 : 1;
 }
 
 int run(const Options& options) {

@@ -5,6 +5,8 @@
 
 #include <boost/program_options.hpp>
 
+#include "conclave/bench/locks/lock_rows.h"
+
 namespace conclave::bench {
 namespace {
 
@@ -22,6 +24,10 @@ po::options_description describe() {
   auto text = [](const char* name) { return po::value<std::string>()->value_name(name); };
   general.add_options()("help,h", "this text")("list", "the workloads")(
       "only", text("W1,W2,..."), "these workloads; all if not given")(
+      "rows", text("lock-1,permits,..."),
+      "of W31 and W32, only these rows; lock means each lock-N")(
+      "release", text("DIR"),
+      "has conclaved and lock-load of the last release; W31 and W32 fail on a loss against them")(
       "repetitions", number(5),
       "how often on every server; fewer of W8, W10, W11, W15 to W18 unless this is given")(
       "servers", po::value<std::string>()->default_value("conclave,etcd")->value_name("NAME,..."),
@@ -53,7 +59,8 @@ std::string help_text() {
   std::ostringstream out;
   out << "usage: conclave-bench [OPTION]...\n\n"
          "Runs workloads on conclaved and on etcd in turn, each on a fresh server, and compares.\n"
-         "Exit status: 0 all ran, 1 a workload failed, 2 wrong arguments. Floors do not count.\n\n"
+         "Exit status: 0 all ran, 1 a workload failed or is slower than --release, 2 wrong\n"
+         "arguments. Other floors do not count.\n\n"
       << describe();
   return out.str();
 }
@@ -123,6 +130,23 @@ Result<void> read_workloads(const po::variables_map& given, Options& options) {
   return {};
 }
 
+Result<void> read_lock_options(const po::variables_map& given, Options& options) {
+  std::istringstream names(given.count("rows") != 0 ? given["rows"].as<std::string>() : "");
+  for (std::string name; std::getline(names, name, ',');) {
+    if (!names_a_lock_row(options.parameters, name)) {
+      return wrong("--rows: W31 and W32 have no row " + name);
+    }
+    options.lock_rows.push_back(name);
+  }
+  if (given.count("release") == 0) return {};
+  options.release = given["release"].as<std::string>();
+  for (const char* program : {"conclaved", "lock-load"}) {
+    if (!options.release.empty() && std::filesystem::exists(options.release / program)) continue;
+    return wrong("--release: there is no " + (options.release / program).string());
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<Options> parse_options(const std::vector<std::string>& arguments, const std::string& bin_dir,
@@ -164,6 +188,7 @@ Result<Options> parse_options(const std::vector<std::string>& arguments, const s
   options.output = given.count("output") != 0 ? given["output"].as<std::string>() : beside.string();
   Result<void> read = read_servers(given, bin_dir, peers_dir, options);
   if (read) read = read_workloads(given, options);
+  if (read) read = read_lock_options(given, options);
   if (!read) return read.error();
   return options;
 }

@@ -23,6 +23,8 @@ struct Options {
   std::vector<ServerProgram> servers;  // ours first
   std::filesystem::path directory;     // below which the servers keep their data
   std::filesystem::path output;        // where the results go
+  std::filesystem::path release;       // has the last release's conclaved and lock-load, or is ""
+  std::vector<std::string> lock_rows;  // of W31 and W32; empty: all
   Parameters parameters{};
 };
 

@@ -98,6 +98,8 @@ constexpr Parameter kParameters[] = {
     {"w31-runs", 3, 1, "of each row of W31, W32 and W35, of which the median counts"},
     {"w31-run-ms", 700, 200, "how long each is measured"},
     {"w31-contenders-max", 128, 2, "leaves out the rows with more contenders"},
+    {"w31-puts", 500, 20, "of one client before each run, which show the limit of a single lock"},
+    {"w31-holders", 1'000, 20, "beside which an admission and a try are measured, as beside 10"},
     {"w31-tries", 200, 10, "simultaneous tries for a semaphore"},
     {"w31-java-seconds", 30, 1, "of load that warms up ZooKeeper and Curator"},
     {"w31-aged-by", 50'000, 50, "turns with one name on etcd, before its row is measured again"},

@@ -40,6 +40,8 @@ struct Peers {
   std::filesystem::path peers_dir;  // may have the others'
   std::filesystem::path data_dir;
   std::optional<ServerProgram> etcd;  // the newest of those chosen; without one, no peer is run
+  std::filesystem::path release_dir{};   // has the last release's programs; empty: it is left out
+  std::vector<std::string> lock_rows{};  // as --rows has named them; empty: all
 };
 
 // The surroundings of a workload: a cluster of servers, an event loop, and connections to one
@@ -66,6 +68,7 @@ class Rig {
   ServerCluster& servers() { return servers_; }
   const Peers& peers() const { return peers_; }
   ServerProcess& server() { return servers_[aim_]; }
+  const Parameters& parameters() const { return parameters_; }
   std::int64_t parameter(std::string_view name) const { return parameters_[name]; }
   Connection& connection(std::size_t index) { return *connections_[index % connections_.size()]; }
 

@@ -3,13 +3,16 @@
 #include "conclave/bench/locks/lock_workloads.h"
 
 #include <algorithm>
-#include <map>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "conclave/bench/leadership.h"
+#include "conclave/bench/load/checked_floods.h"
 #include "conclave/bench/locks/load_run.h"
+#include "conclave/bench/locks/lock_rows.h"
 #include "conclave/bench/locks/zookeeper.h"
 
 #include "tests/support/http_connection.h"
@@ -17,17 +20,11 @@
 namespace conclave::bench {
 namespace {
 
-constexpr char kGoOnEtcd[] = "Go on etcd";
-constexpr char kCurator[] = "Curator on ZooKeeper";
-constexpr char kKazoo[] = "kazoo on ZooKeeper";
-constexpr char kAgedRound[] = "aged";
-// The rounds of an application, whose threads share one client.
-constexpr char kNamesRound[] = "names:64";
-constexpr char kBusyRound[] = "busy:64";
-constexpr char kPermitsRound[] = "permits:64:32";
+using Rounds = std::vector<std::string>;
 
-// By round, the run with the median rate. A system that is left out has none.
-using LockFigures = std::map<std::string, RoundFigures>;
+constexpr char kKazoo[] = "kazoo on ZooKeeper";
+constexpr LockRow::Group kGroupsInOrder[] = {
+    LockRow::Group::contended, LockRow::Group::beside_holders, LockRow::Group::new_names};
 
 // Completes `system` with the addresses of the rig's cluster.
 Result<LockSystem> on_cluster_of(Rig& rig, LockSystem system) {
@@ -41,82 +38,82 @@ Result<LockSystem> on_cluster_of(Rig& rig, LockSystem system) {
   return system;
 }
 
-void add_figures(Row& row, const std::string& peer, const RoundFigures& figures) {
-  const std::string of = peer.empty() ? "" : peer + ": ";
-  const bool is_context = !peer.empty();
-  row.metrics.insert(
-      row.metrics.end(),
-      {{of + kRate, "1/s", figures.rate, Better::higher, is_context},
-       {of + kMedian, "µs", figures.p50_us, Better::lower, is_context},
-       {of + kTail, "µs", figures.p99_us, Better::lower, is_context},
-       {of + "client CPU", "µs/turn", figures.client_cpu_us, Better::lower, is_context},
-       {of + kServerCpu, "µs/turn", figures.server_cpu_us, Better::lower, is_context}});
+// Adds the rate at which the leader commits the puts of one client, one after the other.
+Result<void> measure_puts(Rig& rig, LibraryRuns& runs) {
+  const Result<Leader> leader = wait_for_leader(rig, std::chrono::seconds(60));
+  if (!leader) return leader.error();
+  rig.aim_at(leader->member);
+  const Result<Row> row =
+      flood_of_puts(rig, plan_of(1, 1, rig.parameter("w31-puts")), /*keys=*/1, "the limit", "");
+  if (!row) return row.error();
+  runs.puts_per_second.push_back(std::ranges::find(row->metrics, kRate, &Metric::name)->value);
+  return {};
 }
 
-// Returns null if the peer is left out, which the row then says.
-const RoundFigures* add_peer(Row& row, const std::string& peer, const LockFigures& figures,
-                             const std::string& round) {
-  const auto found = figures.find(round);
-  if (found == figures.end()) {
-    row.title += " (left out: " + peer + ")";
-    return nullptr;
+// A cluster beside the workload's own, with as many members.
+struct OtherCluster {
+  OtherCluster(const ServerProgram& program, Rig& beside)
+      : servers(program, beside.peers().data_dir, beside.servers().size()),
+        rig(servers, beside.parameters()) {}
+
+  Result<void> start() {
+    servers.launch();
+    return rig.wait_until_serving(std::chrono::seconds(60));
   }
-  add_figures(row, peer, found->second);
-  return &found->second;
-}
+
+  ServerCluster servers;
+  Rig rig;
+};
 
 class LockComparison {
  public:
   explicit LockComparison(Rig& rig)
-      : rig_(rig), peers_(rig.peers()), is_single_(rig.servers().size() == 1) {
-    for (const int contenders : {1, 2, 16, 128}) {
-      if (contenders > rig.parameter("w31-contenders-max")) break;
-      const std::string count = std::to_string(contenders);
-      const std::string permits = std::to_string(std::clamp(contenders / 4, 1, 10));
-      lock_rounds_.push_back("lock:" + count);
-      semaphore_rounds_.push_back(std::string("semaphore:").append(count).append(":") + permits);
-    }
-    all_rounds_ = lock_rounds_;
-    all_rounds_.insert(all_rounds_.end(), semaphore_rounds_.begin(), semaphore_rounds_.end());
-    all_rounds_.emplace_back(kPermitsRound);
+      : rig_(rig),
+        peers_(rig.peers()),
+        is_single_(rig.servers().size() == 1),
+        runs_(rig.parameter("w31-runs")),
+        plan_(lock_rows(rig.parameters(), peers_.lock_rows)) {
+    std::erase_if(plan_, [&](const LockRow& row) {
+      return row.group == LockRow::Group::aged && !is_single_;
+    });
   }
 
   Result<void> measure_all() {
-    const Result<LockSystem> system = on_cluster_of(rig_, library("the library"));
-    if (!system) return system.error();
-    Result<void> measured = measure(*system, all_rounds_, ours_);
-    if (measured) measured = measure_tries(*system);
-    if (measured) measured = measure(*system, {kNamesRound, kBusyRound}, ours_);
+    Result<void> measured = measure_conclaved();
     if (measured && peers_.etcd) measured = measure_etcd(peers_.etcd.value());
     if (measured && peers_.etcd) measured = measure_zookeeper();
     return measured;
   }
 
   std::vector<Row> rows() const {
-    std::vector<Row> rows;
-    rows.reserve(all_rounds_.size() + lock_rounds_.size() + 1);
-    for (const std::string& round : lock_rounds_) rows.push_back(lock_row(round));
-    for (const std::string& round : semaphore_rounds_) rows.push_back(semaphore_row(round));
-    for (const std::string& round : lock_rounds_) rows.push_back(etcd_row(round));
-    if (is_single_) rows.push_back(etcd_row(kAgedRound));
-    add_application_rows(rows);
+    std::vector<Row> rows{limit_row("limit", "conclaved", figures_.on_conclaved),
+                          limit_row("etcd-limit", "etcd", figures_.on_etcd)};
+    for (const LockRow& row : plan_) rows.push_back(row_of(row, figures_));
+    rows.push_back(
+        {"tries", std::to_string(rig_.parameter("w31-tries")) + " simultaneous tries, all admitted",
+         tries_});
     std::erase_if(rows, [](const Row& row) { return row.metrics.empty(); });
+    for (Row& row : rows) {
+      row.id.insert(0, is_single_ ? "W31/" : "W32/");
+      if (!is_single_) row.title.insert(0, "3 members, ");
+    }
     return rows;
   }
 
   Result<std::vector<Row>> compare_python() {
     const Result<LockSystem> system = on_cluster_of(rig_, python("the package", "conclave"));
     if (!system) return system.error();
-    const std::vector<std::string> rounds{"lock:1", "lock:4", "first:1"};
-    LockFigures kazoo;
-    Result<void> measured = measure(*system, rounds, ours_);
+    const Rounds rounds{"lock:1", "lock:4", "first:1"};
+    LockRuns package;
+    LockRuns kazoo;
+    Result<void> measured = measure(*system, rounds, runs_, package);
     if (measured && peers_.etcd) measured = measure_kazoo(rounds, kazoo);
     if (!measured) return measured.error();
     std::vector<Row> rows{{"W35/lock-1", "Python: acquire and release", {}},
                           {"W35/lock-4", "Python: turns of 4 threads", {}},
                           {"W35/first", "Python: from connect() to the first lock", {}}};
     for (std::size_t i = 0; i < rows.size(); ++i) {
-      const RoundFigures& ours = ours_.at(rounds[i]);
+      const RoundFigures& ours = *median_run(package, rounds[i]);
       add_figures(rows[i], "", ours);
       const RoundFigures* peer = add_peer(rows[i], kKazoo, kazoo, rounds[i]);
       if (peer != nullptr && rounds[i].starts_with("lock")) {
@@ -137,7 +134,7 @@ class LockComparison {
             {}};
   }
 
-  Result<void> measure_kazoo(const std::vector<std::string>& rounds, LockFigures& figures) {
+  Result<void> measure_kazoo(const Rounds& rounds, LockRuns& figures) {
     const std::filesystem::path home = peers_.peers_dir / "../share/zookeeper";
     if (!std::filesystem::exists(home) || !std::filesystem::exists(kazoo_home())) return {};
     const ZooKeeperCluster servers(home, peers_.data_dir, 1);
@@ -148,63 +145,130 @@ class LockComparison {
     system.servers = servers.pids();
     const auto warm_up = static_cast<std::size_t>(1000 * rig_.parameter("w31-java-seconds") /
                                                   rig_.parameter("w31-run-ms"));
-    return measure(system, rounds, figures, std::vector<std::string>(warm_up, "lock:1"));
+    return measure(system, rounds, runs_, figures, Rounds(warm_up, "lock:1"));
   }
 
   LockSystem library(const char* name) const {
     return {name, {peers_.bin_dir / "lock-load"}, {}, {}};
   }
 
-  // `ignored` rounds come first, in the same process.
-  Result<void> measure(const LockSystem& system, const std::vector<std::string>& rounds,
-                       LockFigures& figures, std::vector<std::string> ignored = {}) {
+  // The release has locks of its own, so that neither meets the other's deleted keys on etcd.
+  LockSystem release(const char* name) const {
+    return {name, {peers_.release_dir / "lock-load"}, {}, {}, "last"};
+  }
+
+  // The rounds that the chosen rows of this group need, if `is_wanted` accepts the row.
+  template <class IsWanted>
+  Rounds rounds_of(LockRow::Group group, IsWanted is_wanted) const {
+    Rounds rounds;
+    for (const LockRow& row : plan_) {
+      if (row.group != group || !is_wanted(row)) continue;
+      for (const std::string& round : {row.base_round, row.round}) {
+        if (!round.empty() && std::ranges::count(rounds, round) == 0) rounds.push_back(round);
+      }
+    }
+    return rounds;
+  }
+
+  // Runs the rounds `runs` times in one process. The `ignored` rounds come first.
+  Result<void> measure(const LockSystem& system, const Rounds& rounds, std::int64_t runs,
+                       LockRuns& figures, Rounds ignored = {}) {
+    if (rounds.empty()) return {};
     const auto first = std::ssize(ignored);
-    std::vector<std::string> all = std::move(ignored);
-    for (std::int64_t run = 0; run < rig_.parameter("w31-runs"); ++run) {
+    Rounds all = std::move(ignored);
+    for (std::int64_t run = 0; run < runs; ++run) {
       all.insert(all.end(), rounds.begin(), rounds.end());
     }
-    const auto runs = LoadRun(system, all, rig_.parameter("w31-run-ms")).finish();
-    if (!runs) return runs.error();
-    if (runs->size() != all.size()) return failure(system.name + " has not printed each round");
-    std::map<std::string, std::vector<RoundFigures>> by_round;
-    for (auto run = runs->begin() + first; run != runs->end(); ++run) {
-      by_round[run->round].push_back(*run);
-    }
-    for (auto& [round, some] : by_round) {
-      std::ranges::sort(some, {}, &RoundFigures::rate);
-      figures[round] = some[some.size() / 2];
+    const auto made = LoadRun(system, all, rig_.parameter("w31-run-ms")).finish();
+    if (!made) return made.error();
+    if (made->size() != all.size()) return failure(system.name + " has not printed each round");
+    for (auto run = made->begin() + first; run != made->end(); ++run) {
+      figures[run->round].push_back(*run);
     }
     return {};
   }
 
-  Result<void> measure_etcd(const ServerProgram& program) {
-    ServerCluster servers(program, peers_.data_dir, rig_.servers().size());
-    servers.launch();
-    const Parameters unused;
-    Rig rig(servers, unused);
-    if (Result<void> up = rig.wait_until_serving(std::chrono::seconds(60)); !up) return up;
-    const Result<LockSystem> ours = on_cluster_of(rig, library("the library on etcd"));
+  // Measures our library and the release's in turns, until each round has w31-runs pairs of runs.
+  // A round that seems slower than the release's gets further pairs.
+  Result<void> measure_pairs(Rig& rig, const LockSystem& ours,
+                             const std::optional<LockSystem>& former, LockRow::Group group,
+                             Rounds rounds, LibraryRuns& runs) {
+    // A process takes long to admit its idle holders, so it then makes several runs.
+    const std::int64_t runs_each = group == LockRow::Group::beside_holders ? runs_ : 1;
+    for (std::int64_t turn = 0; !rounds.empty(); ++turn) {
+      const bool is_first = turn % 2 == 0;
+      Result<void> measured = measure_puts(rig, runs);
+      if (measured && is_first) measured = measure(ours, rounds, runs_each, runs.ours);
+      if (measured && former) measured = measure(*former, rounds, runs_each, runs.release);
+      if (measured && !is_first) measured = measure(ours, rounds, runs_each, runs.ours);
+      if (!measured) return measured;
+      if ((turn + 1) * runs_each < runs_) continue;
+      std::erase_if(rounds, [&](const auto& round) { return !needs_another_pair(runs, round); });
+    }
+    return {};
+  }
+
+  // `of_release` has the servers that the release's library talks to, if there is a release.
+  Result<void> measure_library(Rig& rig, Rig* of_release, bool on_etcd) {
+    const Result<LockSystem> ours =
+        on_cluster_of(rig, library(on_etcd ? "the library on etcd" : "the library"));
     if (!ours) return ours.error();
-    Result<void> measured = measure(*ours, lock_rounds_, ours_on_etcd_);
-    const LockSystem go{
-        kGoOnEtcd, {peers_.peers_dir / "lock-load-go"}, ours->ports, ours->servers, "go"};
-    if (!measured || !std::filesystem::exists(go.command.front())) return measured;
-    measured = measure(go, lock_rounds_, go_);
-    if (measured) measured = measure(go, {kNamesRound}, go_);
-    return measured && is_single_ ? measure_aged(*ours, go) : measured;
+    std::optional<LockSystem> former;
+    if (of_release != nullptr) {
+      const Result<LockSystem> system = on_cluster_of(*of_release, release("the last release"));
+      if (!system) return system.error();
+      former = *system;
+    }
+    for (const LockRow::Group group : kGroupsInOrder) {
+      Result<void> measured = measure_pairs(
+          rig, *ours, former, group,
+          rounds_of(group, [&](const LockRow& row) { return row.on_etcd == on_etcd; }),
+          on_etcd ? figures_.on_etcd : figures_.on_conclaved);
+      if (!measured) return measured;
+    }
+    return {};
+  }
+
+  Result<void> measure_conclaved() {
+    std::optional<OtherCluster> former;
+    if (!peers_.release_dir.empty()) {
+      former.emplace(ServerProgram{"the last release", peers_.release_dir / "conclaved", {}}, rig_);
+      if (Result<void> started = former->start(); !started) return started;
+    }
+    Result<void> measured = measure_library(rig_, former ? &former->rig : nullptr, false);
+    return measured && is_chosen(peers_.lock_rows, "tries") ? measure_tries() : measured;
+  }
+
+  Result<void> measure_etcd(const ServerProgram& program) {
+    OtherCluster etcd(program, rig_);
+    Result<void> measured = etcd.start();
+    Rig* const of_release = peers_.release_dir.empty() ? nullptr : &etcd.rig;
+    if (measured) measured = measure_library(etcd.rig, of_release, /*on_etcd=*/true);
+    const std::filesystem::path twin = peers_.peers_dir / "lock-load-go";
+    if (!measured || !std::filesystem::exists(twin)) return measured;
+    const Result<LockSystem> go = on_cluster_of(etcd.rig, {kGoOnEtcd, {twin}, {}, {}, "go"});
+    if (!go) return go.error();
+    const auto has_go = [](const LockRow& row) { return row.has_go; };
+    for (const LockRow::Group group : kGroupsInOrder) {
+      if (measured) measured = measure(*go, rounds_of(group, has_go), runs_, figures_.go);
+    }
+    const bool ages = measured && !rounds_of(LockRow::Group::aged, has_go).empty();
+    return ages ? measure_aged(etcd.rig, *go) : measured;
   }
 
   // The program fails if a try is refused.
-  Result<void> measure_tries(const LockSystem& system) {
+  Result<void> measure_tries() {
+    const Result<LockSystem> system = on_cluster_of(rig_, library("the library"));
+    if (!system) return system.error();
     const auto transactions = [&] {
-      return test::metric_at(system.ports.front(),
+      return test::metric_at(system->ports.front(),
                              R"(grpc_server_handled_total{grpc_code="OK",grpc_method="Txn",)"
                              R"(grpc_service="etcdserverpb.KV",grpc_type="unary"})");
     };
     const double before = transactions();
     if (before < 0) return failure("the server's metrics count no transactions");
     const std::int64_t tries = rig_.parameter("w31-tries");
-    const auto runs = LoadRun(system, {"tries:" + std::to_string(tries)}, 1).finish();
+    const auto runs = LoadRun(*system, {"tries:" + std::to_string(tries)}, 1).finish();
     if (!runs) return runs.error();
     tries_ = {{kRate, "1/s", runs->at(0).rate},
               {"transactions", "for each", (transactions() - before) / static_cast<double>(tries),
@@ -213,27 +277,32 @@ class LockComparison {
   }
 
   // etcd keeps each deleted key in its index until a compaction.
-  Result<void> measure_aged(const LockSystem& ours, const LockSystem& go) {
-    const std::vector<std::string> age{"age:" + std::to_string(rig_.parameter("w31-aged-by"))};
-    LoadRun both[] = {{ours, age, 1}, {go, age, 1}};
+  Result<void> measure_aged(Rig& etcd, const LockSystem& go) {
+    const Result<LockSystem> ours = on_cluster_of(etcd, library("the library on etcd"));
+    if (!ours) return ours.error();
+    const Rounds age{"age:" + std::to_string(rig_.parameter("w31-aged-by"))};
+    LoadRun both[] = {{*ours, age, 1}, {go, age, 1}};
     for (LoadRun& run : both) {
       if (const auto aged = run.finish(); !aged) return aged.error();
     }
-    for (const auto& [system, figures] : {std::pair(&ours, &ours_on_etcd_), std::pair(&go, &go_)}) {
-      LockFigures aged;
-      if (Result<void> measured = measure(*system, {"lock:1"}, aged); !measured) return measured;
+    for (const auto& [system, figures] :
+         {std::pair(&*ours, &figures_.on_etcd.ours), std::pair(&go, &figures_.go)}) {
+      LockRuns aged;
+      Result<void> measured = measure(*system, {"lock:1"}, runs_, aged);
+      if (!measured) return measured;
       (*figures)[kAgedRound] = aged.at("lock:1");
     }
-    return {};
+    return measure_puts(etcd, figures_.on_etcd);
   }
 
   Result<void> measure_zookeeper() {
+    const auto has_curator = [](const LockRow& row) { return row.has_curator; };
     const std::filesystem::path home = peers_.peers_dir / "../share/zookeeper";
     if (!std::filesystem::exists(home / "LockLoad.class")) return {};
     const ZooKeeperCluster servers(home, peers_.data_dir, rig_.servers().size());
     const Result<std::vector<std::uint16_t>> ports = servers.wait_for_ports();
     if (!ports) return ports.error();
-    std::vector<std::string> warm_up;
+    Rounds warm_up;
     const std::int64_t rounds =
         1000 * rig_.parameter("w31-java-seconds") / rig_.parameter("w31-run-ms");
     warm_up.reserve(static_cast<std::size_t>(rounds));
@@ -241,91 +310,24 @@ class LockComparison {
       warm_up.emplace_back(i % 4 == 3 ? "semaphore:4:2" : i % 4 == 0 ? "lock:1" : "lock:3");
     }
     const LockSystem curator{kCurator, java_command(home, "LockLoad"), *ports, servers.pids()};
-    const Result<void> measured = measure(curator, all_rounds_, curator_, warm_up);
-    // This comes last, because ZooKeeper removes the names' nodes in the background.
-    return measured ? measure(curator, {kNamesRound}, curator_,
-                              std::vector<std::string>(warm_up.size() / 2, kNamesRound))
-                    : measured;
-  }
-
-  void add_application_rows(std::vector<Row>& rows) const {
-    const auto add = [&](const std::string& name, const std::string& title,
-                         std::vector<Metric> metrics) {
-      rows.push_back({(is_single_ ? "W31/" : "W32/") + name,
-                      (is_single_ ? "" : "3 members, ") + title, std::move(metrics)});
-    };
-    add("names", "64 threads of one client lock new names", lock_row(kNamesRound).metrics);
-    const double busy_rate = ours_.at(kBusyRound).rate;
-    add("busy", "new names, while the process leads and is registered",
-        {{kRate, "1/s", busy_rate},
-         {"share of the rate", "", busy_rate / ours_.at(kNamesRound).rate}});
-    add("permits", "64 threads of one client share 32 permits",
-        semaphore_row(kPermitsRound).metrics);
-    add("tries", std::to_string(rig_.parameter("w31-tries")) + " simultaneous tries, all admitted",
-        tries_);
-  }
-
-  // A row without metrics if `figures` lack the round.
-  Row begin_row(const std::string& kind, const std::string& round, const LockFigures& figures,
-                const std::string& subject) const {
-    const std::size_t from = round.find(':') + 1;
-    const std::string count = round.substr(from, round.find(':', from) - from);
-    const std::string what = count == "1" || round == kAgedRound ? ": acquire and release"
-                                                                 : ": handovers among " + count;
-    Row row{(is_single_ ? "W31/" : "W32/") + kind + "-" + count,
-            (is_single_ ? "" : "3 members, ") + subject + what,
-            {}};
-    if (figures.contains(round)) add_figures(row, "", figures.at(round));
-    return row;
-  }
-
-  Row lock_row(const std::string& round) const {
-    Row row = begin_row("lock", round, ours_, "lock");
-    const RoundFigures& ours = ours_.at(round);
-    const RoundFigures* go = add_peer(row, kGoOnEtcd, go_, round);
-    const RoundFigures* curator = add_peer(row, kCurator, curator_, round);
-    if (go != nullptr && curator != nullptr) {
-      row.metrics.push_back({kTimesBetterPeer, "", ours.rate / std::max(go->rate, curator->rate)});
-    }
-    if (go != nullptr) {
-      row.metrics.push_back({kLessCpuThanGo, "", go->client_cpu_us / ours.client_cpu_us});
-    }
-    return row;
-  }
-
-  Row semaphore_row(const std::string& round) const {
-    const std::string permits = round.substr(round.rfind(':') + 1);
-    Row row = begin_row("semaphore", round, ours_, "semaphore of " + permits);
-    if (const RoundFigures* curator = add_peer(row, kCurator, curator_, round)) {
-      row.metrics.push_back({kTimesCurator, "", ours_.at(round).rate / curator->rate});
-    }
-    return row;
-  }
-
-  Row etcd_row(const std::string& round) const {
-    std::string subject = "the library on etcd";
-    if (round == kAgedRound) {
-      subject += ", after " + std::to_string(rig_.parameter("w31-aged-by")) + " turns";
-    }
-    Row row = begin_row("etcd", round, ours_on_etcd_, subject);
-    if (row.metrics.empty()) return row;
-    if (const RoundFigures* go = add_peer(row, kGoOnEtcd, go_, round)) {
-      row.metrics.push_back({kTimesGo, "", ours_on_etcd_.at(round).rate / go->rate});
-    }
-    return row;
+    Rounds all = rounds_of(LockRow::Group::contended, has_curator);
+    const Rounds beside_holders = rounds_of(LockRow::Group::beside_holders, has_curator);
+    all.insert(all.end(), beside_holders.begin(), beside_holders.end());
+    Result<void> measured = measure(curator, all, runs_, figures_.curator, warm_up);
+    // These come last, because ZooKeeper removes the names' nodes in the background.
+    const Rounds names = rounds_of(LockRow::Group::new_names, has_curator);
+    if (!measured || names.empty()) return measured;
+    return measure(curator, names, runs_, figures_.curator,
+                   Rounds(all.empty() ? warm_up.size() : warm_up.size() / 2, names.front()));
   }
 
   Rig& rig_;
   const Peers& peers_;
   const bool is_single_;
-  std::vector<std::string> lock_rounds_;
-  std::vector<std::string> semaphore_rounds_;
-  std::vector<std::string> all_rounds_;
-  LockFigures ours_;
-  LockFigures ours_on_etcd_;
+  const std::int64_t runs_;
+  std::vector<LockRow> plan_;
+  LockFigures figures_;
   std::vector<Metric> tries_;
-  LockFigures go_;
-  LockFigures curator_;
 };
 
 }  // namespace
@@ -343,7 +345,9 @@ Result<std::vector<Row>> run_locks(Rig& rig) {
   if (Result<void> measured = comparison.measure_all(); !measured) return measured.error();
   std::vector<Row> rows = comparison.rows();
   if (rig.servers().size() > 1) return rows;
-  for (const auto measure : {measure_lock_command, measure_idle_waiters}) {
+  for (const auto& [name, measure] :
+       {std::pair("command", &measure_lock_command), {"idle", &measure_idle_waiters}}) {
+    if (!is_chosen(rig.peers().lock_rows, name)) continue;
     Result<Row> row = measure(rig);
     if (!row) return row.error();
     rows.push_back(*std::move(row));

@@ -13,6 +13,17 @@ inline constexpr char kTimesCurator[] = "times Curator";
 inline constexpr char kTimesKazoo[] = "times kazoo";
 inline constexpr char kLessCpuThanGo[] = "times less client CPU than Go";
 inline constexpr char kTimesEtcdctl[] = "times as fast as etcdctl";
+inline constexpr char kTimesRelease[] = "times the last release";
+inline constexpr char kShareOfLimit[] = "share of the limit";
+// These compare a turn beside many holders with a turn beside few.
+inline constexpr char kTimeGrowth[] = "growth of p50";
+inline constexpr char kCpuGrowth[] = "growth of client CPU";
+
+// A row has lost against the last release if this many pairs of runs are more than a tenth slower,
+// before two are not. Even if noise made every other pair slower, that would happen to 3 rows in
+// 1,000.
+inline constexpr int kPairsOfALoss = 11;
+inline constexpr char kEvidenceOfLoss[] = "evidence of a loss";
 
 // W31 on one server, W32 on three members.
 Result<std::vector<Row>> run_locks(Rig& rig);

@@ -17,6 +17,7 @@ struct Floor {
   const char* metric;
   Kind kind;
   double bound;
+  bool is_binding = false;  // a miss fails the run
 };
 
 std::span<const Floor> all_floors();

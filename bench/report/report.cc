@@ -113,7 +113,7 @@ std::string table_text(const Preface& preface, const Results& results) {
     }
     out << line.substr(0, line.find_last_not_of(' ') + 1) << '\n';
   }
-  for (const std::string& text : results.failures()) out << "FAILED: " << text << '\n';
+  for (const std::string& text : all_failures(results)) out << "FAILED: " << text << '\n';
   if (!preface.warning.empty()) out << "\nWARNING: " << preface.warning << '\n';
   return out.str();
 }
@@ -134,7 +134,7 @@ std::string markdown(const Preface& preface, const Results& results) {
     for (std::size_t column = 0; column < table.rows[i].size(); ++column) out << "|---";
     out << "|\n";
   }
-  for (const std::string& text : results.failures()) out << "\nFAILED: " << text << '\n';
+  for (const std::string& text : all_failures(results)) out << "\nFAILED: " << text << '\n';
   return out.str();
 }
 
@@ -186,7 +186,7 @@ std::string json(const Preface& preface, const Results& results) {
     }
     out["results"].push_back(std::move(entry));
   }
-  out["failures"] = results.failures();
+  out["failures"] = all_failures(results);
   return out.dump(2) + '\n';
 }
 

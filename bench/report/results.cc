@@ -41,4 +41,15 @@ std::vector<Line> condense(const Results& results) {
   return lines;
 }
 
+std::vector<std::string> all_failures(const Results& results) {
+  std::vector<std::string> failures = results.failures();
+  for (const Line& line : condense(results)) {
+    if (line.verdict != Verdict::missed || !line.floor->is_binding) continue;
+    failures.push_back(line.series->row + ": " + line.series->metric + " is " +
+                       readable(line.spreads.front().median) + ", and must be " +
+                       text_of(*line.floor));
+  }
+  return failures;
+}
+
 }  // namespace conclave::bench

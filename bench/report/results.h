@@ -50,4 +50,7 @@ struct Line {
 
 std::vector<Line> condense(const Results& results);
 
+// Why the run fails: the workloads that have failed, and the binding floors that are missed.
+std::vector<std::string> all_failures(const Results& results);
+
 }  // namespace conclave::bench

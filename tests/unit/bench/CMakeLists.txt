@@ -1,5 +1,5 @@
 conclave_test(bench_test
-  SOURCES event_loop_test.cc grpc_frame_test.cc leadership_test.cc options_test.cc results_test.cc
+  SOURCES event_loop_test.cc grpc_frame_test.cc leadership_test.cc lock_rows_test.cc options_test.cc results_test.cc
           retrying_puts_test.cc server_cluster_test.cc statistics_test.cc
   LINKS conclave_bench)
 

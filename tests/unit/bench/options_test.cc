@@ -73,6 +73,9 @@ TEST_F(OptionsTest, RefusesWhatItCannotRun) {
   EXPECT_FALSE(parse({"--soak", "0"}));
   EXPECT_FALSE(parse({"--servers", "none"}));
   EXPECT_FALSE(parse({"stray"}));
+  EXPECT_FALSE(parse({"--rows", "permits,permit"}));
+  EXPECT_TRUE(parse({"--rows", "permits,lock"}));
+  EXPECT_FALSE(parse({"--release", directory_.path()})) << "it has no lock-load";
   EXPECT_FALSE(parse({"--etcd", directory_.path() + "/missing"}));
   EXPECT_TRUE(parse({"--etcd", directory_.path() + "/missing", "--servers", "conclave"}));
 }

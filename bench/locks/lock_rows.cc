@@ -1,0 +1,248 @@
+#include "conclave/bench/locks/lock_rows.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+#include <tuple>
+#include <utility>
+
+#include "conclave/bench/locks/lock_workloads.h"
+
+namespace conclave::bench {
+namespace {
+
+using Group = LockRow::Group;
+
+constexpr char kLastRelease[] = "the last release";
+constexpr char kNamesRound[] = "names:64";
+constexpr char kPermitsRound[] = "permits:64:32";
+// These rows measure themselves.
+constexpr const char* kOtherRows[] = {"tries", "command", "idle"};
+
+// A run is slower than the release's if it reaches less than this share of its rate.
+constexpr double kSlowerBelow = 0.9;
+// This many pairs that are not slower show that there is no loss.
+constexpr int kAcquittingPairs = 2;
+// A turn of a single lock waits for one write to acquire, and for one to release.
+constexpr double kWritesPerTurn = 2;
+
+void add_contended_rows(std::vector<LockRow>& rows, int contenders) {
+  const std::string count = std::to_string(contenders);
+  const std::string permits = std::to_string(std::clamp(contenders / 4, 1, 10));
+  const std::string what = contenders == 1 ? ": acquire and release" : ": handovers among " + count;
+  rows.push_back({.name = "lock-" + count,
+                  .title = "lock" + what,
+                  .round = "lock:" + count,
+                  .has_go = true,
+                  .has_curator = true});
+  rows.push_back({.name = "semaphore-" + count,
+                  .title = "semaphore of " + permits + what,
+                  .round = "semaphore:" + count + ":" + permits,
+                  .has_curator = true});
+  rows.push_back({.name = "etcd-" + count,
+                  .title = "the library on etcd" + what,
+                  .round = "lock:" + count,
+                  .on_etcd = true,
+                  .has_go = true});
+}
+
+void add_permit_rows(std::vector<LockRow>& rows) {
+  const std::string title = "64 threads of one client share 32 permits";
+  rows.push_back({.name = "permits", .title = title, .round = kPermitsRound, .has_curator = true});
+  rows.push_back({.name = "clients",
+                  .title = "16 clients with 4 threads each share 32 permits",
+                  .round = "clients:16:4:32",
+                  .has_curator = true});
+  rows.push_back({.name = "etcd-permits",
+                  .title = "the library on etcd: " + title,
+                  .round = kPermitsRound,
+                  .on_etcd = true});
+  rows.push_back({"zones", title + ", in 8 zones", "zones:64:32"});
+  rows.push_back({"ids", title + ", with ids", "ids:64:32"});
+  rows.push_back({"durable", title + ", which are durable", "durable:64:32"});
+}
+
+void add_rows_beside_holders(std::vector<LockRow>& rows, std::int64_t many) {
+  // Curator has no weights, which the refused try needs.
+  for (const auto& [kind, subject, has_curator] : {std::tuple("acquire", "an admission", true),
+                                                   {"try", "a try that is admitted", true},
+                                                   {"refusal", "a try that is refused", false}}) {
+    const std::string name = kind;
+    std::string base_round;
+    for (const auto& [size, holders] : {std::pair("-few", std::int64_t{10}), {"-many", many}}) {
+      const std::string count = std::to_string(holders);
+      rows.push_back({.name = name + size,
+                      .title = std::string(subject).append(" beside ").append(count) + " holders",
+                      .round = std::string(kind).append(":").append(count),
+                      .group = Group::beside_holders,
+                      .has_curator = has_curator,
+                      .base_round = base_round});
+      base_round = rows.back().round;
+    }
+  }
+}
+
+struct PairCounts {
+  int all = 0;
+  int slower = 0;
+};
+
+PairCounts count_pairs(const LibraryRuns& runs, const std::string& round) {
+  const auto ours = runs.ours.find(round);
+  const auto release = runs.release.find(round);
+  PairCounts pairs;
+  if (ours == runs.ours.end() || release == runs.release.end()) return pairs;
+  for (std::size_t i = 0; i < std::min(ours->second.size(), release->second.size()); ++i) {
+    ++pairs.all;
+    if (ours->second[i].rate < kSlowerBelow * release->second[i].rate) ++pairs.slower;
+  }
+  return pairs;
+}
+
+double limit_of(const LibraryRuns& runs) {
+  return spread_of(runs.puts_per_second).median / kWritesPerTurn;
+}
+
+void add_release(Row& row, const LibraryRuns& runs, const std::string& round) {
+  const RoundFigures* release = add_peer(row, kLastRelease, runs.release, round);
+  if (release == nullptr) return;
+  row.metrics.push_back({kTimesRelease, "", median_run(runs.ours, round)->rate / release->rate});
+  const PairCounts pairs = count_pairs(runs, round);
+  row.metrics.push_back({"pairs of runs", "", static_cast<double>(pairs.all), Better::lower,
+                         /*is_context=*/true});
+  // Slower pairs count only while too few others have shown that there is no loss.
+  const bool is_acquitted = pairs.all - pairs.slower >= kAcquittingPairs;
+  row.metrics.push_back(
+      {kEvidenceOfLoss, "pairs", is_acquitted ? 0.0 : pairs.slower, Better::lower});
+}
+
+void add_peers(Row& row, const LockRow& plan, const RoundFigures& ours,
+               const LockFigures& figures) {
+  const RoundFigures* go = plan.has_go ? add_peer(row, kGoOnEtcd, figures.go, plan.round) : nullptr;
+  const RoundFigures* curator =
+      plan.has_curator ? add_peer(row, kCurator, figures.curator, plan.round) : nullptr;
+  if (go != nullptr && curator != nullptr) {
+    row.metrics.push_back({kTimesBetterPeer, "", ours.rate / std::max(go->rate, curator->rate)});
+  }
+  if (curator != nullptr && !plan.has_go) {
+    row.metrics.push_back({kTimesCurator, "", ours.rate / curator->rate});
+  }
+  if (go == nullptr) return;
+  row.metrics.push_back(plan.on_etcd
+                            ? Metric{kTimesGo, "", ours.rate / go->rate}
+                            : Metric{kLessCpuThanGo, "", go->client_cpu_us / ours.client_cpu_us});
+}
+
+}  // namespace
+
+bool is_chosen(const std::vector<std::string>& chosen, std::string_view row) {
+  return chosen.empty() || std::ranges::any_of(chosen, [&](const std::string& name) {
+           return row == name || row.starts_with(name + "-");
+         });
+}
+
+std::vector<LockRow> lock_rows(const Parameters& parameters,
+                               const std::vector<std::string>& chosen) {
+  std::vector<LockRow> rows;
+  for (const int contenders : {1, 2, 16, 128}) {
+    if (contenders <= parameters["w31-contenders-max"]) add_contended_rows(rows, contenders);
+  }
+  std::ranges::stable_sort(rows, {}, [](const LockRow& row) {
+    return std::pair(row.on_etcd, row.name.starts_with("semaphore"));
+  });
+  rows.push_back({.name = "etcd-aged",
+                  .title = "the library on etcd, after " +
+                           std::to_string(parameters["w31-aged-by"]) +
+                           " turns: acquire and release",
+                  .round = kAgedRound,
+                  .group = Group::aged,
+                  .on_etcd = true,
+                  .has_go = true});
+  rows.push_back({.name = "names",
+                  .title = "64 threads of one client lock new names",
+                  .round = kNamesRound,
+                  .group = Group::new_names,
+                  .has_go = true,
+                  .has_curator = true});
+  rows.push_back({.name = "busy",
+                  .title = "new names, while the process leads and is registered",
+                  .round = "busy:64",
+                  .group = Group::new_names,
+                  .base_round = kNamesRound});
+  add_permit_rows(rows);
+  add_rows_beside_holders(rows, parameters["w31-holders"]);
+  std::erase_if(rows, [&](const LockRow& row) { return !is_chosen(chosen, row.name); });
+  return rows;
+}
+
+bool names_a_lock_row(const Parameters& parameters, const std::string& name) {
+  return std::ranges::find(kOtherRows, name) != std::end(kOtherRows) ||
+         !lock_rows(parameters, {name}).empty();
+}
+
+bool needs_another_pair(const LibraryRuns& runs, const std::string& round) {
+  const PairCounts pairs = count_pairs(runs, round);
+  return pairs.slower > 0 && pairs.slower < kPairsOfALoss &&
+         pairs.all - pairs.slower < kAcquittingPairs;
+}
+
+const RoundFigures* median_run(const LockRuns& runs, const std::string& round) {
+  const auto found = runs.find(round);
+  if (found == runs.end() || found->second.empty()) return nullptr;
+  std::vector<const RoundFigures*> by_rate;
+  by_rate.reserve(found->second.size());
+  for (const RoundFigures& run : found->second) by_rate.push_back(&run);
+  std::ranges::sort(by_rate, {}, &RoundFigures::rate);
+  return by_rate[by_rate.size() / 2];
+}
+
+void add_figures(Row& row, const std::string& peer, const RoundFigures& figures) {
+  const std::string of = peer.empty() ? "" : peer + ": ";
+  const bool is_context = !peer.empty();
+  row.metrics.insert(
+      row.metrics.end(),
+      {{of + kRate, "1/s", figures.rate, Better::higher, is_context},
+       {of + kMedian, "µs", figures.p50_us, Better::lower, is_context},
+       {of + kTail, "µs", figures.p99_us, Better::lower, is_context},
+       {of + "client CPU", "µs/turn", figures.client_cpu_us, Better::lower, is_context},
+       {of + kServerCpu, "µs/turn", figures.server_cpu_us, Better::lower, is_context}});
+}
+
+const RoundFigures* add_peer(Row& row, const std::string& peer, const LockRuns& runs,
+                             const std::string& round) {
+  const RoundFigures* figures = median_run(runs, round);
+  if (figures == nullptr) {
+    row.title += " (left out: " + peer + ")";
+  } else {
+    add_figures(row, peer, *figures);
+  }
+  return figures;
+}
+
+Row row_of(const LockRow& row, const LockFigures& figures) {
+  Row made{row.name, row.title, {}};
+  const LibraryRuns& runs = row.on_etcd ? figures.on_etcd : figures.on_conclaved;
+  const RoundFigures* ours = median_run(runs.ours, row.round);
+  if (ours == nullptr) return made;
+  add_figures(made, "", *ours);
+  made.metrics.push_back({kShareOfLimit, "", ours->rate / limit_of(runs)});
+  const RoundFigures* base = median_run(runs.ours, row.base_round);
+  if (base != nullptr && row.group == Group::beside_holders) {
+    made.metrics.push_back({kTimeGrowth, "", ours->p50_us / base->p50_us, Better::lower});
+    made.metrics.push_back(
+        {kCpuGrowth, "", ours->client_cpu_us / base->client_cpu_us, Better::lower});
+  } else if (base != nullptr) {
+    made.metrics.push_back({"share of the rate", "", ours->rate / base->rate});
+  }
+  add_peers(made, row, *ours, figures);
+  if (row.group != Group::aged) add_release(made, runs, row.round);
+  return made;
+}
+
+Row limit_row(std::string name, const std::string& server, const LibraryRuns& runs) {
+  Row row{std::move(name), "the limit of a single lock: two synced puts on " + server, {}};
+  if (!runs.puts_per_second.empty()) row.metrics.push_back({kRate, "1/s", limit_of(runs)});
+  return row;
+}
+
+}  // namespace conclave::bench
