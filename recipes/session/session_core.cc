@@ -195,6 +195,7 @@ void SessionCore::end(const Error& reason) {
   // The store deletes the keys with the lease, and then rejects delayed requests that use it.
   for (const auto& [id, remover] : removers_) remover->stop();
   removers_.clear();
+  for (const auto& [key, one] : std::exchange(companions_, {})) one->on_session_lost(reason);
   watches_.clear();
   for (const auto& member : std::exchange(members_, {})) member->on_session_lost(reason);
   caller_runs::request_stop(executor(), lost_);

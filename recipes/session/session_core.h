@@ -125,6 +125,10 @@ class SessionCore : public machine::Driver<SessionCore> {
   void add_state_wait(machine::ChangeWait wait);
   EntryGate& gate() { return gate_; }
   KeptWatches& watches() { return watches_; }
+  // Objects that recipes keep from one claim to the next, each under a key prefix of its recipe.
+  // The session tells them when it ends, and then drops them.
+  using Companions = std::map<std::string, std::shared_ptr<SessionMember>>;
+  Companions& companions() { return companions_; }
 
   // From now on the session renews only every third of its TTL while all its claims are far back in
   // their queues. It catches up when one is not: until then its validity is shorter than usual.
@@ -171,6 +175,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::vector<std::shared_ptr<SessionMember>> members_;  // in the order in which they began
   EntryGate gate_;
   KeptWatches watches_;
+  Companions companions_;
   std::vector<std::uint64_t> spare_nonces_;
   int low_needs_ = 0;
   int full_needs_ = 0;

@@ -104,22 +104,23 @@ void Claim::report(RemoveKey remove) {
 }
 
 void Claim::report(Follow follow) {
-  session_->watches().unsubscribe(subscription_);
+  if (!follow.is_additional) report(StopFollowing{});
   auto sink = machine::if_alive(*this, [this](const WatchNotice& notice) {
     if (stopped()) return;
     before_answer();
     machine_->on_watch(present(), kFollowed, notice);
     run();
   });
-  subscription_ = session_->watches().subscribe(std::move(follow.watch), follow.after,
-                                                std::move(sink), follow.only_key);
-  for (const WatchNotice& notice : std::exchange(subscription_.earlier, {})) {
+  subscriptions_.push_back(session_->watches().subscribe(std::move(follow.watch), follow.after,
+                                                         std::move(sink), follow.only_key));
+  for (const WatchNotice& notice : std::exchange(subscriptions_.back().earlier, {})) {
     machine_->on_watch(present(), kFollowed, notice);
   }
 }
 
 void Claim::report(StopFollowing) {
-  session_->watches().unsubscribe(subscription_);
+  for (KeptWatches::Subscription& one : subscriptions_) session_->watches().unsubscribe(one);
+  subscriptions_.clear();
 }
 
 void Claim::report(const Waiting& waiting) {
@@ -216,7 +217,7 @@ void Claim::leave_session_if_done() {
   if (remover_ && removals_ > 0) return;
   // Stop the watches here, on the executor: the user may destroy the claim on another thread.
   stop();
-  session_->watches().unsubscribe(subscription_);
+  report(StopFollowing{});
   set_need(RenewalNeed::none);
   session_->dismiss(shared_from_this());
 }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
@@ -102,7 +103,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   Instant started_at_;
   std::optional<Instant> held_since_;  // set while the store's Monitor has a hold to count
   bool returns_nonce_;
-  KeptWatches::Subscription subscription_;
+  std::vector<KeptWatches::Subscription> subscriptions_;
   RenewalNeed need_ = RenewalNeed::none;
   Done wait_done_;
   Done release_done_;

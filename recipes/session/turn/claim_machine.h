@@ -59,7 +59,8 @@ constexpr Duration kFastPathHold = std::chrono::milliseconds(25);
 struct Follow {
   Watch watch;
   std::int64_t after = 0;
-  std::string only_key{};  // of the watched range; empty: all
+  std::string only_key{};      // of the watched range; empty: all
+  bool is_additional = false;  // keeps the watches that are followed already
 };
 struct StopFollowing {};
 constexpr WatchId kFollowed{UINT32_MAX};
