@@ -81,21 +81,13 @@ Result<StoredLimit> limit_for(const Demand& demand, const std::optional<StoredLi
   return limit;
 }
 
-bool has_room(const StoredLimit& limit, const std::vector<Holder>& holders, const Demand& demand) {
-  std::int64_t used = 0;
-  for (const Holder& holder : holders) used += holder.weight;
-  return used + demand.weight <= limit.limit.total_weight();
+bool has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand) {
+  return usage.weight + demand.weight <= limit.limit.total_weight();
 }
 
-bool zone_has_room(const StoredLimit& limit, const std::vector<Holder>& holders,
-                   const Demand& demand) {
+bool zone_has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand) {
   const std::optional<std::int64_t> most = limit.limit.zone_weight();
-  if (!most || demand.zone.empty()) return true;
-  std::int64_t used = 0;
-  for (const Holder& holder : holders) {
-    if (holder.zone == demand.zone) used += holder.weight;
-  }
-  return used + demand.weight <= *most;
+  return !most || demand.zone.empty() || usage.zone_weight + demand.weight <= *most;
 }
 
 const Holder* holder_of_id(const std::vector<Holder>& holders, const std::string& id) {
@@ -114,14 +106,6 @@ Compare none_admitted_since(const Keys& keys, std::int64_t revision) {
           .target = Compare::Target::create_revision,
           .relation = Compare::Relation::less,
           .number = revision + 1};
-}
-
-std::int64_t free_slot(const std::vector<Holder>& holders) {
-  std::set<std::int64_t> taken;
-  for (const Holder& holder : holders) taken.insert(holder.slot);
-  std::int64_t slot = 0;
-  while (taken.contains(slot)) ++slot;
-  return slot;
 }
 
 std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_clock_ms) {

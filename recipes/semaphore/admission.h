@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -46,10 +47,21 @@ std::optional<StoredLimit> transient_limit_of(const std::vector<Holder>& holders
 // than the stored one, or its weight can never fit; not_found: nobody has set a limit yet.
 Result<StoredLimit> limit_for(const Demand& demand, const std::optional<StoredLimit>& stored);
 
+// One transaction admits at most so many waiters. etcd allows it 128 operations, including nested
+// ones, and an admission has a few of its own.
+inline constexpr std::size_t kLargestBatch = 32;
+
+// What the holders take up, as one contender sees it.
+struct Usage {
+  std::int64_t revision = 0;  // holders that were admitted after this revision are missing
+  std::int64_t weight = 0;
+  std::int64_t zone_weight = 0;            // of the holders in the contender's zone
+  std::vector<std::int64_t> free_slots{};  // the kLargestBatch lowest
+};
+
 // Whether the holders leave room for the demand.
-bool has_room(const StoredLimit& limit, const std::vector<Holder>& holders, const Demand& demand);
-bool zone_has_room(const StoredLimit& limit, const std::vector<Holder>& holders,
-                   const Demand& demand);
+bool has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand);
+bool zone_has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand);
 
 // The holder that has the demand's id; nullptr: none.
 const Holder* holder_of_id(const std::vector<Holder>& holders, const std::string& id);
@@ -59,9 +71,6 @@ Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderI
 
 // Holds while no holder's key is newer than `revision`.
 Compare none_admitted_since(const Keys& keys, std::int64_t revision);
-
-// The lowest number that no holder has.
-std::int64_t free_slot(const std::vector<Holder>& holders);
 
 // Returns the failed runs that are not counted yet, kMostFailures at most, in the form in which
 // they are stored once they are counted. A run has failed if its holder died, reported a failure or

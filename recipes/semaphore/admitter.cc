@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <utility>
+#include <vector>
 
 #include "conclave/semaphore/planted_bugs.h"
 
@@ -10,12 +12,12 @@ namespace conclave::semaphore {
 
 // The limit that the caller asked for is checked against the stored limit only until they have
 // matched once. So the wait does not fail if an operator changes the limit later.
-Result<StoredLimit> Admitter::limit_in_force(const Reading& seen) {
-  if (*config_.limit_has_matched && seen.limit) config_.demand.limit = seen.limit->limit;
-  Result<StoredLimit> limit = limit_for(config_.demand, seen.limit);
-  if (limit && seen.limit) {
+Result<StoredLimit> Admitter::limit_in_force(const std::optional<StoredLimit>& stored) {
+  if (*config_.limit_has_matched && stored) config_.demand.limit = stored->limit;
+  Result<StoredLimit> limit = limit_for(config_.demand, stored);
+  if (limit && stored) {
     *config_.limit_has_matched = true;
-    config_.demand.limit = seen.limit->limit;
+    config_.demand.limit = stored->limit;
   }
   return limit;
 }
@@ -31,7 +33,12 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left
   terms.own = new_holder(seen, now_ms, now_ms);
   if (carries_limit) terms.own.transient_limit = limit.encode();
-  return requests_.admit(seen, limit, terms);
+  std::vector<Op> others = batch_.admissions(seen, limit, now_ms);
+  terms.own.batch = std::ssize(others) + 1;
+  Request request = requests_.admit(seen, limit, terms);
+  request.admits_others = !others.empty();
+  std::ranges::move(others, std::back_inserter(request.txn.success));
+  return request;
 }
 
 Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64_t now_ms) {
@@ -79,7 +86,7 @@ Holder Admitter::new_holder(const Reading& seen, std::int64_t since_ms, std::int
   constexpr Duration kShortestLease = std::chrono::seconds(1);
   const auto hold_for = std::chrono::duration_cast<std::chrono::milliseconds>(config_.hold_for);
   Holder own{.weight = config_.demand.weight,
-             .slot = free_slot(seen.holders),
+             .slot = seen.usage.free_slots.at(0),
              .info = config_.demand.info,
              .pin = config_.demand.pin,
              .pinned_ms = std::max(now_ms, seen.latest_pin_ms + 1)};

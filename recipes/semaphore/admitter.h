@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
+#include "conclave/semaphore/batch.h"
 #include "conclave/semaphore/permit_requests.h"
 
 namespace conclave::semaphore {
@@ -10,11 +12,11 @@ namespace conclave::semaphore {
 // caller checks first that the limit allows it. `now_ms` is the wall-clock time.
 class Admitter {
  public:
-  Admitter(PermitConfig& config, const PermitRequests& requests)
-      : config_(config), requests_(requests) {}
+  Admitter(PermitConfig& config, const PermitRequests& requests, Batch& batch)
+      : config_(config), requests_(requests), batch_(batch) {}
 
   // Returns the limit that applies to this waiter, or the error from limit_for().
-  Result<StoredLimit> limit_in_force(const Reading& seen);
+  Result<StoredLimit> limit_in_force(const std::optional<StoredLimit>& stored);
   Request admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms);
   // Takes over a durable permit (one without a lease) from an earlier process with the same id.
   // Returns an error if the request does not match that permit.
@@ -25,6 +27,7 @@ class Admitter {
 
   PermitConfig& config_;
   const PermitRequests& requests_;
+  Batch& batch_;
 };
 
 }  // namespace conclave::semaphore

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::semaphore {
@@ -20,6 +21,18 @@ std::optional<Share> share_of(const Fields& fields, std::string_view name) {
   return *share;
 }
 
+// Finds one number without decoding the other fields, which matters with thousands of holders.
+// `label` is the field's name followed by "=".
+std::optional<std::int64_t> number_after(std::string_view label, std::string_view value) {
+  for (std::size_t end = value.find('\n'); end != std::string_view::npos; end = value.find('\n')) {
+    if (value.starts_with(label)) {
+      return parse_integer<std::int64_t>(value.substr(label.size(), end - label.size()));
+    }
+    value.remove_prefix(end + 1);
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Keys::Keys(std::string_view name)
@@ -32,6 +45,10 @@ Keys::Keys(std::string_view name)
 
 std::string Keys::run(std::string_view id) const {
   return runs + (is_generated_id(id) ? std::string(id) : encode_part(id));
+}
+
+std::string Keys::holder_of_waiter(std::string_view waiter_key) const {
+  return zone_holders("").append("+").append(waiter_key.substr(waiter_key.rfind('-') + 1));
 }
 
 std::string Keys::receipt(std::string_view id, const PermitPin& pin) const {
@@ -88,6 +105,8 @@ std::string Holder::encode() const {
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
   if (!timer.empty()) fields.set("timer", timer);
   if (!transient_limit.empty()) fields.set("transient_limit", transient_limit);
+  if (admissible) fields.set("admissible", 1);
+  if (batch > 1) fields.set("batch", batch);
   if (!pin.machine.empty()) {
     fields.set("pin_machine", pin.machine);
     fields.set("pin_token", pin.token);
@@ -111,13 +130,14 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.run = holder.id.empty() ? std::string(own) : holder.id;
   holder.durable = kv.lease == 0;
   holder.weight = weight_of(kv.value);
-  holder.slot = fields.number("slot").value_or(0);
+  holder.slot = slot_of(kv.value);
   holder.deadline_ms = fields.number("deadline_ms").value_or(0);
   holder.info = HolderInfo::decode(kv.value).value_or(HolderInfo());
   holder.pin = {.machine = fields.text("pin_machine"), .token = fields.text("pin_token")};
   holder.pinned_ms = fields.number("pinned_ms").value_or(0);
   holder.timer = fields.text("timer");
   holder.transient_limit = fields.text("transient_limit");
+  holder.batch = std::max<std::int64_t>(1, fields.bounded_number("batch"));
   return holder;
 }
 
@@ -131,8 +151,11 @@ std::int64_t latest_pin_ms(std::string_view value) {
 }
 
 std::int64_t weight_of(std::string_view value) {
-  const Fields fields = Fields::of(value);
-  return std::max<std::int64_t>(1, fields.number("weight", 1).value_or(1));
+  return std::max<std::int64_t>(1, number_after("weight=", value).value_or(1));
+}
+
+std::int64_t slot_of(std::string_view value) {
+  return number_after("slot=", value).value_or(0);
 }
 
 std::string Run::encode() const {

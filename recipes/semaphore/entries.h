@@ -39,6 +39,8 @@ struct Keys {
   std::string zone_holders(std::string_view zone) const {
     return holders + encode_part(zone) + "/";
   }
+  // The holder's key of a waiter that has neither a zone nor an id.
+  std::string holder_of_waiter(std::string_view waiter_key) const;
   std::string checkpoint(std::string_view id) const { return root + "c/" + encode_part(id); }
   std::string run(std::string_view id) const;
   std::string timer(std::string_view id) const { return timers + encode_part(id); }
@@ -87,6 +89,8 @@ struct Holder {
   bool timer_running = true;  // not stored: whoever reads the timer sets it
   // A transient semaphore has no key for its limit, so each holder carries that key's value.
   std::string transient_limit{};
+  bool admissible = false;  // of a waiter: another waiter may admit it
+  std::int64_t batch = 1;   // how many waiters the transaction that admitted it has included
 
   bool is_overdue(std::int64_t wall_clock_ms) const {
     if (!timer.empty()) return !timer_running;
@@ -106,6 +110,8 @@ std::int64_t latest_pin_ms(std::string_view value);
 
 // Parses the weight from a waiter's or a holder's value; the default is 1.
 std::int64_t weight_of(std::string_view value);
+// Parses the slot from a holder's value; the default is 0.
+std::int64_t slot_of(std::string_view value);
 
 struct Run {
   enum class State : std::uint8_t {

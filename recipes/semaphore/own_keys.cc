@@ -25,11 +25,25 @@ void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& answ
   note_queued();
 }
 
+bool OwnKeys::may_be_admitted_from_queue() const {
+  return requests_.is_admissible() && queued_ && !CONCLAVE_PLANTED(overlook_admission_by_another);
+}
+
+// A delayed entry can create the waiter's key at any time. Another waiter may then admit that key
+// before the session has removed it.
+bool OwnKeys::may_be_admitted_after_late_entry() const {
+  return requests_.is_admissible() && has_unanswered_entry() &&
+         !CONCLAVE_PLANTED(overlook_admission_of_late_entry);
+}
+
 void OwnKeys::remove_all() {
   if (CONCLAVE_PLANTED(leave_keys)) return;
-  const bool may_hold = holder_revision_ != 0 || unanswered_.contains(Request::Kind::admission);
+  const bool may_hold = holder_revision_ != 0 || unanswered_.contains(Request::Kind::admission) ||
+                        may_be_admitted_from_queue() || may_be_admitted_after_late_entry();
   // Keep a permit that was taken over from an earlier process, because its work is unfinished.
   if (may_hold && !config_.terms->taken_over_from) remove_holder(RunEnd::unused);
+  // In this case, the removal of the holder's key deletes the key at the gate as well.
+  if (may_be_admitted_from_queue()) queued_ = false;
   remove_from_queues();
 }
 
@@ -49,11 +63,12 @@ void OwnKeys::remove_holder(RunEnd run_end) {
   const bool late =
       unanswered_.contains(Request::Kind::admission) && !CONCLAVE_PLANTED(forget_late_requests);
   const bool durable = config_.demand.durable;
+  const bool ends_place_at_gate = (late && durable) || may_be_admitted_from_queue();
   session::RemoveKey removal{.key = requests_.holder_key(),
                              .create_revision = holder_revision_,
-                             .uncertain = late && !durable,
+                             .uncertain = (late && !durable) || may_be_admitted_after_late_entry(),
                              .outlives_session = durable,
-                             .prerequisite = late && durable ? requests_.gate_key() : ""};
+                             .prerequisite = ends_place_at_gate ? requests_.gate_key() : ""};
   if (!requests_.receipt_key().empty()) {
     removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
   }

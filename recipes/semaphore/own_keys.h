@@ -25,6 +25,7 @@ class OwnKeys {
   bool is_queued() const { return queued_; }
   bool is_own_holder(const KeyValue& kv) const { return kv.create_revision == holder_revision_; }
   bool has_unanswered_write() const { return !unanswered_.empty(); }
+  bool has_unanswered_entry() const { return unanswered_.contains(Request::Kind::entry); }
   bool may_appear_at_gate() const { return unanswered_.contains(Request::Kind::gate); }
 
   void remove_all();
@@ -32,6 +33,9 @@ class OwnKeys {
   void remove_from_queues();
 
  private:
+  bool may_be_admitted_from_queue() const;
+  bool may_be_admitted_after_late_entry() const;
+
   const PermitConfig& config_;
   const PermitRequests& requests_;
   std::vector<session::ClaimAction>& actions_;

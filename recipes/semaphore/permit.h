@@ -25,8 +25,10 @@ struct PermitTerms;
 //
 // Caveats. A process that is paused for longer than its session's TTL loses its permit without
 // noticing, and works on beside the one that got it next: see session/holding.h. There are several
-// holders at once, so there is no fence; what only one may write needs a Mutex. A durable permit
-// outlives session and process: if its release fails, it is held on until somebody releases it.
+// holders at once, so there is no fence; what only one may write needs a Mutex. Permits that were
+// given together even have guards with the same revision, and only their keys differ. A durable
+// permit outlives session and process: if its release fails, it is held on until somebody releases
+// it.
 //
 // Threads: as a Lock.
 class [[nodiscard]] Permit : private Holding {

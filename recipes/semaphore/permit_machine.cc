@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "conclave/base/check.h"
+#include "conclave/semaphore/cache_keeper.h"
 #include "conclave/semaphore/failure_counter.h"
 #include "conclave/semaphore/own_keys.h"
 #include "conclave/semaphore/permit_watches.h"
@@ -22,7 +23,8 @@ constexpr Duration kRetryWhileFull = std::chrono::seconds(1);
 constexpr const char* kExpiredWhileWaiting = "the session ran out while waiting";
 
 // One contender for a semaphore. It joins the queue, waits until it is first, admits itself when
-// there is room, and holds the permit. README.md lists the classes that handle the special cases.
+// there is room, and holds the permit. An older waiter may admit it earlier, in a batch. README.md
+// lists the classes that handle the special cases.
 class PermitMachine final : public session::ClaimMachine {
  public:
   explicit PermitMachine(PermitConfig config)
@@ -35,21 +37,26 @@ class PermitMachine final : public session::ClaimMachine {
     if (!moment.session_valid()) return leave({Errc::session_lost, "the session is lost"});
     phase_ = Phase::entering;
     if (!config_.only_if_free) watches_.begin_wait(moment.now);
-    read(moment.now);
+    ask(moment.now, quick_entry_.first_request());
   }
 
   // Decides what to do after each response, from the semaphore's state in that response.
   Step next_step(Moment moment, const Reading& seen, bool store_went_back) {
+    if (seen.own_zone != 0 || seen.own_gate != 0) own_keys_.note_queued();
+    if (auto step = quick_entry_.on_response(seen, asked_.kind, own_keys_.has_unanswered_entry())) {
+      return *std::move(step);
+    }
+    if (holder_cache_.needs_full_read(seen)) return requests_.look(seen.level);
+
     // 1. Join the queue.
     if (seen.level == Level::outside) {
-      std::optional<Step> shortcut = bypass_.on_arrival(seen, asked_, moment.wall_clock_ms);
+      std::optional<Step> shortcut = bypass_.on_arrival(seen, asked_.kind, moment.wall_clock_ms);
       if (shortcut) return *std::move(shortcut);
     }
     if (seen.own_zone == 0 && seen.own_gate == 0) {
       if (own_keys_.is_queued()) return why_dequeued(moment, store_went_back);
       return requests_.enter();
     }
-    own_keys_.note_queued();
     // A request whose response was lost may have left this contender in the other queue.
     const Level level = seen.own_gate != 0 ? Level::gate : Level::zone;
     if (level != seen.level) return requests_.look(level);
@@ -58,7 +65,7 @@ class PermitMachine final : public session::ClaimMachine {
     if (!seen.first && !config_.only_if_free && !CONCLAVE_PLANTED(overtake_at_gate)) {
       return Obstacle{.kind = Obstacle::Kind::older_waiter, .key = seen.older};
     }
-    const Result<StoredLimit> limit = admitter_.limit_in_force(seen);
+    const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
     if (!limit) return limit.error();
     // Only try_acquire() gets here while others are ahead. It may pass them if all have room.
     if (auto step = bypass_.try_behind_waiters(moment.now, seen, *limit)) return *std::move(step);
@@ -70,7 +77,7 @@ class PermitMachine final : public session::ClaimMachine {
 
   // A waiter joins the shared queue only when its zone has room, so a full zone blocks no other.
   Step pass_zone(Moment moment, const Reading& seen, const StoredLimit& limit) {
-    if (zone_has_room(limit, seen.holders, config_.demand)) return requests_.go_to_gate(seen);
+    if (zone_has_room(limit, seen.usage, config_.demand)) return requests_.go_to_gate(seen);
     if (auto request = failures_.count(seen, limit, moment.wall_clock_ms)) return *request;
     return Obstacle{.why = "is full in zone " + config_.demand.zone,
                     .key = requests_.keys().zone_holders(config_.demand.zone),
@@ -86,10 +93,10 @@ class PermitMachine final : public session::ClaimMachine {
     if (auto request = failures_.count(seen, limit, moment.wall_clock_ms)) return *request;
     const Instant recheck_at = failures_.next_deadline(moment, seen, limit);
     if (limit.frozen) return Obstacle{.why = "is frozen", .recheck_at = recheck_at};
-    if (!zone_has_room(limit, seen.holders, demand) && !CONCLAVE_PLANTED(zone_checked_once)) {
+    if (!zone_has_room(limit, seen.usage, demand) && !CONCLAVE_PLANTED(zone_checked_once)) {
       return requests_.leave_gate(seen);
     }
-    if (has_room(limit, seen.holders, demand)) {
+    if (has_room(limit, seen.usage, demand)) {
       return admitter_.admit(seen, limit, moment.wall_clock_ms);
     }
     release_shortcut_.arm(seen, limit);
@@ -113,11 +120,20 @@ class PermitMachine final : public session::ClaimMachine {
 
   // 4. Hold the permit until the user releases it, or the holder's key is lost.
   void hold(Moment moment, std::int64_t create_revision) {
+    retry_at_ = recheck_at_ = Instant::max();
+    watches_.note_batch(config_.terms->own.batch);
     own_keys_.note_admitted(create_revision);
     if (!moment.session_valid()) return leave({Errc::session_lost, kExpiredWhileWaiting});
     phase_ = Phase::holding;
     watches_.begin_hold(moment.now);
     actions_.emplace_back(session::Granted{{create_revision}});
+  }
+
+  // Holds a permit that another waiter has given us, or one whose response was lost.
+  void hold_found(Moment moment, const Holder& own) {
+    config_.terms->own = own;
+    read_revision_ = std::max(read_revision_, own.create_revision);
+    hold(moment, own.create_revision);
   }
 
   void check_held(Moment moment, const TxnResult& answer) {
@@ -158,13 +174,12 @@ class PermitMachine final : public session::ClaimMachine {
     recheck_at_ = Instant::max();
     release_shortcut_.disarm();
     watches_.stop_following();
-    asked_ = request.kind;
-    level_ = request.level;
-    send(now, std::move(request.txn));
+    send(now, std::exchange(request.txn, {}));
+    asked_ = std::move(request);
   }
 
   void read(Instant now) {
-    ask(now, phase_ == Phase::holding ? requests_.look_at_holder() : requests_.look(level_));
+    ask(now, phase_ == Phase::holding ? requests_.look_at_holder() : requests_.look(asked_.level));
   }
 
   void on_answer(Moment moment, const Result<TxnResult>& answer) override {
@@ -173,17 +188,15 @@ class PermitMachine final : public session::ClaimMachine {
     answered_ = true;
     backoff_.reset();
     const bool went_back = answer->revision < std::exchange(read_revision_, answer->revision);
-    if (asked_ == Request::Kind::admission && answer->succeeded) {
+    if (asked_.kind == Request::Kind::admission && answer->succeeded) {
       return hold(moment, answer->revision);
     }
-    Result<Reading> seen = requests_.read(asked_, level_, *answer);
+    Result<Reading> seen = requests_.read(asked_, *answer);
     if (!seen) return leave(seen.error());
     phase_ = Phase::waiting;
     failures_.mark_overdue_holders(*seen, moment.now);
-    // An admission has succeeded, but its response was lost. It need not be the latest one sent.
     if (seen->own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
-      config_.terms->own = *seen->own_holder;
-      return hold(moment, seen->own_holder->create_revision);
+      return hold_found(moment, *seen->own_holder);
     }
     Step step = next_step(moment, *seen, went_back);
     if (auto* request = std::get_if<Request>(&step)) return ask(moment.now, std::move(*request));
@@ -194,11 +207,15 @@ class PermitMachine final : public session::ClaimMachine {
   void on_error(Instant now, const Error& error) {
     const bool is_transient = machine::is_transient(error.code);
     if (phase_ != Phase::holding && !is_transient && !machine::is_store_full(error)) {
+      if (asked_.admits_others) {
+        batch_.note_refusal();
+        return read(now);
+      }
       // In these transactions not_found can only mean that the lease is gone.
       const bool lease_gone = error.code == Errc::not_found;
       return leave(lease_gone ? Error{Errc::session_lost, error.message} : error);
     }
-    own_keys_.note_error(asked_, error);
+    own_keys_.note_error(asked_.kind, error);
     if (phase_ == Phase::holding || is_transient) return retry(now, error);
     // The store is full. A contender that is in a queue already keeps its place, and retries.
     if (!own_keys_.is_queued() || config_.only_if_free) return leave(error);
@@ -212,6 +229,13 @@ class PermitMachine final : public session::ClaimMachine {
 
   void on_watch(Moment moment, session::WatchId watch, const WatchNotice& notice) override {
     if (!is_active()) return;
+    if (const KeyValue* own = watches_.own_admission_in(watch, notice)) {
+      return hold_found(moment, Holder::decode(requests_.keys(), *own).value());
+    }
+    if (watches_.announces_admission(watch, notice)) {
+      retry_at_ = std::min(retry_at_, moment.now + PermitWatches::kAdmissionEventGrace);
+      return;
+    }
     if (release_shortcut_.is_armed() && watches_.give_up_if_late(watch, notice, read_revision_)) {
       retry_at_ = moment.now + PermitWatches::kLateWatchGrace;
     }
@@ -260,13 +284,13 @@ class PermitMachine final : public session::ClaimMachine {
 
   void leave(Error error) override {
     // A write in flight may still create a key, so the cleanup waits for that write's response.
-    const bool is_writing = pending_ && asked_ != Request::Kind::read;
+    const bool is_writing = pending_ && asked_.kind != Request::Kind::read;
     if (!is_writing) own_keys_.remove_all();
     end(is_writing ? Phase::abandoned : Phase::ended, session::Ended{std::move(error)});
   }
 
   void settle_abandoned(const Result<TxnResult>& answer) override {
-    own_keys_.note_response(asked_, answer);
+    own_keys_.note_response(asked_.kind, answer);
     own_keys_.remove_all();
   }
 
@@ -282,15 +306,17 @@ class PermitMachine final : public session::ClaimMachine {
 
   PermitConfig config_;
   PermitRequests requests_{config_};
-  Admitter admitter_{config_, requests_};
+  Batch batch_{config_, requests_};
+  Admitter admitter_{config_, requests_, batch_};
   OwnKeys own_keys_{config_, requests_, actions_};
   PermitWatches watches_{config_, requests_, actions_};
   FailureCounter failures_{requests_};
   QueueBypass bypass_{config_, requests_, admitter_};
+  QuickEntry quick_entry_{config_, requests_, admitter_};
+  HolderCache holder_cache_{config_, bypass_};
   ReleaseShortcut release_shortcut_{config_, requests_, admitter_};
 
-  Request::Kind asked_ = Request::Kind::read;  // the kind of the latest request
-  Level level_ = Level::outside;
+  Request asked_{};                 // the latest request, without its transaction
   std::int64_t read_revision_ = 0;  // the store's revision in the latest response
   Instant recheck_at_ = Instant::max();
   std::optional<std::string> reported_key_{};  // the key in the latest Waiting report
@@ -304,10 +330,14 @@ std::unique_ptr<session::ClaimMachine> make_permit_machine(PermitConfig config) 
 
 std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore> session,
                                             PermitConfig config) {
+  // The claim keeps the session alive.
+  session::SessionCore& core = *session;
   return std::make_shared<session::Claim>(
-      std::move(session), [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
+      std::move(session),
+      [&core, config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
         config.lease = lease;
         config.nonce = nonce;
+        join_session_cache(core, config);
         return make_permit_machine(config);
       });
 }

@@ -14,7 +14,7 @@ Result<PermitConfig> permit_config(const std::string& name, const SemaphoreOptio
                                    const PermitOptions& options);
 
 std::unique_ptr<session::ClaimMachine> make_permit_machine(PermitConfig config);
-// Returns a claim that runs that machine. The session fills in the config's lease and nonce.
+// Returns a claim that runs that machine. The session fills in the config's lease, nonce and cache.
 std::shared_ptr<session::Claim> make_permit(std::shared_ptr<session::SessionCore> session,
                                             PermitConfig config);
 

@@ -1,6 +1,8 @@
 #include "conclave/semaphore/permit_requests.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 #include <variant>
 
 #include "conclave/base/bytes.h"
@@ -15,6 +17,18 @@ using session::malformed_answer;
 
 Get read_prefix(const std::string& prefix) {
   return {.key = prefix, .range_end = prefix_end(prefix)};
+}
+
+// With a table, the second read counts the holders. The one that it returns may carry the limit.
+void add_holder_reads(std::vector<Op>& reads, const Request& request, const std::string& prefix) {
+  Get holders = read_prefix(prefix);
+  if (request.known_holders) {
+    Get written = holders;
+    written.min_mod_revision = request.known_revision + 1;
+    reads.emplace_back(std::move(written));
+    holders.limit = 1;
+  }
+  reads.emplace_back(std::move(holders));
 }
 
 Compare no_key_in(const std::string& first, const std::string& prefix) {
@@ -32,6 +46,7 @@ PermitRequests::PermitRequests(const PermitConfig& config) : config_(config) {
   const std::string own = "+" + hex(config.nonce);
   run_id_ = demand_.id.empty() ? own : demand_.id;
   holder_key_ = keys_.zone_holders(demand_.zone) + encode_part(demand_.id) + own;
+  if (!demand_.zone.empty()) zone_holders_ = keys_.zone_holders(demand_.zone);
   if (!demand_.pin.machine.empty()) receipt_key_ = keys_.receipt(demand_.id, demand_.pin);
   PermitTerms& terms = *config.terms;
   terms.demand = demand_;
@@ -40,11 +55,20 @@ PermitRequests::PermitRequests(const PermitConfig& config) : config_(config) {
   if (!demand_.id.empty()) terms.checkpoint_key = keys_.checkpoint(demand_.id);
 }
 
-void PermitRequests::draw_ticket(std::int64_t revision) {
+void PermitRequests::draw_ticket(std::int64_t revision, const StoredLimit& limit) {
   const std::string own = ticket(revision, config_.nonce);
   gate_key_ = keys_.gate + own;
   if (!demand_.zone.empty()) zone_key_ = keys_.queue(demand_.zone) + own;
   config_.terms->ticket_revision = revision;
+  // Another waiter writes only a holder's key. It stores no limit and no run, and checks no zone.
+  const bool is_stored = limit.mod_revision != 0;
+  const bool is_plain = demand_.id.empty() && demand_.zone.empty() &&
+                        limit.limit.failure_budget == 0 && (is_stored || demand_.transient);
+  const std::int64_t total = limit.limit.total_weight();
+  const bool is_admissible = config_.cache && is_plain && total > 1;
+  most_behind_ =
+      is_admissible ? std::min<std::int64_t>(total - demand_.weight, kLargestBatch - 1) : -1;
+  unstored_limit_ = is_admissible && !is_stored ? limit.encode() : "";
 }
 
 void PermitRequests::add_nobody_waits(std::vector<Compare>& compares) const {
@@ -58,8 +82,31 @@ Compare PermitRequests::no_older_waiter(Level level) const {
                    level == Level::gate ? keys_.gate : keys_.queue(demand_.zone));
 }
 
+Request PermitRequests::new_request(Request::Kind kind, Level level) const {
+  Request request{.kind = kind, .level = level};
+  // A contender with an id has to see the other holders' ids, which the table does not have.
+  if (config_.cache && config_.cache->holders && demand_.id.empty() && level != Level::zone) {
+    request.known_holders = config_.cache->holders;
+    request.known_revision = request.known_holders->revision();
+  }
+  return request;
+}
+
+Request PermitRequests::look(Level level) const {
+  Request request = new_request(Request::Kind::read, level);
+  request.txn = read_state(request);
+  return request;
+}
+
+// The compare never holds, so the response looks like that of a contender that is not first.
+Request PermitRequests::look_at_limit() const {
+  return {.txn = {.compares = {{.key = keys_.limit, .relation = Compare::Relation::less}},
+                  .failure = {Get{.key = keys_.limit}, Get{.key = holder_key_}}}};
+}
+
 // The success branch runs if the contender is first, and the failure branch if somebody is ahead.
-Txn PermitRequests::read_state(Level level) const {
+Txn PermitRequests::read_state(const Request& request) const {
+  const Level level = request.level;
   Txn txn{.success = {Get{.key = keys_.limit}, Get{.key = holder_key_}}};
   if (level == Level::outside) {
     add_nobody_waits(txn.compares);
@@ -71,17 +118,23 @@ Txn PermitRequests::read_state(Level level) const {
     txn.failure = txn.success;
     txn.failure.emplace_back(Get{.key = first.key, .range_end = first.range_end, .limit = 1});
   }
-  const bool in_zone = level == Level::zone;
-  const Get timers_and_runs{.key = keys_.timers, .range_end = prefix_end(keys_.runs)};
-  txn.success.emplace_back(read_prefix(in_zone ? keys_.zone_holders(demand_.zone) : keys_.holders));
-  txn.success.emplace_back(in_zone && !runs_in_zone_ ? read_prefix(keys_.timers) : timers_and_runs);
   const bool is_pinned = !receipt_key_.empty();
+  const Get timers_and_runs{.key = keys_.timers, .range_end = prefix_end(keys_.runs)};
+  const bool in_zone = level == Level::zone;
+  add_holder_reads(txn.success, request, in_zone ? zone_holders_ : keys_.holders);
+  if (!request.known_holders) {
+    txn.success.emplace_back(in_zone && !runs_in_zone_ ? read_prefix(keys_.timers)
+                                                       : timers_and_runs);
+  }
   if (is_pinned) txn.success.emplace_back(Get{.key = keys_.latest_pin(demand_.id)});
-  if (!config_.only_if_free && (level != Level::outside || demand_.id.empty())) return txn;
-  txn.failure.emplace_back(read_prefix(keys_.holders));
+  if (level == Level::gate && most_behind_ > 0) txn.success.emplace_back(read_behind());
+  if (!reads_holders_if_behind(level)) return txn;
+  add_holder_reads(txn.failure, request, keys_.holders);
   if (config_.only_if_free) {
-    txn.failure.emplace_back(timers_and_runs);
-    txn.failure.emplace_back(read_prefix(keys_.gate));
+    if (!request.known_holders) txn.failure.emplace_back(timers_and_runs);
+    Get older = read_prefix(keys_.gate);
+    if (level != Level::outside) older.key = gate_key_;
+    txn.failure.emplace_back(std::move(older));
     if (!demand_.zone.empty()) txn.failure.emplace_back(read_prefix(keys_.queue(demand_.zone)));
   } else {
     txn.failure.emplace_back(Get{.key = keys_.run(run_id_)});
@@ -91,11 +144,25 @@ Txn PermitRequests::read_state(Level level) const {
   return txn;
 }
 
-Result<Reading> PermitRequests::read(Request::Kind kind, Level level,
-                                     const TxnResult& response) const {
+bool PermitRequests::reads_holders_if_behind(Level level) const {
+  return config_.only_if_free || (level == Level::outside && !demand_.id.empty());
+}
+
+// A store sorts a whole range before it applies the limit. So the range covers only the tickets
+// that were drawn soon after ours, however long the queue is.
+Get PermitRequests::read_behind() const {
+  constexpr std::int64_t kSpanRevisions = 512;
+  return {.key = keys_.gate + ticket(config_.terms->ticket_revision + kSpanRevisions, 0),
+          .range_end = gate_key_,
+          .limit = most_behind_,
+          .sort_order = SortOrder::descending};
+}
+
+Result<Reading> PermitRequests::read(const Request& request, const TxnResult& response) const {
+  const Level level = request.level;
   const TxnResult* state = &response;
   // A write reads the state in a nested transaction, which is its last operation.
-  if (kind != Request::Kind::read) {
+  if (request.kind != Request::Kind::read) {
     state = response.results.empty() ? nullptr : std::get_if<TxnResult>(&response.results.back());
   }
   if (state == nullptr) return malformed_answer();
@@ -132,19 +199,65 @@ Result<Reading> PermitRequests::read(Request::Kind kind, Level level,
       reading.older_count = older->count;
     }
   }
+  if (reading.first || reads_holders_if_behind(level)) {
+    const GetResult* written = next();
+    const GetResult* all = request.known_holders ? next() : written;
+    if (all == nullptr) return malformed_answer();
+    note_holders(request, *written, *all, reading);
+  }
   while (const GetResult* rest = next()) {
     for (const KeyValue& kv : rest->kvs) note_key(kv, reading);
   }
-  if (!reading.limit) reading.limit = transient_limit_of(reading.holders);
   return reading;
 }
 
+bool PermitRequests::needs_details(const Reading& reading) const {
+  if (!demand_.id.empty()) return true;
+  if (reading.limit) return reading.limit->limit.failure_budget > 0;
+  return demand_.limit && demand_.limit->failure_budget > 0;
+}
+
+// `written` and `all` are the results of add_holder_reads(). They are one result if all were read.
+void PermitRequests::note_holders(const Request& request, const GetResult& written,
+                                  const GetResult& all, Reading& reading) const {
+  for (auto kv = all.kvs.begin(); !reading.limit && kv != all.kvs.end(); ++kv) {
+    if (auto holder = Holder::decode(keys_, *kv)) reading.limit = transient_limit_of({*holder});
+  }
+  if (!request.known_holders) {
+    reading.table = std::make_shared<HolderTable>(keys_, reading.revision, all.kvs);
+    for (auto kv = all.kvs.begin(); needs_details(reading) && kv != all.kvs.end(); ++kv) {
+      if (auto holder = Holder::decode(keys_, *kv)) reading.holders.push_back(*std::move(holder));
+    }
+  } else if (reading.revision < request.known_revision || !reading.limit ||
+             needs_details(reading)) {
+    // The store was restored, or the table lacks something that this contender needs.
+    reading.accuracy = Reading::Accuracy::unusable;
+    return;
+  } else {
+    reading.table = request.known_holders;
+    // Another contender of the session may have advanced the table beyond this response.
+    const bool is_newer = reading.revision >= reading.table->revision();
+    if (is_newer) reading.table->advance(reading.revision, written.kvs);
+    // The table has every holder, so it has no others if the counts are equal.
+    const bool is_exact = is_newer && reading.table->size() == all.count;
+    if (!is_exact) reading.accuracy = Reading::Accuracy::too_high;
+  }
+  reading.holder_count = all.count;
+  reading.usage = reading.table->usage(zone_holders_);
+}
+
 void PermitRequests::note_key(const KeyValue& kv, Reading& reading) const {
-  if (auto holder = Holder::decode(keys_, kv)) return reading.holders.push_back(*std::move(holder));
-  if (auto run = Run::decode(keys_, kv)) return reading.runs.push_back(*std::move(run));
+  if (kv.key.starts_with(keys_.runs)) {
+    if (!needs_details(reading)) return;
+    if (auto run = Run::decode(keys_, kv)) reading.runs.push_back(*std::move(run));
+    return;
+  }
   if (kv.key.starts_with(keys_.timers)) return reading.timers.push_back(kv);
-  if (kv.key == keys_.latest_pin(demand_.id)) reading.latest_pin_ms = latest_pin_ms(kv.value);
   const bool at_gate = kv.key.starts_with(keys_.gate);
+  if (at_gate && reading.first) return reading.behind.push_back(kv);
+  if (!at_gate && kv.key == keys_.latest_pin(demand_.id)) {
+    reading.latest_pin_ms = latest_pin_ms(kv.value);
+  }
   if (!at_gate && !kv.key.starts_with(keys_.queue(demand_.zone))) return;
   if (reading.level != Level::outside && kv.key <= (at_gate ? gate_key_ : zone_key_)) return;
   Holder& waiter = reading.ahead[kv.key.substr(kv.key.rfind('/') + 1)];
@@ -159,13 +272,19 @@ const Run* PermitRequests::own_run(const Reading& seen) const {
 
 // Appends a read of the state to both branches. Only a successful admission needs no such read.
 Request PermitRequests::or_look(Request::Kind kind, Level level, Txn txn) const {
-  txn.failure.emplace_back(read_state(level));
+  Request request = new_request(kind, level);
+  txn.failure.emplace_back(read_state(request));
   if (kind != Request::Kind::admission) txn.success.push_back(txn.failure.back());
-  return {kind, level, std::move(txn)};
+  request.txn = std::move(txn);
+  return request;
 }
 
 Put PermitRequests::put_waiter(Level level) const {
-  const Holder waiter{.weight = demand_.weight, .info = demand_.info, .pin = demand_.pin};
+  const Holder waiter{.weight = demand_.weight,
+                      .info = demand_.info,
+                      .pin = demand_.pin,
+                      .transient_limit = unstored_limit_,
+                      .admissible = is_admissible()};
   return {.key = waiter_key(level), .value = waiter.encode(), .lease = config_.lease};
 }
 
@@ -175,6 +294,16 @@ Request PermitRequests::enter() const {
   if (!zone_key_.empty()) txn.compares.push_back(absent(zone_key_));
   if (!CONCLAVE_PLANTED(enter_beside_own_permit)) txn.compares.push_back(absent(holder_key_));
   return or_look(Request::Kind::entry, level, std::move(txn));
+}
+
+Request PermitRequests::enter_as_last(const StoredLimit& limit) const {
+  Request request = enter();
+  request.txn.compares.push_back(modified_at(keys_.limit, limit.mod_revision));
+  if (!CONCLAVE_PLANTED(guessed_ticket_overtakes)) {
+    request.txn.compares.push_back(
+        {.key = keys_.gate, .range_end = gate_key_, .target = Compare::Target::create_revision});
+  }
+  return request;
 }
 
 Request PermitRequests::go_to_gate(const Reading& seen) const {
@@ -211,7 +340,7 @@ Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
     txn.compares.push_back(modified_at(keys_.limit, seen.limit ? seen.limit->mod_revision : 0));
   }
   if (!CONCLAVE_PLANTED(overlook_newer_holders)) {
-    txn.compares.push_back(none_admitted_since(keys_, seen.revision));
+    txn.compares.push_back(none_admitted_since(keys_, seen.usage.revision));
   }
   txn.success.emplace_back(Put{.key = holder_key_,
                                .value = terms.own.encode(),

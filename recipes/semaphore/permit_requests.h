@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@ namespace conclave::semaphore {
 
 // The semaphore's state at one revision, as far as the contender has read it. Most waiters read no
 // holders or runs until they are first; PermitRequests::read_state() has the exceptions.
+// Picture::holders and Picture::runs are filled only if an id or a failure budget needs them.
 struct Reading : Picture {
   Level level = Level::outside;
   std::int64_t revision = 0;
@@ -29,6 +31,18 @@ struct Reading : Picture {
   std::int64_t latest_pin_ms = 0;  // when a permit with the contender's id was last pinned
   // Only try_acquire() reads all older waiters, newest first, to see if there is room after them.
   std::map<std::string, Holder> ahead{};
+  // The waiters that the first one at the gate might admit with itself, oldest first.
+  std::vector<KeyValue> behind{};
+
+  enum class Accuracy : std::uint8_t {
+    exact,
+    too_high,  // `usage` may include holders that have left
+    unusable,  // the contender has to read all holders before it decides anything
+  };
+  std::shared_ptr<HolderTable> table{};  // null if the holders were not read
+  std::int64_t holder_count = 0;
+  Usage usage{};
+  Accuracy accuracy = Accuracy::exact;
 };
 
 // Builds the transactions of one contender, and parses their responses. Each transaction except a
@@ -39,14 +53,21 @@ class PermitRequests {
  public:
   explicit PermitRequests(const PermitConfig& config);
 
-  // Names the contender's keys in the queues. A lower `revision` gives an earlier place.
-  void draw_ticket(std::int64_t revision);
+  // Names the contender's keys in the queues. A lower `revision` gives an earlier place. `limit`
+  // is the limit that the contender's demand was checked against.
+  void draw_ticket(std::int64_t revision, const StoredLimit& limit);
+  // Whether the contender may admit others, and be admitted by them. draw_ticket() decides that.
+  bool is_admissible() const { return most_behind_ >= 0; }
   // Makes look(Level::zone) read the runs, too. Returns false if it does so already.
   bool start_reading_runs_in_zone() { return !std::exchange(runs_in_zone_, true); }
 
-  Request look(Level level) const { return {Request::Kind::read, level, read_state(level)}; }
+  Request look(Level level) const;
+  // Like look(Level::outside) if somebody waits, but cheaper, because it does not check that.
+  Request look_at_limit() const;
   Request look_at_holder() const { return {.txn = {.success = {Get{.key = holder_key_}}}}; }
   Request enter() const;
+  // Like enter(), but only if nobody at the gate has a newer ticket, and `limit` is unchanged.
+  Request enter_as_last(const StoredLimit& limit) const;
   Request go_to_gate(const Reading& seen) const;
   Request leave_gate(const Reading& seen) const;
   // Stores the new holder, unless the limit has changed or somebody was admitted since `seen`.
@@ -62,7 +83,7 @@ class PermitRequests {
   Txn delete_own_checkpoint() const;
 
   // Fails with Errc::refused if the response or the stored limit is malformed.
-  Result<Reading> read(Request::Kind kind, Level level, const TxnResult& response) const;
+  Result<Reading> read(const Request& request, const TxnResult& response) const;
   const Run* own_run(const Reading& seen) const;
 
   const std::string& holder_key() const { return holder_key_; }
@@ -71,11 +92,18 @@ class PermitRequests {
   const std::string& waiter_key(Level at) const {
     return at == Level::gate ? gate_key_ : zone_key_;
   }
-  const std::string& receipt_key() const { return receipt_key_; }  // empty without a pin
+  const std::string& receipt_key() const { return receipt_key_; }    // empty without a pin
+  const std::string& zone_holders() const { return zone_holders_; }  // empty without a zone
   const Keys& keys() const { return keys_; }
 
  private:
-  Txn read_state(Level level) const;
+  Request new_request(Request::Kind kind, Level level) const;
+  Txn read_state(const Request& request) const;
+  Get read_behind() const;
+  bool reads_holders_if_behind(Level level) const;
+  void note_holders(const Request& request, const GetResult& written, const GetResult& all,
+                    Reading& reading) const;
+  bool needs_details(const Reading& reading) const;
   void add_nobody_waits(std::vector<Compare>& compares) const;
   void add_pin_and_timer(std::vector<Op>& writes, const Holder& own, bool starts_timer) const;
   Put put_waiter(Level level) const;
@@ -90,6 +118,9 @@ class PermitRequests {
   std::string zone_key_{};
   std::string gate_key_{};
   std::string receipt_key_{};
+  std::string zone_holders_{};
+  std::string unstored_limit_{};   // the limit that draw_ticket() got, unless the store has it
+  std::int64_t most_behind_ = -1;  // how many others the contender may admit; -1: not admissible
   bool runs_in_zone_ = false;
 };
 

@@ -24,23 +24,67 @@ bool PermitWatches::leave_fast_path_if_due(Instant now) {
 
 void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   constexpr std::int64_t kShortQueueWaiters = 3;
+  constexpr std::int64_t kMostBatchesAhead = 6;
   if (obstacle.key.empty()) return stop(kAhead);
   Watch ahead{.key = obstacle.key, .no_put = true};
   if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
-  const bool is_behind_own_session = seen.older_lease == config_.lease;
+  bool shares_queue_watch = seen.older_lease == config_.lease;
+  if (requests_.is_admissible() && obstacle.kind == Obstacle::Kind::older_waiter) {
+    // Include our own key. A batch can admit us without the waiter ahead, if that one joined late.
+    ahead.range_end = std::exchange(ahead.key, requests_.gate_key()) + '\0';
+    // A watch of the whole queue reports each batch, which pays only if few batches come before us.
+    const std::int64_t batch = config_.cache->batch_size;
+    if (batch > 1 && seen.older_count <= kMostBatchesAhead * batch) shares_queue_watch = true;
+  }
   // In a long queue, use a separate watch. A shared one would deliver many irrelevant releases.
-  const bool is_long_queue = seen.older_count > kShortQueueWaiters && !is_behind_own_session;
+  const bool is_long_queue = seen.older_count > kShortQueueWaiters && !shares_queue_watch;
   if (mode_ == Mode::session_watch && is_long_queue) mode_ = Mode::one_own_watch;
   if (mode_ != Mode::session_watch) return watch(kAhead, std::move(ahead), seen.revision);
   stop(kAhead);
   following_ = true;
-  std::string only_key;
-  if (is_behind_own_session) {
-    // The waiters of one session share a watch of the whole queue.
-    only_key = std::exchange(ahead.key, seen.older.substr(0, seen.older.rfind('/') + 1));
-    ahead.range_end = prefix_end(ahead.key);
-  }
-  actions_.emplace_back(session::Follow{std::move(ahead), seen.revision, std::move(only_key)});
+  if (shares_queue_watch) return follow_queue(seen);
+  actions_.emplace_back(session::Follow{std::move(ahead), seen.revision});
+}
+
+// The waiters of one session share a watch of the whole queue, and a watch of their holder keys.
+void PermitWatches::follow_queue(const Reading& seen) {
+  constexpr std::size_t kCountingDigits = 8;  // of the nonce; see cache_keeper.h
+  const std::string queue = seen.older.substr(0, seen.older.rfind('/') + 1);
+  actions_.emplace_back(session::Follow{
+      {.key = queue, .range_end = prefix_end(queue), .no_put = true}, seen.revision, seen.older});
+  if (!requests_.is_admissible()) return;
+  const std::string& own = requests_.holder_key();
+  const std::size_t nonce_at = own.rfind('+') + 1;
+  const std::string prefix = own.substr(0, std::max(nonce_at, own.size() - kCountingDigits));
+  follows_admissions_ = true;
+  actions_.emplace_back(
+      session::Follow{.watch = {.key = prefix, .range_end = prefix_end(prefix), .no_delete = true},
+                      .after = seen.revision,
+                      .only_key = own,
+                      .is_additional = true});
+}
+
+void PermitWatches::note_batch(std::int64_t size) {
+  if (!requests_.is_admissible()) return;
+  std::int64_t& recent = config_.cache->batch_size;
+  recent = std::max(std::min<std::int64_t>(size, kLargestBatch), recent - 1);
+}
+
+const KeyValue* PermitWatches::own_admission_in(WatchId id, const WatchNotice& notice) const {
+  const Event* put = find_event(id, notice, Event::Type::put, requests_.holder_key());
+  return put != nullptr && put->kv.lease == config_.lease ? &put->kv : nullptr;
+}
+
+bool PermitWatches::announces_admission(WatchId id, const WatchNotice& notice) const {
+  return find_event(id, notice, Event::Type::erase, requests_.gate_key()) != nullptr;
+}
+
+const Event* PermitWatches::find_event(WatchId id, const WatchNotice& notice, Event::Type type,
+                                       const std::string& key) const {
+  if (id != session::kFollowed || !follows_admissions_) return nullptr;
+  const auto found = std::ranges::find_if(
+      notice.events, [&](const Event& event) { return event.type == type && event.kv.key == key; });
+  return found == notice.events.end() ? nullptr : &*found;
 }
 
 void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& obstacle,
@@ -93,7 +137,8 @@ bool PermitWatches::give_up_if_late(WatchId id, const WatchNotice& notice,
 
 void PermitWatches::watch(WatchId id, Watch watch, std::int64_t after) {
   // Keep an existing watch on the same key, because that watch has missed no events.
-  if (std::exchange(watched_keys_[id], watch.key) == watch.key) return;
+  const std::pair range(watch.key, watch.range_end);
+  if (std::exchange(watched_keys_[id], range) == range) return;
   watch.start_revision = after + 1;
   watch.seen_revision = after;
   actions_.emplace_back(session::StartWatch{id, std::move(watch)});
@@ -104,6 +149,7 @@ void PermitWatches::stop(WatchId id) {
 }
 
 void PermitWatches::stop_following() {
+  follows_admissions_ = false;
   if (std::exchange(following_, false)) actions_.emplace_back(session::StopFollowing{});
 }
 

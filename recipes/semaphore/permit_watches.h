@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/semaphore/permit_requests.h"
@@ -19,6 +20,7 @@ class PermitWatches {
   static constexpr session::WatchId kAhead{0};  // watches the waiter ahead of us, or the holders
   static constexpr session::WatchId kOwnKey{1};
   static constexpr Duration kLateWatchGrace = std::chrono::milliseconds(2);
+  static constexpr Duration kAdmissionEventGrace = std::chrono::milliseconds(25);
 
   PermitWatches(const PermitConfig& config, const PermitRequests& requests,
                 std::vector<session::ClaimAction>& actions)
@@ -32,6 +34,8 @@ class PermitWatches {
   void watch_ahead(const Reading& seen, const Obstacle& obstacle);
   void watch_all(Instant now, const Reading& seen, const Obstacle& obstacle, bool may_be_at_gate);
   void watch_holder(std::int64_t after) { watch(kOwnKey, {.key = requests_.holder_key()}, after); }
+  // Remembers for the session's later waiters how many were admitted together with this one.
+  void note_batch(std::int64_t size);
   void stop_following();
   void stop_all();
 
@@ -41,11 +45,19 @@ class PermitWatches {
   // revision. etcd delivers events to such a watch up to 100 ms late. The caller should then read
   // the store again, unless an event arrives within kLateWatchGrace.
   bool give_up_if_late(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
+  // These look at a notice of the session's watches. The first returns the contender's holder key
+  // if another waiter has just created it. The second tells whether that event is probably about to
+  // come, because the contender's key at the gate is gone.
+  const KeyValue* own_admission_in(session::WatchId id, const WatchNotice& notice) const;
+  bool announces_admission(session::WatchId id, const WatchNotice& notice) const;
   bool has_event_after(std::int64_t revision) const { return event_revision_ > revision; }
 
  private:
   enum class Mode : std::uint8_t { session_watch, one_own_watch, all_own_watches };
 
+  void follow_queue(const Reading& seen);
+  const Event* find_event(session::WatchId id, const WatchNotice& notice, Event::Type type,
+                          const std::string& key) const;
   void watch(session::WatchId id, Watch watch, std::int64_t after);
   void stop(session::WatchId id);
 
@@ -54,8 +66,9 @@ class PermitWatches {
   std::vector<session::ClaimAction>& actions_;
   Mode mode_ = Mode::session_watch;
   Instant fast_path_end_ = Instant::max();
-  bool following_ = false;  // the contender is subscribed to a watch of its session
-  std::map<session::WatchId, std::string> watched_keys_{};
+  bool following_ = false;           // the contender is subscribed to a watch of its session
+  bool follows_admissions_ = false;  // one such watch reports the session's new holders
+  std::map<session::WatchId, std::pair<std::string, std::string>> watched_keys_{};  // the ranges
   std::int64_t event_revision_ = 0;
 };
 

@@ -34,6 +34,22 @@ struct PlantedBugs {
   bool deadline_by_wall_clock = false;
   // A try is refused whenever somebody waits, although there is room for both.
   bool refuse_behind_waiters = false;
+  // A batch goes on behind a waiter that does not fit, or that admits itself.
+  bool batch_passes_waiters = false;
+  // A batch counts each waiter as a weight of 1.
+  bool batch_ignores_weights = false;
+  // The waiters of a batch get the same slot.
+  bool batch_shares_a_slot = false;
+  // A batch admits a waiter that has left the queue.
+  bool batch_admits_the_departed = false;
+  // A waiter that gives up does not expect that another has just admitted it.
+  bool overlook_admission_by_another = false;
+  // A contender does not expect that a key from its delayed entry gets admitted by another.
+  bool overlook_admission_of_late_entry = false;
+  // A waiter joins the queue with a guessed ticket, although a newer ticket is there.
+  bool guessed_ticket_overtakes = false;
+  // A contender believes a table of holders that still has some who have left.
+  bool trust_stale_holders = false;
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -140,7 +140,8 @@ Semaphore::Semaphore(Session& session, std::string name, SemaphoreOptions option
 Result<Permit> Semaphore::acquire(const PermitOptions& options) {
   for (;;) {
     Result<Permit> permit = acquire(options, false);
-    // would_block means that another process with this id was admitted first. Retry to wait for it.
+    // After would_block the wait needs a new contender, for example because another process with
+    // this id was admitted first.
     if (permit || permit.error().code != Errc::would_block) return permit;
   }
 }
@@ -245,7 +246,7 @@ void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& co
                             if (granted.error().code != Errc::would_block) {
                               return done(granted.error());
                             }
-                            // Another process with this id was admitted first: wait for it.
+                            // The wait needs a new contender, as in acquire().
                             self.async_acquire_on(core, std::move(options),
                                                   std::make_shared<std::atomic<bool>>(),
                                                   std::move(done));

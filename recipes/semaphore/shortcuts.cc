@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <utility>
-#include <vector>
 
 #include "conclave/semaphore/planted_bugs.h"
 
@@ -19,14 +19,14 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
   const Holder* same_id = holder_of_id(seen.holders, demand.id);
   // Take over our id's durable permit without checking the limit, since it was granted earlier.
   if (same_id != nullptr && same_id->durable) return admitter_.take_over(seen, *same_id, now_ms);
-  const Result<StoredLimit> limit = admitter_.limit_in_force(seen);
+  const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
   if (!limit) return limit.error();
   if (same_id != nullptr) {
     // Wait for the holder with our id. It may be a crashed process whose lease will soon expire.
     return Obstacle{Obstacle::Kind::holder_of_same_id, "lets " + demand.id + " in already",
                     same_id->key};
   }
-  requests_.draw_ticket(seen.revision);
+  requests_.draw_ticket(seen.revision, *limit);
   // Join the queue before recording failures or taking a durable permit. These writes have no
   // lease, so they need a compare on our queue key to stop them from landing after we have given
   // up.
@@ -57,9 +57,79 @@ std::optional<Step> QueueBypass::try_behind_waiters(Instant now, const Reading& 
 
 bool QueueBypass::has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const {
   if (limit.frozen || (!seen.first && CONCLAVE_PLANTED(refuse_behind_waiters))) return false;
-  std::vector<Holder> holders = seen.holders;
-  for (const auto& [ticket, waiter] : seen.ahead) holders.push_back(waiter);
-  return has_room(limit, holders, config_.demand) && zone_has_room(limit, holders, config_.demand);
+  Usage usage{.weight = seen.usage.weight, .zone_weight = seen.usage.zone_weight};
+  for (const auto& [ticket, waiter] : seen.ahead) {
+    usage.weight += waiter.weight;
+    if (!waiter.zone.empty()) usage.zone_weight += waiter.weight;
+  }
+  return has_room(limit, usage, config_.demand) && zone_has_room(limit, usage, config_.demand);
+}
+
+Request QuickEntry::first_request() {
+  const Demand& demand = config_.demand;
+  SessionCache* cache = config_.cache.get();
+  const bool is_plain = demand.id.empty() && demand.zone.empty() && !config_.only_if_free;
+  if (cache == nullptr || cache->queue_is_busy_for == 0 || !is_plain) {
+    return requests_.look(Level::outside);
+  }
+  if (cache->reads_before_next_guess > 0) {
+    --cache->reads_before_next_guess;
+    return requests_.look_at_limit();
+  }
+  if (!cache->limit || !limit_for(demand, cache->limit)) return requests_.look_at_limit();
+  assumed_limit_ = cache->limit;
+  requests_.draw_ticket(cache->revision, *cache->limit);
+  return requests_.enter_as_last(*cache->limit);
+}
+
+std::optional<Step> QuickEntry::on_response(const Reading& seen, Request::Kind last_request,
+                                            bool has_unanswered_entry) {
+  constexpr int kBusyEntries = 4;
+  constexpr int kReadsAfterWrongGuess = 32;
+  if (!config_.cache) return std::nullopt;
+  SessionCache& cache = *config_.cache;
+  cache.revision = std::max(cache.revision, seen.revision);
+  cache.limit = seen.limit && seen.limit->mod_revision != 0 ? seen.limit : std::nullopt;
+  if (last_request == Request::Kind::entry) {
+    const bool is_busy = !seen.first && requests_.is_admissible();
+    cache.queue_is_busy_for = is_busy ? kBusyEntries : std::max(0, cache.queue_is_busy_for - 1);
+  }
+  const std::optional<StoredLimit> assumed = std::exchange(assumed_limit_, std::nullopt);
+  if (!assumed) return std::nullopt;
+  const bool has_entered = seen.own_gate != 0;
+  const Result<StoredLimit> limit = admitter_.limit_in_force(has_entered ? assumed : seen.limit);
+  if (!limit) return limit.error();
+  if (has_entered) return std::nullopt;
+  // The guessed ticket may still appear, so this contender cannot take another one. After
+  // would_block, acquire() starts again with a new contender.
+  if (has_unanswered_entry) return Error{Errc::would_block, "the entry got no response"};
+  cache.reads_before_next_guess = kReadsAfterWrongGuess;
+  requests_.draw_ticket(seen.revision, *limit);
+  return requests_.enter();
+}
+
+bool HolderCache::needs_full_read(const Reading& seen) {
+  if (!config_.cache) return false;
+  std::shared_ptr<HolderTable>& cached = config_.cache->holders;
+  const bool may_hide_room = seen.accuracy == Reading::Accuracy::too_high &&
+                             !bypass_.has_room_after_waiters(seen, seen.limit.value()) &&
+                             !CONCLAVE_PLANTED(trust_stale_holders);
+  if (may_hide_room || seen.accuracy == Reading::Accuracy::unusable) {
+    cached.reset();
+    return true;
+  }
+  // A zone's first waiter reads only the holders of its zone.
+  if (!seen.table || seen.level == Level::zone) return false;
+  // Failures show only in the runs, so a contender with a failure budget always reads everything.
+  const bool is_useful = seen.limit && seen.limit->limit.failure_budget == 0 &&
+                         seen.holder_count >= config_.fewest_cached_holders &&
+                         seen.table->size() <= 2 * seen.holder_count;
+  if (!is_useful) {
+    cached.reset();
+  } else if (config_.demand.id.empty() && (!cached || cached->revision() <= seen.revision)) {
+    cached = seen.table;
+  }
+  return false;
 }
 
 void ReleaseShortcut::arm(const Reading& seen, const StoredLimit& limit) {
@@ -72,14 +142,19 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   constexpr std::size_t kMostReleases = 32;
   std::optional<Reading> seen = std::exchange(seen_, std::nullopt);
   if (!seen || !seen->limit || notice.events.size() > kMostReleases) return std::nullopt;
-  std::vector<std::string> released;
+  std::set<std::string> released;
   for (const Event& event : notice.events) {
-    const auto holder = std::ranges::find(seen->holders, event.kv.key, &Holder::key);
-    if (event.type != Event::Type::erase || holder == seen->holders.end()) continue;
-    released.push_back(holder->key);
-    seen->holders.erase(holder);
+    if (event.type != Event::Type::erase || !event.kv.key.starts_with(requests_.keys().holders))
+      continue;
+    released.insert(event.kv.key);
+    seen->table->note_deletion(event);
   }
-  if (!has_room(*seen->limit, seen->holders, config_.demand)) return std::nullopt;
+  seen->usage = seen->table->usage(requests_.zone_holders(), released);
+  const Demand& demand = config_.demand;
+  // The session's table may have gained holders of our zone since our read.
+  if (!has_room(*seen->limit, seen->usage, demand) ||
+      !zone_has_room(*seen->limit, seen->usage, demand))
+    return std::nullopt;
   Request request = admitter_.admit(*seen, *seen->limit, now_ms);
   // Make the transaction check that the released keys are gone and that no waiter is ahead of us.
   // The events may be stale, and a delayed request may have added an older waiter.

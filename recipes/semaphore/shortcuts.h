@@ -10,7 +10,7 @@
 namespace conclave::semaphore {
 
 // Handles the cases in which a caller can get a permit, or fail, without waiting in the queue as
-// usual. Both functions return nullopt if the caller should go on with the normal algorithm.
+// usual. A result of nullopt means that the caller should go on with the normal algorithm.
 class QueueBypass {
  public:
   QueueBypass(const PermitConfig& config, PermitRequests& requests, Admitter& admitter)
@@ -24,16 +24,52 @@ class QueueBypass {
   // If the queue does not move, its first waiter may be dead, so we skip the queue after a while.
   std::optional<Step> try_behind_waiters(Instant now, const Reading& seen,
                                          const StoredLimit& limit);
+  bool has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const;
 
  private:
   static Obstacle no_room(const StoredLimit& limit);
-  bool has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const;
 
   const PermitConfig& config_;
   PermitRequests& requests_;
   Admitter& admitter_;
   std::string oldest_ticket_{};
   Instant oldest_since_{};
+};
+
+// Saves requests on the way into a queue that the session has lately found busy. The contender does
+// not check whether it could skip the queue. It even guesses its ticket from the latest revision
+// that the session has seen, instead of reading the store. The entry then compares that no newer
+// ticket is in the queue, so a guess never overtakes anybody.
+class QuickEntry {
+ public:
+  QuickEntry(const PermitConfig& config, PermitRequests& requests, Admitter& admitter)
+      : config_(config), requests_(requests), admitter_(admitter) {}
+
+  Request first_request();
+  // Call this with each response. Returns nullopt unless the store has not taken a guessed ticket.
+  std::optional<Step> on_response(const Reading& seen, Request::Kind last_request,
+                                  bool has_unanswered_entry);
+
+ private:
+  const PermitConfig& config_;
+  PermitRequests& requests_;
+  Admitter& admitter_;
+  std::optional<StoredLimit> assumed_limit_{};  // set while the outcome of a guess is unknown
+};
+
+// Decides when the session keeps a table of the holders, and when a contender cannot rely on it.
+class HolderCache {
+ public:
+  HolderCache(const PermitConfig& config, const QueueBypass& bypass)
+      : config_(config), bypass_(bypass) {}
+
+  // Call this with each response. Returns true if the contender has to read the store again before
+  // it decides. The table is then gone, so that read covers all holders.
+  bool needs_full_read(const Reading& seen);
+
+ private:
+  const PermitConfig& config_;
+  const QueueBypass& bypass_;
 };
 
 // Saves the first waiter one round trip after a release. It applies the watch's events to the state

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <variant>
 
@@ -9,6 +10,8 @@
 #include "conclave/store/types.h"
 
 namespace conclave::semaphore {
+
+class HolderTable;
 
 // Which queue a waiter is in: none (`outside`), its zone's queue, or the global queue (`gate`).
 enum class Level : std::uint8_t { outside, zone, gate };
@@ -20,6 +23,11 @@ struct Request {
   Kind kind = Kind::read;
   Level level = Level::outside;  // the queue that the transaction reads
   Txn txn{};
+  bool admits_others = false;
+  // If set, the transaction reads only the holders that were written after `known_revision`, and
+  // the others come from this table.
+  std::shared_ptr<HolderTable> known_holders{};
+  std::int64_t known_revision = 0;
 };
 
 // What keeps a contender from getting its permit. The contender waits until `key` is deleted,

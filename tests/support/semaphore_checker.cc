@@ -59,9 +59,40 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
     // checked.
     const auto earlier = left.find(holder.run);
     if (earlier == left.end() || earlier->second != holder.weight) check_admission(holder);
+    check_order(holder);
+    admitted_at_[holder.key] = now_();
   }
+  if (admitted.size() > 1) ++tally.batches;
+  measure_stall();
   if (limit_.failures > before.failures) check_count(before, runs_before);
   std::erase_if(tries_with_room_, [this](const auto& terms) { return may_refuse(*terms); });
+}
+
+void SemaphoreChecker::asks(const semaphore::PermitTerms& terms) {
+  if (!terms.demand.zone.empty() || !terms.demand.id.empty()) return;
+  gate_at_request_[terms.ticket_end.substr(1)] = gate_;
+}
+
+void SemaphoreChecker::check_order(const Holder& admitted) {
+  const auto ahead = gate_at_request_.extract(admitted.key.substr(admitted.key.rfind('+') + 1));
+  if (ahead.empty()) return;
+  for (const auto& [key, create_revision] : ahead.mapped()) {
+    const auto waiter = gate_.find(key);
+    if (waiter != gate_.end() && waiter->second == create_revision) {
+      fail(admitted.key + " has overtaken " + key);
+    }
+  }
+}
+
+void SemaphoreChecker::measure_stall() {
+  if (!could_enter_.empty()) {
+    tally.longest_stall = std::max(tally.longest_stall, now_() - could_enter_since_);
+  }
+  std::string first = gate_.empty() || limit_.frozen ? "" : gate_.rbegin()->first;
+  std::int64_t total = first.empty() ? 0 : waiter_weights_.at(first);
+  for (const auto& [key, holder] : holders_) total += holder.weight;
+  if (total > limit_.limit.total_weight()) first.clear();
+  if (std::exchange(could_enter_, first) != first) could_enter_since_ = now_();
 }
 
 bool SemaphoreChecker::may_refuse(const semaphore::PermitTerms& terms) const {
@@ -99,9 +130,11 @@ void SemaphoreChecker::waiter_changed(const Event& event) {
   if (event.type == Event::Type::erase) {
     waiters_.extract(nonce);
     waiter_weights_.erase(event.kv.key);
+    gate_.erase(event.kv.key);
   } else if (event.kv.version == 1) {
     waiters_.insert(nonce);
     waiter_weights_[event.kv.key] = semaphore::weight_of(event.kv.value);
+    if (event.kv.key.starts_with(keys_.gate)) gate_[event.kv.key] = event.kv.create_revision;
   }
 }
 
@@ -157,6 +190,9 @@ void SemaphoreChecker::granted(const std::shared_ptr<session::Claim>& permit, st
   if (own != holders_.end() && own->second.slot != slot) {
     fail(permit->key() + " believes to have slot " + std::to_string(slot));
   }
+  if (const auto admitted = admitted_at_.extract(permit->key())) {
+    tally.longest_wake_up = std::max(tally.longest_wake_up, now_() - admitted.mapped());
+  }
   held_.push_back({permit, &executor});
 }
 
@@ -173,11 +209,12 @@ void SemaphoreChecker::check_held() {
                 [](const Held& held) { return held.permit.expired() || held.executor->crashed(); });
   for (const Held& held : held_) {
     const auto permit = held.permit.lock();
-    if (!permit || !permit->valid() || taken_.contains(permit->fence().revision)) continue;
+    if (!permit || !permit->valid()) continue;
+    if (taken_.contains({permit->key(), permit->fence().revision})) continue;
     const auto own = holders_.find(permit->key());
     if (own != holders_.end() && own->second.create_revision == permit->fence().revision) continue;
     fail(permit->key() + " is valid and not in the store");
-    no_longer_held(permit->fence().revision);  // reports each permit only once
+    no_longer_held(permit->key(), permit->fence().revision);  // reports each permit only once
   }
 }
 

@@ -30,6 +30,11 @@ struct SemaphoreTally {
   int new_limits = 0;
   int taken_up = 0;
   int sessions_lost = 0;
+  int batches = 0;  // revisions that have admitted several waiters
+  // The longest time for which there was room for the first waiter at the gate, and the longest
+  // from an admission until its process knew. Only a run without faults can bound them.
+  Duration longest_stall{};
+  Duration longest_wake_up{};
 };
 
 // Checks the store's history, and what the processes believe, against the promises.
@@ -38,6 +43,7 @@ struct SemaphoreTally {
 //   within the limit of that revision, for its zone too.
 // - No two holders have the same id or the same slot, and each knows its own slot. A holder does
 //   not queue as well.
+// - A waiter without a zone or an id is let in only after those who were at the gate when it asked.
 // - Each run that failed is counted once, and only such runs are. No run counts as overdue before
 //   its time has truly passed, whatever the wall clocks show.
 // - A permit that is valid() by its process's clock has its key in the store, unless an operator
@@ -55,11 +61,15 @@ class SemaphoreChecker {
   void granted(const std::shared_ptr<session::Claim>& permit, std::int64_t slot,
                const SimExecutor& executor);
   void released(const session::Claim& permit, const Result<void>& result);
+  // Call one of these right after the contender has started.
+  void asks(const semaphore::PermitTerms& terms);
   void tries(const std::shared_ptr<semaphore::PermitTerms>& terms);
   void try_ended(const std::shared_ptr<semaphore::PermitTerms>& terms, bool refused);
   void check_held();
-  // An operator deletes the permit with this fence.
-  void no_longer_held(std::int64_t create_revision) { taken_.insert(create_revision); }
+  // An operator deletes this permit.
+  void no_longer_held(const std::string& key, std::int64_t create_revision) {
+    taken_.emplace(key, create_revision);
+  }
   void fail(const std::string& what) { report_(what); }
 
   const std::map<std::string, semaphore::Holder>& holders() const { return holders_; }
@@ -73,6 +83,8 @@ class SemaphoreChecker {
   void waiter_changed(const Event& event);
   bool may_refuse(const semaphore::PermitTerms& terms) const;
   void check_admission(const semaphore::Holder& admitted);
+  void check_order(const semaphore::Holder& admitted);
+  void measure_stall();
   void check_count(const semaphore::StoredLimit& before,
                    const std::map<std::string, semaphore::Run>& runs_before);
 
@@ -90,7 +102,13 @@ class SemaphoreChecker {
     const SimExecutor* executor;
   };
   std::vector<Held> held_;
-  std::set<std::int64_t> taken_;  // create revisions
+  std::set<std::pair<std::string, std::int64_t>> taken_;  // keys and their create revisions
+  using Gate = std::map<std::string, std::int64_t>;       // the waiters' create revisions, by key
+  Gate gate_;
+  std::map<std::string, Gate> gate_at_request_;  // by the contender's nonce
+  std::map<std::string, Instant> admitted_at_;   // by the holder's key
+  std::string could_enter_;                      // the first key at the gate, if it has room
+  Instant could_enter_since_{};
 };
 
 }  // namespace conclave::sim

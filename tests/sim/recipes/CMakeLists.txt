@@ -30,7 +30,8 @@ function(plant_bugs room)
   target_sources(recipes_sim_test PRIVATE $<TARGET_OBJECTS:planted_${room}>)
 endfunction()
 plant_bugs(session session/*.cc session/turn/*.cc lock/lock_token.cc)
-plant_bugs(semaphore semaphore/admission.cc semaphore/admitter.cc semaphore/entries.cc semaphore/limit.cc
+plant_bugs(semaphore semaphore/admission.cc semaphore/admitter.cc semaphore/batch.cc semaphore/cache_keeper.cc
+           semaphore/entries.cc semaphore/holder_table.cc semaphore/limit.cc
            semaphore/own_keys.cc semaphore/permit_machine.cc semaphore/permit_requests.cc
            semaphore/permit_watches.cc semaphore/shortcuts.cc)
 plant_bugs(registry registry/following/directory_*.cc registry/following/missing_instances.cc

@@ -13,8 +13,10 @@ SemaphoreProcess::SemaphoreProcess(SemaphoreSetting& setting, Weather weather, s
     : RecipeProcess(setting.server, weather, false, setting.checker.tally.sessions_lost),
       setting_(setting),
       host_(std::move(host)) {
-  const std::uint64_t count = 1 + world_.random().below(4);
+  const SemaphoreHabits& habits = setting.habits;
+  const std::uint64_t count = habits.workers > 0 ? habits.workers : 1 + world_.random().below(4);
   for (std::uint64_t i = 0; i < count; ++i) workers_.push_back(std::make_unique<Worker>());
+  if (habits.only_plain || (habits.mostly_plain && world_.chance(3, 4))) return;
   workers_.front()->id = host_;
   workers_.front()->durable = host_.ends_with('1');
 }
@@ -31,35 +33,61 @@ bool SemaphoreProcess::idle() const {
 void SemaphoreProcess::pause_then_act(Worker& worker) {
   worker.permit.reset();
   worker.busy = false;
-  executor_.run_at(executor_.now() + world_.between(0ms, 800ms), [this, &worker] { act(worker); });
+  // Without a session, a pause of zero would keep the simulated time from advancing.
+  const Duration pause = world_.between(10us, setting_.habits.longest_pause);
+  executor_.run_at(executor_.now() + pause, [this, &worker] { act(worker); });
+}
+
+semaphore::Demand SemaphoreProcess::draw_demand(const Worker& worker) {
+  semaphore::Demand demand{.name = "s", .id = worker.id, .durable = worker.durable};
+  demand.info.host = host_;
+  if (setting_.habits.only_plain) return demand;
+  if (world_.chance(1, 4)) demand.weight = 2;
+  if (setting_.habits.mostly_plain && worker.id.empty() && world_.chance(11, 12)) return demand;
+  // A job seldom moves to another zone.
+  const bool moves = worker.id.empty() || world_.chance(1, 20);
+  const std::uint64_t zone = moves ? world_.random().below(3) : worker.id.size() % 3;
+  if (zone > 0) demand.zone = zone == 1 ? "x" : "y";
+  return demand;
+}
+
+std::shared_ptr<session::Claim> SemaphoreProcess::make_claim(semaphore::PermitConfig config) {
+  if (!setting_.habits.mostly_plain || host_ != "host-2") {
+    return semaphore::make_permit(session_, std::move(config));
+  }
+  // Without its session's cache, a contender behaves like one of release 0.5.
+  return std::make_shared<session::Claim>(
+      session_, [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
+        config.lease = lease;
+        config.nonce = nonce;
+        return semaphore::make_permit_machine(config);
+      });
 }
 
 void SemaphoreProcess::act(Worker& worker) {
   if (setting_.ending) return;
   if (!has_session()) return pause_then_act(worker);
-  semaphore::PermitConfig config;
-  config.demand.name = "s";
-  config.demand.id = worker.id;
-  config.demand.durable = worker.durable;
-  config.demand.info.host = host_;
-  // A job seldom moves to another zone.
-  const bool moves = worker.id.empty() || world_.chance(1, 20);
-  const std::uint64_t zone = moves ? world_.random().below(3) : worker.id.size() % 3;
-  if (zone > 0) config.demand.zone = zone == 1 ? "x" : "y";
-  if (world_.chance(1, 4)) config.demand.weight = 2;
-  const std::uint64_t kind = world_.random().below(10);
+  const SemaphoreHabits& habits = setting_.habits;
+  semaphore::PermitConfig config{.demand = draw_demand(worker),
+                                 .fewest_cached_holders = habits.fewest_cached_holders};
+  const std::uint64_t kind = habits.only_plain ? 9 : world_.random().below(10);
   config.only_if_free = kind == 0 || kind == 4;
-  if (kind <= 2) config.deadline = executor_.now() + world_.between(1ms, 4s);
+  if (kind <= 2) config.deadline = executor_.now() + world_.between(1ms, habits.longest_patience);
   config.hold_for = worker.durable && world_.chance(1, 2) ? Duration(5s) : Duration(0s);
   worker.config = config;
   worker.busy = true;
-  worker.permit = semaphore::make_permit(session_, std::move(config));
+  worker.permit = make_claim(std::move(config));
   const auto permit = worker.permit;
   permit->start([this, &worker](const Result<void>& result) { on_result(worker, result); },
                 nullptr);
-  if (worker.config.only_if_free) setting_.checker.tries(worker.config.terms);
+  if (worker.config.only_if_free) {
+    setting_.checker.tries(worker.config.terms);
+  } else {
+    setting_.checker.asks(*worker.config.terms);
+  }
   if (kind == 3 || kind == 4) {
-    const Instant when = executor_.now() + world_.between(0ms, world_.chance(1, 3) ? 10ms : 3s);
+    const Duration longest = world_.chance(1, 3) ? 10ms : habits.longest_patience;
+    const Instant when = executor_.now() + world_.between(0ms, longest);
     executor_.run_at(when, [permit] { permit->cancel(); });
   }
 }
@@ -92,7 +120,8 @@ void SemaphoreProcess::on_result(Worker& worker, const Result<void>& result) {
 }
 
 void SemaphoreProcess::work(Worker& worker) {
-  const Duration think = world_.between(0ms, world_.chance(1, 20) ? 3s : 500ms);
+  const Duration usual = setting_.habits.longest_work;
+  const Duration think = world_.between(0ms, world_.chance(1, 20) ? 6 * usual : usual);
   executor_.run_at(executor_.now() + think, [this, &worker] { release(worker); });
 }
 

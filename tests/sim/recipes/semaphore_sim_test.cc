@@ -1,3 +1,5 @@
+#include <iostream>
+#include <list>
 #include <memory>
 #include <set>
 #include <string>
@@ -21,21 +23,21 @@ using namespace std::chrono_literals;
 // can. Afterwards nothing may be left, and everybody must get in.
 class SemaphoreSimulation final : public Simulation {
  public:
-  explicit SemaphoreSimulation(std::uint64_t seed)
+  SemaphoreSimulation(std::uint64_t seed, SemaphoreHabits habits)
       : Simulation(seed),
         checker_(
             "s", [this] { return world.now(); }, [this](const std::string& what) { fail(what); }),
-        setting_{server, checker_, ending} {
+        setting_{server, checker_, ending, habits} {
     server.on_change = [this](const std::vector<Event>& events) { checker_.changed(events); };
     weather_ = draw_weather(world);
     set_limit(draw_limit());
-    const std::uint64_t count = 2 + below(3);
+    const std::uint64_t count = (is_crowded() ? 4 : 2) + below(3);
     for (std::uint64_t i = 1; i <= count; ++i) add_process("host-" + std::to_string(i));
   }
 
   SimReport run() {
-    repeat(100ms, 2500ms, [this] { fault(); });
-    advance(40s);
+    repeat(100ms, is_crowded() ? 1500ms : 2500ms, [this] { fault(); });
+    advance(is_crowded() ? 12s : 40s);
     heal();
     advance(40s);
     check_nothing_left();
@@ -45,11 +47,13 @@ class SemaphoreSimulation final : public Simulation {
                      {"too heavy", tally.too_heavy}, {"failures", tally.failures},
                      {"freezes", tally.freezes},     {"new limits", tally.new_limits},
                      {"taken up", tally.taken_up},   {"sessions lost", tally.sessions_lost},
-                     {"refused", tally.refused}};
+                     {"refused", tally.refused},     {"batches", tally.batches}};
     return report;
   }
 
  private:
+  bool is_crowded() const { return setting_.habits.mostly_plain; }
+
   void add_process(const std::string& host) {
     const Duration error = world.chance(1, 2) ? world.between(0min, 100min) - 50min : 0min;
     processes_.push_back(std::make_unique<SemaphoreProcess>(setting_, weather_, host));
@@ -89,6 +93,10 @@ class SemaphoreSimulation final : public Simulation {
     stored.limit.total.value = 1 + static_cast<std::int64_t>(below(4));
     if (world.chance(1, 2)) stored.limit.zone = Share{1 + world.chance(1, 2)};
     if (world.chance(2, 3)) stored.limit.failure_budget = 4;
+    if (is_crowded()) {
+      stored.limit.total.value += 2;
+      if (world.chance(5, 6)) stored.limit.failure_budget = 0;
+    }
     stored.frozen = world.chance(1, 8);
     return stored;
   }
@@ -127,7 +135,7 @@ class SemaphoreSimulation final : public Simulation {
   }
 
   void take(const semaphore::Holder& holder) {
-    checker_.no_longer_held(holder.create_revision);
+    checker_.no_longer_held(holder.key, holder.create_revision);
     apply(Delete{.key = holder.key});
   }
 
@@ -149,6 +157,7 @@ class SemaphoreSimulation final : public Simulation {
     set_limit({.limit = {.total = {3}, .failure_budget = 1000}});
     ending = false;
     weather_ = {};
+    setting_.habits = {};
     const int before = checker_.tally.granted;
     add_process("host-9");
     advance(20s);
@@ -166,7 +175,101 @@ class SemaphoreSimulation final : public Simulation {
 };
 
 SimReport run_semaphore(std::uint64_t seed) {
-  return SemaphoreSimulation(seed).run();
+  return SemaphoreSimulation(seed, {.fewest_cached_holders = seed % 2 == 0 ? 1 : 48}).run();
+}
+
+SemaphoreHabits crowd_habits(std::uint64_t seed) {
+  return {.longest_pause = 40ms,
+          .longest_work = 40ms,
+          .longest_patience = 150ms,
+          .mostly_plain = true,
+          .fewest_cached_holders = seed % 2 == 0 ? 1 : 48};
+}
+
+SimReport run_crowd(std::uint64_t seed) {
+  return SemaphoreSimulation(seed, crowd_habits(seed)).run();
+}
+
+// Processes that take permits again and again, while nothing fails.
+class CalmCrowd final : public Simulation {
+ public:
+  CalmCrowd(std::uint64_t seed, SemaphoreHabits habits, int processes, std::int64_t limit)
+      : Simulation(seed),
+        checker(
+            "s", [this] { return world.now(); }, [this](const std::string& what) { fail(what); }),
+        setting_{server, checker, ending, habits, /*runs_succeed=*/true} {
+    server.on_change = [this](const std::vector<Event>& events) { checker.changed(events); };
+    const semaphore::StoredLimit stored{.limit = {.total = {limit}}};
+    apply(Put{.key = checker.keys().limit, .value = stored.encode()});
+    for (int i = 1; i <= processes; ++i) {
+      processes_.emplace_back(setting_, Weather{.usual_max = 1ms}, "host-" + std::to_string(i));
+      processes_.back().start();
+    }
+  }
+
+  SemaphoreChecker checker;
+
+ private:
+  SemaphoreSetting setting_;
+  std::list<SemaphoreProcess> processes_;
+};
+
+// The timers that repair a missed wake-up take 100 ms or more, so this run would notice one.
+SimReport run_calm_crowd(std::uint64_t seed) {
+  CalmCrowd crowd(seed, crowd_habits(seed), 8, 2 + static_cast<std::int64_t>(seed % 7));
+  crowd.advance(2s);
+  const SemaphoreTally& tally = crowd.checker.tally;
+  if (tally.longest_stall > 40ms) crowd.fail("the first waiter slept although it had room");
+  if (tally.longest_wake_up > 40ms) crowd.fail("a waiter slept although it was admitted");
+  crowd.report.counts = {{"batches", tally.batches}, {"ended", tally.ended}};
+  return crowd.report;
+}
+
+TEST(SemaphoreSimulation, HoldsUnderFaultsInACrowd) {
+  expect_no_violation(40, run_crowd, {"batches", "ended", "refused", "sessions lost"});
+}
+
+TEST(SemaphoreSimulation, NobodyOversleepsInACrowd) {
+  expect_no_violation(14, run_calm_crowd, {"batches", "ended"});
+}
+
+TEST(SemaphoreBugs, AreFoundInACrowd) {
+  expect_bugs_found(200, run_crowd,
+                    {{PLANTED_BUG(semaphore, batch_passes_waiters), "has overtaken"},
+                     {PLANTED_BUG(semaphore, batch_ignores_weights), "hold of"},
+                     {PLANTED_BUG(semaphore, batch_shares_a_slot), "has the slot of"},
+                     {PLANTED_BUG(semaphore, batch_admits_the_departed)},
+                     {PLANTED_BUG(semaphore, overlook_admission_by_another), "was left behind"},
+                     {PLANTED_BUG(semaphore, overlook_admission_of_late_entry), "was left behind"},
+                     {PLANTED_BUG(semaphore, guessed_ticket_overtakes), "has overtaken"},
+                     {PLANTED_BUG(semaphore, trust_stale_holders)}});
+}
+
+// A turn needs two writes of its own, to join and to release. All else should be shared by a batch.
+TEST(SemaphoreCost, ATurnAmong64ContendersFor32Permits) {
+  for (const auto& [processes, reads] : {std::pair{1, 1.3}, {16, 1.3}}) {
+    CalmCrowd crowd(1,
+                    {.longest_pause = 20us,
+                     .longest_work = 20us,
+                     .only_plain = true,
+                     .workers = static_cast<std::uint64_t>(64 / processes),
+                     .fewest_cached_holders = 48},
+                    processes, 32);
+    crowd.advance(100ms);
+    crowd.server.traffic = {};
+    crowd.checker.tally = {};
+    crowd.advance(150ms);
+    EXPECT_EQ(crowd.report.violations, std::vector<std::string>());
+    const ModelTraffic& all = crowd.server.traffic;
+    const double turns = crowd.checker.tally.granted;
+    std::cout << processes << ": writes " << all.writes / turns << ", reads " << all.reads / turns
+              << ", notices " << all.notices / turns << ", watches " << all.watches / turns << "\n";
+    EXPECT_GT(turns, 500);
+    EXPECT_LT(all.writes / turns, 2.3);
+    EXPECT_LT(all.reads / turns, reads);
+    EXPECT_LT(all.notices / turns, 3);
+    EXPECT_LT(all.watches / turns, 0.2);
+  }
 }
 
 TEST(SemaphoreSimulation, HoldsUnderFaults) {

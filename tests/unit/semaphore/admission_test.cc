@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/semaphore/holder_table.h"
+
 namespace conclave::semaphore {
 namespace {
 
@@ -13,22 +15,46 @@ Holder holder(const std::string& run, const std::string& zone, std::int64_t weig
   return holder;
 }
 
+KeyValue stored(const std::string& name, std::int64_t weight, std::int64_t slot,
+                std::int64_t create_revision = 1) {
+  return {.key = Keys("s").holders + name,
+          .value = Holder{.weight = weight, .slot = slot}.encode(),
+          .create_revision = create_revision};
+}
+
 TEST(Admission, CountsWeightsAndZones) {
+  const Keys keys("s");
   const StoredLimit limit{.limit = {.total = {4}, .zone = Share{2}}};
-  const std::vector<Holder> holders{holder("a", "x", 2), holder("b", "", 1)};
-  EXPECT_TRUE(has_room(limit, holders, {.weight = 1}));
-  EXPECT_FALSE(has_room(limit, holders, {.weight = 2}));
-  EXPECT_FALSE(zone_has_room(limit, holders, {.weight = 1, .zone = "x"}));
-  EXPECT_TRUE(zone_has_room(limit, holders, {.weight = 2, .zone = "y"}));
-  EXPECT_TRUE(zone_has_room(limit, holders, {.weight = 3})) << "no zone, no cap";
+  const HolderTable holders(keys, 1, {stored("x/a", 2, 0), stored("/b", 1, 1)});
+  const auto in_zone = [&](const char* zone) { return holders.usage(keys.zone_holders(zone)); };
+  EXPECT_TRUE(has_room(limit, holders.usage(""), {.weight = 1}));
+  EXPECT_FALSE(has_room(limit, holders.usage(""), {.weight = 2}));
+  EXPECT_FALSE(zone_has_room(limit, in_zone("x"), {.weight = 1, .zone = "x"}));
+  EXPECT_TRUE(zone_has_room(limit, in_zone("y"), {.weight = 2, .zone = "y"}));
+  EXPECT_TRUE(zone_has_room(limit, holders.usage(""), {.weight = 3})) << "no zone, no cap";
 }
 
 TEST(Admission, GivesTheLowestFreeSlot) {
-  std::vector<Holder> holders{holder("a", "", 1), holder("b", "", 1)};
-  holders[0].slot = 2;
-  EXPECT_EQ(free_slot(holders), 1);
-  holders[0].slot = 1;
-  EXPECT_EQ(free_slot(holders), 2);
+  const auto lowest_beside = [](std::int64_t slot) {
+    const HolderTable holders(Keys("s"), 1, {stored("/a", 1, slot), stored("/b", 1, 0)});
+    return holders.usage("").free_slots.at(0);
+  };
+  EXPECT_EQ(lowest_beside(2), 1);
+  EXPECT_EQ(lowest_beside(1), 2);
+  EXPECT_EQ(lowest_beside(-7), 1);
+  EXPECT_EQ(lowest_beside(1'000'000), 1);
+}
+
+TEST(HolderTable, AppliesADeletionWhenItReachesItsRevision) {
+  HolderTable holders(Keys("s"), 1, {stored("/a", 1, 0), stored("/back", 2, 1)});
+  for (const char* name : {"/a", "/back", "/brief"}) {
+    holders.note_deletion(
+        {Event::Type::erase, {.key = Keys("s").holders + name, .mod_revision = 5}, {}});
+  }
+  holders.advance(4, {stored("/brief", 4, 2, 3)});
+  EXPECT_EQ(holders.usage("").weight, 7);
+  holders.advance(6, {stored("/back", 2, 1, 6)});
+  EXPECT_EQ(holders.usage("").weight, 2) << "this key was created again after its deletion";
 }
 
 TEST(Admission, CountsEachFailureOnce) {

@@ -332,5 +332,179 @@ TEST_F(PermitMachineTest, ACrowdQueuesInsteadOfTryingAgainAndAgain) {
   EXPECT_LE(requests, 4 * kSize);
 }
 
+class BatchTest : public PermitMachineTest {
+ protected:
+  // A contender of this release, in a session of its own, that has got as far as it can.
+  Contender& join(Demand demand = {}) {
+    return join_with({.demand = std::move(demand), .cache = std::make_shared<SessionCache>()});
+  }
+  Contender& join_with(PermitConfig config) {
+    Contender& contender = contenders_.emplace_back(store_, std::move(config));
+    contender.run();
+    return contender;
+  }
+  static void release(Contender& holder) {
+    holder.machine().release();
+    holder.remove_keys();
+  }
+  static void wake(Contender& waiter) {
+    waiter.wake();
+    waiter.run();
+  }
+  // The slots of those who hold a permit in the store, in the order of their requests.
+  std::vector<std::int64_t> slots() const {
+    std::vector<std::int64_t> slots;
+    for (const Contender& each : contenders_) {
+      if (each.holder()) slots.push_back(each.holder().value().slot);
+    }
+    return slots;
+  }
+  using Slots = std::vector<std::int64_t>;
+
+  std::list<Contender> contenders_;
+};
+
+TEST_F(BatchTest, EndsAtTheFirstWaiterThatDoesNotFit) {
+  set_limit(6);
+  Contender& leaves = join({.weight = 5});
+  join();
+  Contender& first = join();
+  Contender& second = join({.weight = 2});
+  join({.weight = 3});
+  join();
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), (Slots{1, 0, 2}));
+  wake(second);
+  ASSERT_TRUE(second.holds());
+  EXPECT_EQ(second.slot(), 2);
+  EXPECT_EQ(second.holder().value().weight, 2);
+  EXPECT_EQ(second.holder().value().create_revision, first.holder().value().create_revision);
+  EXPECT_NE(store_.find(second.machine().key())->lease, store_.find(first.machine().key())->lease);
+}
+
+TEST_F(BatchTest, EndsAtAWaiterThatAdmitsItself) {
+  for (const std::string kind : {"former release", "id", "zone"}) {
+    contenders_.clear();
+    store_ = {};
+    set_limit(9);
+    Contender& leaves = join({.weight = 9});
+    Contender& first = join();
+    join();
+    Contender& apart = kind == "id"     ? join({.id = "job"})
+                       : kind == "zone" ? join({.zone = "a"})
+                                        : join_with({});
+    join();
+    release(leaves);
+    wake(first);
+    EXPECT_EQ(slots(), (Slots{0, 1})) << kind;
+    wake(apart);
+    EXPECT_EQ(slots(), (Slots{0, 1, 2})) << kind;
+  }
+}
+
+TEST_F(BatchTest, IncludesNobodyOnceFailuresAreCounted) {
+  set_limit(3);
+  Contender& leaves = join({.weight = 3});
+  Contender& first = join();
+  join();
+  const StoredLimit strict{.limit = {.total = {3}, .failure_budget = 1}};
+  ASSERT_TRUE(store_.txn({.success = {Put{.key = Keys("s").limit, .value = strict.encode()}}}));
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), Slots{0});
+}
+
+TEST_F(BatchTest, OfATransientSemaphoreIncludesOnlyThoseWhoNameItsLimit) {
+  const auto transient = [](std::int64_t total, std::int64_t weight = 1) {
+    return Demand{.weight = weight, .limit = SemaphoreLimit{.total = {total}}, .transient = true};
+  };
+  Contender& leaves = join(transient(4, 4));
+  Contender& first = join(transient(4));
+  Contender& second = join(transient(4));
+  Contender& differs = join(transient(5));
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), (Slots{0, 1}));
+  EXPECT_EQ(second.holder().value().transient_limit, first.holder().value().transient_limit);
+  wake(differs);
+  EXPECT_EQ(differs.ended(), Errc::invalid_argument);
+}
+
+TEST_F(BatchTest, AWaiterThatGivesUpLeavesNoPermit) {
+  set_limit(2);
+  Contender& leaves = join({.weight = 2});
+  Contender& first = join();
+  Contender& gives_up = join();
+  gives_up.machine().cancel();
+  release(leaves);
+  wake(first);
+  ASSERT_TRUE(gives_up.holder());
+  gives_up.remove_keys();
+  EXPECT_EQ(slots(), Slots{0});
+}
+
+TEST_F(BatchTest, AfterARefusalTheFirstWaiterAdmitsOnlyItself) {
+  set_limit(2);
+  Contender& leaves = join({.weight = 2});
+  Contender& first = join();
+  join();
+  release(leaves);
+  first.wake();
+  const SendTxn look = first.request().value();
+  first.answer(look, store_.txn(look.txn));
+  first.answer(first.request().value(), Error{Errc::permission_denied, "permission denied"});
+  first.run();
+  EXPECT_TRUE(first.holds());
+  EXPECT_EQ(slots(), Slots{0});
+}
+
+TEST_F(BatchTest, AdmitsNoMoreThanATransactionHolds) {
+  set_limit(200);
+  Contender& leaves = join({.weight = 200});
+  Contender& first = join();
+  for (int i = 0; i < 150; ++i) join();
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots().size(), kLargestBatch);
+}
+
+std::size_t keys_in(const TxnResult& response) {
+  std::size_t keys = 0;
+  for (const OpResult& result : response.results) {
+    if (const auto* read = std::get_if<GetResult>(&result)) keys += read->kvs.size();
+    if (const auto* nested = std::get_if<TxnResult>(&result)) keys += keys_in(*nested);
+  }
+  return keys;
+}
+
+TEST_F(BatchTest, ASessionReadsManyHoldersOnlyOnce) {
+  constexpr int kHolders = 100;
+  set_limit(kHolders + 1);
+  const auto cache = std::make_shared<SessionCache>();
+  for (int i = 0; i < kHolders; ++i) join_with({.cache = cache});
+  // Returns how many keys the try has read.
+  const auto try_once = [&] {
+    Contender& tries =
+        contenders_.emplace_back(store_, PermitConfig{.only_if_free = true, .cache = cache});
+    std::size_t keys = 0;
+    while (const std::optional<SendTxn> next = tries.request()) {
+      const TxnResult response = store_.txn(next->txn).value();
+      keys += keys_in(response);
+      tries.answer(*next, response);
+    }
+    return keys;
+  };
+  EXPECT_LE(try_once(), 3U);
+  EXPECT_EQ(contenders_.back().slot(), kHolders);
+  EXPECT_LE(try_once(), 3U);
+  EXPECT_EQ(contenders_.back().ended(), Errc::would_block);
+  // The session does not hear of this release, but the count of the holders shows it.
+  release(contenders_.front());
+  try_once();
+  ASSERT_TRUE(contenders_.back().holds());
+  EXPECT_EQ(contenders_.back().slot(), 0);
+}
+
 }  // namespace
 }  // namespace conclave::semaphore

@@ -1,0 +1,63 @@
+#include "conclave/semaphore/batch.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "conclave/semaphore/planted_bugs.h"
+#include "conclave/session/fields.h"
+
+namespace conclave::semaphore {
+
+std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
+                                  std::int64_t now_ms) {
+  // With a failure budget each holder needs a run, which only its own process writes.
+  if (seen.behind.empty() || was_refused_ || limit.limit.failure_budget > 0) return {};
+  int& restricted = config_.cache->batches_of_own_waiters;
+  const bool only_own_waiters = restricted > 0;
+  if (only_own_waiters) --restricted;
+  // A waiter that found no stored limit has not been checked against the limit in force.
+  const std::string carried_limit = limit.mod_revision == 0 ? limit.encode() : "";
+  std::int64_t room = limit.limit.total_weight() - seen.usage.weight - config_.demand.weight;
+  std::vector<std::pair<const KeyValue*, session::Fields>> admitted;
+  for (const KeyValue& waiter : seen.behind) {
+    const std::int64_t weight = weight_of(waiter.value);
+    session::Fields fields = session::Fields::of(waiter.value);
+    const bool is_admissible = fields.has("admissible") && waiter.lease != 0 &&
+                               fields.text("transient_limit") == carried_limit &&
+                               (!only_own_waiters || waiter.lease == config_.lease);
+    if (!is_admissible || weight > room) {
+      if (CONCLAVE_PLANTED(batch_passes_waiters)) continue;
+      break;
+    }
+    room -= CONCLAVE_PLANTED(batch_ignores_weights) ? 1 : weight;
+    admitted.emplace_back(&waiter, std::move(fields));
+  }
+
+  std::vector<Op> admissions;
+  for (auto& [waiter, fields] : admitted) {
+    const std::size_t place = CONCLAVE_PLANTED(batch_shares_a_slot) ? 1 : admissions.size() + 1;
+    fields.set("slot", seen.usage.free_slots.at(place));
+    fields.set("since_ms", std::max(now_ms, fields.bounded_number("since_ms")));
+    fields.set("batch", std::ssize(admitted) + 1);
+    // A waiter's key ends with its lease, so this compare also ensures that the lease exists.
+    Txn admission;
+    if (!CONCLAVE_PLANTED(batch_admits_the_departed)) {
+      admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
+    }
+    admission.success.emplace_back(Put{.key = requests_.keys().holder_of_waiter(waiter->key),
+                                       .value = fields.encode(),
+                                       .lease = waiter->lease});
+    admission.success.emplace_back(Delete{.key = waiter->key});
+    admissions.emplace_back(std::move(admission));
+  }
+  return admissions;
+}
+
+void Batch::note_refusal() {
+  constexpr int kBatchesUntilNextAttempt = 64;
+  was_refused_ = true;
+  config_.cache->batches_of_own_waiters = kBatchesUntilNextAttempt;
+}
+
+}  // namespace conclave::semaphore

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "conclave/semaphore/admission.h"
+#include "conclave/store/types.h"
+
+namespace conclave::semaphore {
+
+// The weights and slots of a semaphore's holders. The table has every holder that existed at
+// revision(). It may also have holders that had left by then, so an admission that is based on the
+// table can be too cautious, but cannot exceed the limit.
+class HolderTable {
+ public:
+  // `holders` are the keys that a read at `revision` has found below Keys::holders.
+  HolderTable(const Keys& keys, std::int64_t revision, const std::vector<KeyValue>& holders);
+
+  // Advances to `revision`, which must not be below revision(). `changed` must include every holder
+  // that was written after revision().
+  void advance(std::int64_t revision, const std::vector<KeyValue>& changed);
+  // Takes note of a deleted holder. The holder leaves the table when the table reaches the event's
+  // revision.
+  void note_deletion(const Event& event);
+
+  // What the holders take up, apart from those whose keys are in `released`. `zone_prefix` is the
+  // prefix of the keys that count towards Usage::zone_weight, or empty if none do.
+  Usage usage(const std::string& zone_prefix, const std::set<std::string>& released = {}) const;
+  std::int64_t revision() const { return revision_; }
+  std::int64_t size() const { return static_cast<std::int64_t>(entries_.size()); }
+
+ private:
+  struct Entry {
+    std::int64_t weight = 0;
+    std::int64_t slot = -1;
+    std::int64_t create_revision = 0;
+  };
+
+  void add(const std::vector<KeyValue>& holders);
+
+  std::size_t prefix_size_;
+  std::int64_t revision_;
+  std::map<std::string, Entry> entries_{};
+  std::map<std::string, std::int64_t> deleted_at_{};  // the revisions of the noted deletions
+};
+
+}  // namespace conclave::semaphore
