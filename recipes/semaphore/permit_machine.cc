@@ -43,7 +43,7 @@ class PermitMachine final : public session::ClaimMachine {
   // Decides what to do after each response, from the semaphore's state in that response.
   Step next_step(Moment moment, const Reading& seen, bool store_went_back) {
     if (seen.own_zone != 0 || seen.own_gate != 0) own_keys_.note_queued();
-    if (auto step = quick_entry_.on_response(seen, asked_.kind, own_keys_.has_unanswered_entry())) {
+    if (auto step = quick_entry_.on_response(seen, asked_, own_keys_.has_unanswered_entry())) {
       return *std::move(step);
     }
     if (holder_cache_.needs_full_read(seen)) return requests_.look(seen.level);
@@ -55,7 +55,7 @@ class PermitMachine final : public session::ClaimMachine {
     }
     if (seen.own_zone == 0 && seen.own_gate == 0) {
       if (own_keys_.is_queued()) return why_dequeued(moment, store_went_back);
-      return requests_.enter();
+      return quick_entry_.entry(seen);
     }
     // A request whose response was lost may have left this contender in the other queue.
     const Level level = seen.own_gate != 0 ? Level::gate : Level::zone;

@@ -15,6 +15,9 @@ namespace {
 
 using session::malformed_answer;
 
+// Tickets that were drawn within so many revisions of each other count as near.
+constexpr std::int64_t kNearRevisions = 512;
+
 Get read_prefix(const std::string& prefix) {
   return {.key = prefix, .range_end = prefix_end(prefix)};
 }
@@ -38,6 +41,12 @@ Compare no_key_in(const std::string& first, const std::string& prefix) {
 
 std::int64_t created(const GetResult& own) {
   return own.kvs.empty() ? 0 : own.kvs.front().create_revision;
+}
+
+void note_older(const GetResult& older, Reading& reading) {
+  reading.older = older.kvs.front().key;
+  reading.older_lease = older.kvs.front().lease;
+  reading.older_count = older.count;
 }
 
 }  // namespace
@@ -98,10 +107,10 @@ Request PermitRequests::look(Level level) const {
   return request;
 }
 
-// The compare never holds, so the response looks like that of a contender that is not first.
 Request PermitRequests::look_at_limit() const {
-  return {.txn = {.compares = {{.key = keys_.limit, .relation = Compare::Relation::less}},
-                  .failure = {Get{.key = keys_.limit}, Get{.key = holder_key_}}}};
+  Request request{.is_brief = true};
+  request.txn.success.emplace_back(Get{.key = keys_.limit});
+  return request;
 }
 
 // The success branch runs if the contender is first, and the failure branch if somebody is ahead.
@@ -151,14 +160,14 @@ bool PermitRequests::reads_holders_if_behind(Level level) const {
 // A store sorts a whole range before it applies the limit. So the range covers only the tickets
 // that were drawn soon after ours, however long the queue is.
 Get PermitRequests::read_behind() const {
-  constexpr std::int64_t kSpanRevisions = 512;
-  return {.key = keys_.gate + ticket(config_.terms->ticket_revision + kSpanRevisions, 0),
+  return {.key = keys_.gate + ticket(config_.terms->ticket_revision + kNearRevisions, 0),
           .range_end = gate_key_,
           .limit = most_behind_,
           .sort_order = SortOrder::descending};
 }
 
 Result<Reading> PermitRequests::read(const Request& request, const TxnResult& response) const {
+  if (request.is_brief) return read_brief(request, response);
   const Level level = request.level;
   const TxnResult* state = &response;
   // A write reads the state in a nested transaction, which is its last operation.
@@ -177,13 +186,7 @@ Result<Reading> PermitRequests::read(const Request& request, const TxnResult& re
   const GetResult* limit = next();
   const GetResult* holder = next();
   if (limit == nullptr || holder == nullptr) return malformed_answer();
-  if (!limit->kvs.empty()) {
-    reading.limit = StoredLimit::decode(limit->kvs.front());
-    if (!reading.limit) {
-      return Error{Errc::refused,
-                   "cannot read the limit of " + demand_.name + " in " + keys_.limit};
-    }
-  }
+  if (Result<void> good = note_limit(*limit, reading); !good) return good.error();
   if (!holder->kvs.empty()) reading.own_holder = Holder::decode(keys_, holder->kvs.front());
   if (level != Level::outside) {
     const GetResult* gate = next();
@@ -194,9 +197,7 @@ Result<Reading> PermitRequests::read(const Request& request, const TxnResult& re
     if (!reading.first) {
       const GetResult* older = next();
       if (older == nullptr || older->kvs.empty()) return malformed_answer();
-      reading.older = older->kvs.front().key;
-      reading.older_lease = older->kvs.front().lease;
-      reading.older_count = older->count;
+      note_older(*older, reading);
     }
   }
   if (reading.first || reads_holders_if_behind(level)) {
@@ -209,6 +210,30 @@ Result<Reading> PermitRequests::read(const Request& request, const TxnResult& re
     for (const KeyValue& kv : rest->kvs) note_key(kv, reading);
   }
   return reading;
+}
+
+Result<Reading> PermitRequests::read_brief(const Request& request,
+                                           const TxnResult& response) const {
+  const GetResult* read =
+      response.results.empty() ? nullptr : std::get_if<GetResult>(&response.results.back());
+  if (read == nullptr) return malformed_answer();
+  Reading reading;
+  reading.level = request.level;
+  reading.revision = response.revision;
+  if (request.kind == Request::Kind::entry && response.succeeded) {
+    reading.own_gate = response.revision;
+    if (!read->kvs.empty()) note_older(*read, reading);
+  } else if (Result<void> good = note_limit(*read, reading); !good) {
+    return good.error();
+  }
+  return reading;
+}
+
+Result<void> PermitRequests::note_limit(const GetResult& read, Reading& reading) const {
+  if (read.kvs.empty()) return {};
+  reading.limit = StoredLimit::decode(read.kvs.front());
+  if (reading.limit) return {};
+  return Error{Errc::refused, "cannot read the limit of " + demand_.name + " in " + keys_.limit};
 }
 
 bool PermitRequests::needs_details(const Reading& reading) const {
@@ -296,8 +321,23 @@ Request PermitRequests::enter() const {
   return or_look(Request::Kind::entry, level, std::move(txn));
 }
 
+// The range of the read is short, because etcd walks all deleted keys in a range.
+Request PermitRequests::enter_briefly() const {
+  const std::int64_t oldest =
+      std::max<std::int64_t>(0, config_.terms->ticket_revision - kNearRevisions);
+  Request request{.kind = Request::Kind::entry, .level = Level::gate, .is_brief = true};
+  Txn& txn = request.txn;
+  txn.compares.push_back(absent(gate_key_));
+  if (!CONCLAVE_PLANTED(enter_beside_own_permit)) txn.compares.push_back(absent(holder_key_));
+  txn.success.emplace_back(put_waiter(Level::gate));
+  txn.success.emplace_back(
+      Get{.key = gate_key_ + '\0', .range_end = keys_.gate + ticket(oldest, 0), .limit = 1});
+  txn.failure.emplace_back(Get{.key = keys_.limit});
+  return request;
+}
+
 Request PermitRequests::enter_as_last(const StoredLimit& limit) const {
-  Request request = enter();
+  Request request = enter_briefly();
   request.txn.compares.push_back(modified_at(keys_.limit, limit.mod_revision));
   if (!CONCLAVE_PLANTED(guessed_ticket_overtakes)) {
     request.txn.compares.push_back(

@@ -66,7 +66,11 @@ class PermitRequests {
   Request look_at_limit() const;
   Request look_at_holder() const { return {.txn = {.success = {Get{.key = holder_key_}}}}; }
   Request enter() const;
-  // Like enter(), but only if nobody at the gate has a newer ticket, and `limit` is unchanged.
+  // Like enter(), for a contender without a zone that expects others ahead. If the entry succeeds, it
+  // reads only the next older waiter, and may miss one whose ticket is much older than ours.
+  Request enter_briefly() const;
+  // Like enter_briefly(), but only if nobody at the gate has a newer ticket, and if `limit` is
+  // unchanged.
   Request enter_as_last(const StoredLimit& limit) const;
   Request go_to_gate(const Reading& seen) const;
   Request leave_gate(const Reading& seen) const;
@@ -100,6 +104,8 @@ class PermitRequests {
   Request new_request(Request::Kind kind, Level level) const;
   Txn read_state(const Request& request) const;
   Get read_behind() const;
+  Result<Reading> read_brief(const Request& request, const TxnResult& response) const;
+  Result<void> note_limit(const GetResult& read, Reading& reading) const;
   bool reads_holders_if_behind(Level level) const;
   void note_holders(const Request& request, const GetResult& written, const GetResult& all,
                     Reading& reading) const;

@@ -82,30 +82,49 @@ Request QuickEntry::first_request() {
   return requests_.enter_as_last(*cache->limit);
 }
 
-std::optional<Step> QuickEntry::on_response(const Reading& seen, Request::Kind last_request,
+Request QuickEntry::entry(const Reading& seen) const {
+  // Only a first attempt may be brief, because a later one has to look for what the first has done.
+  const bool expects_others = seen.level == Level::outside && !seen.first && !config_.only_if_free;
+  return expects_others && requests_.is_admissible() ? requests_.enter_briefly()
+                                                     : requests_.enter();
+}
+
+std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& request,
                                             bool has_unanswered_entry) {
-  constexpr int kBusyEntries = 4;
-  constexpr int kReadsAfterWrongGuess = 32;
   if (!config_.cache) return std::nullopt;
+  remember(seen, request);
+  if (const std::optional<StoredLimit> assumed = std::exchange(assumed_limit_, std::nullopt)) {
+    if (seen.own_gate == 0) return draw_again(seen, has_unanswered_entry);
+    if (Result<StoredLimit> limit = admitter_.limit_in_force(assumed); !limit) return limit.error();
+  }
+  const bool may_be_first = request.is_brief && seen.own_gate != 0 && seen.older.empty();
+  if (may_be_first) return requests_.look(Level::gate);
+  return std::nullopt;
+}
+
+void QuickEntry::remember(const Reading& seen, const Request& request) {
+  constexpr int kBusyEntries = 4;
   SessionCache& cache = *config_.cache;
   cache.revision = std::max(cache.revision, seen.revision);
-  cache.limit = seen.limit && seen.limit->mod_revision != 0 ? seen.limit : std::nullopt;
-  if (last_request == Request::Kind::entry) {
-    const bool is_busy = !seen.first && requests_.is_admissible();
-    cache.queue_is_busy_for = is_busy ? kBusyEntries : std::max(0, cache.queue_is_busy_for - 1);
+  const bool has_read_limit = !request.is_brief || seen.own_gate == 0;
+  if (has_read_limit) {
+    cache.limit = seen.limit && seen.limit->mod_revision != 0 ? seen.limit : std::nullopt;
   }
-  const std::optional<StoredLimit> assumed = std::exchange(assumed_limit_, std::nullopt);
-  if (!assumed) return std::nullopt;
-  const bool has_entered = seen.own_gate != 0;
-  const Result<StoredLimit> limit = admitter_.limit_in_force(has_entered ? assumed : seen.limit);
-  if (!limit) return limit.error();
-  if (has_entered) return std::nullopt;
+  if (request.kind != Request::Kind::entry || seen.own_gate == 0) return;
+  const bool is_busy = !seen.older.empty() && requests_.is_admissible();
+  cache.queue_is_busy_for = is_busy ? kBusyEntries : std::max(0, cache.queue_is_busy_for - 1);
+}
+
+Step QuickEntry::draw_again(const Reading& seen, bool has_unanswered_entry) {
+  constexpr int kReadsAfterWrongGuess = 32;
   // The guessed ticket may still appear, so this contender cannot take another one. After
   // would_block, acquire() starts again with a new contender.
   if (has_unanswered_entry) return Error{Errc::would_block, "the entry got no response"};
-  cache.reads_before_next_guess = kReadsAfterWrongGuess;
+  const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
+  if (!limit) return limit.error();
+  config_.cache->reads_before_next_guess = kReadsAfterWrongGuess;
   requests_.draw_ticket(seen.revision, *limit);
-  return requests_.enter();
+  return requests_.enter_briefly();
 }
 
 bool HolderCache::needs_full_read(const Reading& seen) {

@@ -46,11 +46,16 @@ class QuickEntry {
       : config_(config), requests_(requests), admitter_(admitter) {}
 
   Request first_request();
-  // Call this with each response. Returns nullopt unless the store has not taken a guessed ticket.
-  std::optional<Step> on_response(const Reading& seen, Request::Kind last_request,
+  // Returns the entry of a contender that has drawn its ticket, and has seen `seen`.
+  Request entry(const Reading& seen) const;
+  // Call this with each response. Returns nullopt if the normal algorithm can go on from `seen`.
+  std::optional<Step> on_response(const Reading& seen, const Request& request,
                                   bool has_unanswered_entry);
 
  private:
+  void remember(const Reading& seen, const Request& request);
+  Step draw_again(const Reading& seen, bool has_unanswered_entry);
+
   const PermitConfig& config_;
   PermitRequests& requests_;
   Admitter& admitter_;
