@@ -12,9 +12,9 @@ namespace conclave::session {
 namespace {
 
 constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
-// This many events are replayed to a new subscriber, since an event can arrive before the response
-// that makes a waiter subscribe.
-constexpr std::size_t kRecentEvents = 8;
+// The events of this many revisions are replayed to a new subscriber, since an event can arrive
+// before the response that makes a waiter subscribe. A semaphore's batch has many in one revision.
+constexpr int kRecentRevisions = 8;
 // A watch without subscribers is closed after this many responses, since reopening it is cheaper. A
 // range watch gets a higher limit, because it also sees events while this session holds the lock.
 constexpr int kIdleNoticesOfKey = 2;
@@ -61,8 +61,12 @@ struct KeptWatches::Kept {
 
   void remember(const std::vector<Event>& events) {
     recent.insert(recent.end(), events.begin(), events.end());
-    if (recent.size() <= kRecentEvents) return;
-    const auto first = recent.end() - static_cast<std::ptrdiff_t>(kRecentEvents);
+    auto first = recent.end();
+    for (int kept = 0; kept < kRecentRevisions && first != recent.begin(); ++kept) {
+      const std::int64_t revision = std::prev(first)->kv.mod_revision;
+      while (first != recent.begin() && std::prev(first)->kv.mod_revision == revision) --first;
+    }
+    if (first == recent.begin()) return;
     since = std::prev(first)->kv.mod_revision;
     recent.erase(recent.begin(), first);
   }
