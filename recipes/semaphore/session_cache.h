@@ -19,7 +19,8 @@ struct SessionCache {
   std::int64_t revision = 0;           // the highest that a contender has seen
   std::optional<StoredLimit> limit{};  // as last read
   int queue_is_busy_for = 0;           // counts down with each waiter that finds nobody ahead
-  int reads_before_next_guess = 0;
+  int reads_per_guess = 0;  // doubles with each wrong guess, and halves with each right one
+  int reads_since_guess = 0;
 
   // For PermitWatches: about how many waiters were admitted together lately.
   std::int64_t batch_size = 1;

@@ -72,11 +72,12 @@ Request QuickEntry::first_request() {
   if (cache == nullptr || cache->queue_is_busy_for == 0 || !is_plain) {
     return requests_.look(Level::outside);
   }
-  if (cache->reads_before_next_guess > 0) {
-    --cache->reads_before_next_guess;
+  if (cache->reads_since_guess < cache->reads_per_guess) {
+    ++cache->reads_since_guess;
     return requests_.look_at_limit();
   }
   if (!cache->limit || !limit_for(demand, cache->limit)) return requests_.look_at_limit();
+  cache->reads_since_guess = 0;
   assumed_limit_ = cache->limit;
   requests_.draw_ticket(cache->revision, *cache->limit);
   return requests_.enter_as_last(*cache->limit);
@@ -95,6 +96,7 @@ std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& 
   remember(seen, request);
   if (const std::optional<StoredLimit> assumed = std::exchange(assumed_limit_, std::nullopt)) {
     if (seen.own_gate == 0) return draw_again(seen, has_unanswered_entry);
+    config_.cache->reads_per_guess /= 2;
     if (Result<StoredLimit> limit = admitter_.limit_in_force(assumed); !limit) return limit.error();
   }
   const bool may_be_first = request.is_brief && seen.own_gate != 0 && seen.older.empty();
@@ -116,13 +118,14 @@ void QuickEntry::remember(const Reading& seen, const Request& request) {
 }
 
 Step QuickEntry::draw_again(const Reading& seen, bool has_unanswered_entry) {
-  constexpr int kReadsAfterWrongGuess = 32;
+  constexpr int kMostReadsPerGuess = 63;
   // The guessed ticket may still appear, so this contender cannot take another one. After
   // would_block, acquire() starts again with a new contender.
   if (has_unanswered_entry) return Error{Errc::would_block, "the entry got no response"};
   const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
   if (!limit) return limit.error();
-  config_.cache->reads_before_next_guess = kReadsAfterWrongGuess;
+  int& reads = config_.cache->reads_per_guess;
+  reads = std::min(2 * reads + 1, kMostReadsPerGuess);
   requests_.draw_ticket(seen.revision, *limit);
   return requests_.enter_briefly();
 }
