@@ -55,8 +55,8 @@ inline constexpr std::size_t kLargestBatch = 32;
 struct Usage {
   std::int64_t revision = 0;  // holders that were admitted after this revision are missing
   std::int64_t weight = 0;
-  std::int64_t zone_weight = 0;            // of the holders in the contender's zone
-  std::vector<std::int64_t> free_slots{};  // the kLargestBatch lowest
+  std::int64_t zone_weight = 0;             // of the holders in the contender's zone
+  std::vector<std::int64_t> free_slots{0};  // the lowest; a HolderTable finds kLargestBatch
 };
 
 // Whether the holders leave room for the demand.

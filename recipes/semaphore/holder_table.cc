@@ -48,7 +48,7 @@ void HolderTable::note_deletion(const Event& event) {
 
 Usage HolderTable::usage(const std::string& zone_prefix,
                          const std::set<std::string>& released) const {
-  Usage usage{.revision = revision_};
+  Usage usage{.revision = revision_, .free_slots = {}};
   // The lowest free slots are all below this vector's size.
   std::vector<int> holders_of_slot(entries_.size() + kLargestBatch);
   const auto count = [&](const std::string& key, const Entry& entry, int sign) {

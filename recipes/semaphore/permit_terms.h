@@ -47,7 +47,7 @@ struct PermitTerms {
 };
 
 struct PermitConfig {
-  Demand demand;
+  Demand demand{};
   LeaseId lease = 0;
   std::uint64_t nonce = 0;
   bool only_if_free = false;          // fail with would_block instead of waiting for a release

@@ -31,3 +31,7 @@ target_compile_definitions(release_upgrade_test PRIVATE CONCLAVE_BIN_DIR="${CMAK
   CONCLAVE_RELEASES_DIR="${releases}" CONCLAVE_SAMPLES_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 add_dependencies(release_upgrade_test conclaved conclave)
 set_tests_properties(release_upgrade_test PROPERTIES FIXTURES_REQUIRED release)
+
+conclave_python_test(release_mixed_semaphore long semaphore_test)
+set_property(TEST release_mixed_semaphore APPEND PROPERTY ENVIRONMENT CONCLAVE_RELEASES=${releases})
+set_tests_properties(release_mixed_semaphore PROPERTIES FIXTURES_REQUIRED release)

@@ -13,6 +13,7 @@
 
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/semaphore_process.h"
+#include "tests/sim/recipes/store_trace.h"
 
 namespace conclave::sim {
 namespace {
@@ -28,7 +29,10 @@ class SemaphoreSimulation final : public Simulation {
         checker_(
             "s", [this] { return world.now(); }, [this](const std::string& what) { fail(what); }),
         setting_{server, checker_, ending, habits} {
-    server.on_change = [this](const std::vector<Event>& events) { checker_.changed(events); };
+    server.on_change = [this](const std::vector<Event>& events) {
+      if (is_replay()) print_events(world, events);
+      checker_.changed(events);
+    };
     weather_ = draw_weather(world);
     set_limit(draw_limit());
     const std::uint64_t count = (is_crowded() ? 4 : 2) + below(3);
@@ -245,9 +249,10 @@ TEST(SemaphoreBugs, AreFoundInACrowd) {
                      {PLANTED_BUG(semaphore, trust_stale_holders)}});
 }
 
-// A turn needs two writes of its own, to join and to release. All else should be shared by a batch.
+// A turn needs two writes of its own, to join and to release, and a read for its ticket. The model's
+// network reorders requests, so even a single session seldom guesses a ticket. A batch shares the rest.
 TEST(SemaphoreCost, ATurnAmong64ContendersFor32Permits) {
-  for (const auto& [processes, reads] : {std::pair{1, 1.3}, {16, 1.3}}) {
+  for (const int processes : {1, 16}) {
     CalmCrowd crowd(1,
                     {.longest_pause = 20us,
                      .longest_work = 20us,
@@ -266,9 +271,9 @@ TEST(SemaphoreCost, ATurnAmong64ContendersFor32Permits) {
               << ", notices " << all.notices / turns << ", watches " << all.watches / turns << "\n";
     EXPECT_GT(turns, 500);
     EXPECT_LT(all.writes / turns, 2.3);
-    EXPECT_LT(all.reads / turns, reads);
-    EXPECT_LT(all.notices / turns, 3);
-    EXPECT_LT(all.watches / turns, 0.2);
+    EXPECT_LT(all.reads / turns, 1.3);
+    EXPECT_LT(all.notices / turns, 2);
+    EXPECT_LT(all.watches / turns, 0.05);
   }
 }
 

@@ -104,7 +104,8 @@ class Contender {
   PermitConfig prepared(PermitConfig config) {
     static std::uint64_t nonce = 0;
     config.demand.name = "s";
-    config.nonce = ++nonce;
+    ++nonce;
+    if (config.nonce == 0) config.nonce = nonce;
     config.lease = static_cast<LeaseId>(nonce);
     EXPECT_TRUE(store_.grant(1h, config.lease, {}));
     return config;
@@ -467,6 +468,33 @@ TEST_F(BatchTest, AdmitsNoMoreThanATransactionHolds) {
   release(leaves);
   wake(first);
   EXPECT_EQ(slots().size(), kLargestBatch);
+}
+
+TEST_F(BatchTest, AGuessedTicketSavesTheReadAndOvertakesNobody) {
+  set_limit(2);
+  join({.weight = 2});
+  join();
+  const auto cache = std::make_shared<SessionCache>();
+  join_with({.cache = cache});
+  const auto enter_at_once = [&]() -> bool {
+    // The nonces of a session count down.
+    static std::uint64_t nonce = 0;
+    Contender& next =
+        contenders_.emplace_back(store_, PermitConfig{.nonce = --nonce, .cache = cache});
+    const SendTxn entry = next.request().value();
+    EXPECT_FALSE(is_read_only(entry.txn));
+    const TxnResult response = store_.txn(entry.txn).value();
+    next.answer(entry, response);
+    next.run();
+    const Get newest{.key = Keys("s").gate, .range_end = Keys("s").holders, .limit = 1};
+    EXPECT_EQ(Keys("s").holder_of_waiter(store_.get(newest)->kvs.at(0).key), next.machine().key());
+    return response.succeeded;
+  };
+  EXPECT_TRUE(enter_at_once());
+  EXPECT_TRUE(enter_at_once());
+  join();
+  join();
+  EXPECT_FALSE(enter_at_once());
 }
 
 std::size_t keys_in(const TxnResult& response) {

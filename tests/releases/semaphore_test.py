@@ -1,0 +1,94 @@
+"""Programs of former releases share a semaphore with today's, with the manual's roles, while members are killed."""
+import collections
+import os
+import pathlib
+import sys
+
+from rig import BIN, PEERS, Rig
+
+HERE = pathlib.Path(__file__).resolve().parent
+RELEASES = pathlib.Path(os.environ["CONCLAVE_RELEASES"])
+LIMIT = 8
+ROOT = ("--user", "root:secret")
+
+
+class OnConclaved(Rig):
+    server = BIN / "conclaved"
+
+    def make_roles(self, users):
+        self.do("user", "add", "root:secret")
+        self.do("role", "add", "root")
+        self.do("user", "grant-role", "root", "root")
+        for user in users:
+            self.do("user", "add", f"{user}:secret")
+            self.do("role", "add", user)
+            self.do("role", "grant-permission", user, "--for", "semaphore jobs")
+            self.do("user", "grant-role", user, user)
+        self.do("role", "grant-permission", "private", "--for", "lock private")
+        self.do("auth", "enable")
+
+    def start_contenders(self, name, folder, package, threads):
+        return self.start("/usr/bin/env", f"CONCLAVE_ENDPOINTS={self.endpoints}", f"PYTHONPATH={package}", sys.executable, "-B",
+                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT)
+
+    def turns(self):
+        path = self.folder / "turns"
+        return [line.split() for line in path.read_text().split("\n")[:-1]] if path.exists() else []
+
+    def await_turns_of_all(self, contenders):
+        def counts():
+            for name, process in contenders.items():
+                self.assertIsNone(process.poll(), f"{name} has ended\n{self.recent()}")
+            return collections.Counter(name for event, name, _, _ in self.turns() if event == "in")
+
+        before = counts()
+        self.until("20 more turns of each program", lambda: all((counts() - before)[name] >= 20 for name in contenders))
+
+    def check_turns(self):
+        weights = {}
+        for number, (event, name, weight, slot) in enumerate(self.turns()):
+            if event == "out":
+                del weights[slot]
+                continue
+            self.assertNotIn(slot, weights, f"line {number}: {name} has the slot of another")
+            self.assertLess(int(slot), LIMIT)
+            weights[slot] = int(weight)
+            self.assertLessEqual(sum(weights.values()), LIMIT, f"line {number}")
+
+    def check_batches(self):
+        """The test would prove little if every waiter had admitted itself."""
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, *ROOT, "watch", "--prefix", "+sem/jobs/h/", "--rev", 1,
+                   output="history")
+        self.until("a batch in the history", lambda: "\nbatch=" in (self.folder / "history").read_text())
+
+    def test_nobody_starves_and_the_limit_holds(self):
+        former = [release for release in ("0.4", "0.5") if (RELEASES / release / "conclave").exists()]
+        self.assertIn("0.5", former, "see tests/releases/build_release.sh")
+        print("with", ", ".join(former), file=sys.stderr)
+        members = self.start_store(self.server, 3)
+        programs = {name: (BIN, HERE.parents[1] / "python", 8) for name in ("first", "second", "private")}
+        programs |= {f"former-{release}": (RELEASES / release, HERE / release / "python/package.zip", 3) for release in former}
+        self.make_roles(programs)
+        contenders = {name: self.start_contenders(name, *program) for name, program in programs.items()}
+        self.await_turns_of_all(contenders)
+        for port in [*members] * 2:
+            members[port].kill()
+            members[port].wait()
+            self.await_turns_of_all(contenders)
+            members[port] = self.start(*members[port].args)
+            self.until("the member", lambda port=port: self.start(
+                BIN / "conclave", "--endpoints", f"127.0.0.1:{port}", *ROOT, "get", "x").wait() == 0)
+
+        (self.folder / "end").touch()
+        self.until("the last turns", lambda: all((self.folder / f"{name}.done").exists() for name in contenders))
+        self.until("no key but the limit",
+                   lambda: self.output(*ROOT, "get", "--prefix", "--keys-only", "+sem/").split() == ["+sem/jobs/limit"])
+        self.check_turns()
+        self.check_batches()
+        (self.folder / "exit").touch()
+        for process in contenders.values():
+            self.assertEqual(process.wait(), 0, self.recent())
+
+
+class OnEtcd(OnConclaved):
+    server = PEERS / "etcd"
