@@ -375,7 +375,11 @@ Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
                               const PermitTerms& terms) const {
   // A delayed admission must not overwrite a run that another process has since left unfinished.
   const Run* run = own_run(seen);
-  Txn txn{.compares = {modified_at(terms.run_key, run == nullptr ? 0 : run->mod_revision)}};
+  Txn txn;
+  // Without an id or a failure budget, the contender has not read the runs, and writes none.
+  if (terms.has_run || !demand_.id.empty()) {
+    txn.compares.push_back(modified_at(terms.run_key, run == nullptr ? 0 : run->mod_revision));
+  }
   if (!CONCLAVE_PLANTED(overlook_new_limit)) {
     txn.compares.push_back(modified_at(keys_.limit, seen.limit ? seen.limit->mod_revision : 0));
   }

@@ -230,7 +230,7 @@ SimReport run_calm_crowd(std::uint64_t seed) {
 }
 
 TEST(SemaphoreSimulation, HoldsUnderFaultsInACrowd) {
-  expect_no_violation(40, run_crowd, {"batches", "ended", "refused", "sessions lost"});
+  expect_no_violation(100, run_crowd, {"batches", "ended", "refused", "sessions lost"});
 }
 
 TEST(SemaphoreSimulation, NobodyOversleepsInACrowd) {
@@ -238,7 +238,7 @@ TEST(SemaphoreSimulation, NobodyOversleepsInACrowd) {
 }
 
 TEST(SemaphoreBugs, AreFoundInACrowd) {
-  expect_bugs_found(200, run_crowd,
+  expect_bugs_found(1000, run_crowd,
                     {{PLANTED_BUG(semaphore, batch_passes_waiters), "has overtaken"},
                      {PLANTED_BUG(semaphore, batch_ignores_weights), "hold of"},
                      {PLANTED_BUG(semaphore, batch_shares_a_slot), "has the slot of"},

@@ -283,6 +283,22 @@ TEST_F(PermitMachineTest, ALateAdmissionDoesNotTouchTheRunOfAnother) {
   EXPECT_TRUE(early.holds());
 }
 
+// A lost admission has stored the run while there was a failure budget.
+TEST_F(PermitMachineTest, ARunWithoutAnIdDoesNotBlockItsOwnContender) {
+  set_limit(1);
+  Contender contender(store_, {});
+  const std::string& key = contender.machine().key();
+  const Put run{.key = Keys("s").run(key.substr(key.rfind('+'))),
+                .value = semaphore::Run{}.encode()};
+  ASSERT_TRUE(store_.txn({.success = {run}}));
+  for (const char* step : {"look", "admission"}) {
+    const std::optional<SendTxn> request = contender.request();
+    ASSERT_TRUE(request) << step;
+    contender.answer(*request, store_.txn(request->txn));
+  }
+  EXPECT_TRUE(contender.holds());
+}
+
 TEST_F(PermitMachineTest, AnAdmissionAfterAnEventComparesWhatTheEventCannotShow) {
   for (const std::string trouble : {"none", "the holder is back", "an older waiter", "frozen"}) {
     store_ = {};
