@@ -43,6 +43,7 @@ class PermitMachine final : public session::ClaimMachine {
   // Decides what to do after each response, from the semaphore's state in that response.
   Step next_step(Moment moment, const Reading& seen, bool store_went_back) {
     if (seen.own_zone != 0 || seen.own_gate != 0) own_keys_.note_queued();
+    // A response to a shortcut may not show enough for the steps below.
     if (auto step = quick_entry_.on_response(seen, asked_, own_keys_.has_unanswered_entry())) {
       return *std::move(step);
     }

@@ -66,8 +66,8 @@ class PermitRequests {
   Request look_at_limit() const;
   Request look_at_holder() const { return {.txn = {.success = {Get{.key = holder_key_}}}}; }
   Request enter() const;
-  // Like enter(), for a contender without a zone that expects others ahead. If the entry succeeds, it
-  // reads only the next older waiter, and may miss one whose ticket is much older than ours.
+  // Like enter(), for a contender without a zone that expects others ahead. If the entry succeeds,
+  // it reads only the next older waiter, and may miss one whose ticket is much older than ours.
   Request enter_briefly() const;
   // Like enter_briefly(), but only if nobody at the gate has a newer ticket, and if `limit` is
   // unchanged.

@@ -84,8 +84,9 @@ struct PermitOptions {
 // Promises: at every revision the holders' total weight is within the limit in force at the latest
 // admission, and likewise for each zone's cap, even if clients die, pause or lose responses.
 // Lowering the limit revokes no permits. Light contenders cannot starve a heavy one, and a zone at
-// its cap does not delay the other zones. A release never wakes a long queue as a whole. An
-// acquire that fails, is cancelled or times out leaves nothing behind, as with a Mutex.
+// its cap does not delay the other zones. A release wakes two waiters at most, and an admission
+// wakes only those whom it admits and the next in line. An acquire that fails, is cancelled or
+// times out leaves nothing behind, as with a Mutex.
 //
 // Caveat: a holder paused for longer than its session's TTL keeps working after another has got its
 // permit. The store rejects its writes only if they use guard() or txn().

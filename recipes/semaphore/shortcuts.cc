@@ -166,17 +166,16 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   if (!seen || !seen->limit || notice.events.size() > kMostReleases) return std::nullopt;
   std::set<std::string> released;
   for (const Event& event : notice.events) {
-    if (event.type != Event::Type::erase || !event.kv.key.starts_with(requests_.keys().holders))
-      continue;
+    const bool is_of_holder = event.kv.key.starts_with(requests_.keys().holders);
+    if (event.type != Event::Type::erase || !is_of_holder) continue;
     released.insert(event.kv.key);
     seen->table->note_deletion(event);
   }
   seen->usage = seen->table->usage(requests_.zone_holders(), released);
   const Demand& demand = config_.demand;
   // The session's table may have gained holders of our zone since our read.
-  if (!has_room(*seen->limit, seen->usage, demand) ||
-      !zone_has_room(*seen->limit, seen->usage, demand))
-    return std::nullopt;
+  if (!zone_has_room(*seen->limit, seen->usage, demand)) return std::nullopt;
+  if (!has_room(*seen->limit, seen->usage, demand)) return std::nullopt;
   Request request = admitter_.admit(*seen, *seen->limit, now_ms);
   // Make the transaction check that the released keys are gone and that no waiter is ahead of us.
   // The events may be stale, and a delayed request may have added an older waiter.

@@ -26,6 +26,11 @@ def contend(connection: conclave.Connection, name: str, limit: int, turns: int) 
                 os.write(turns, f"out {name} {weight} {permit.slot}\n".encode())
         except (conclave.Timeout, conclave.Unavailable, conclave.UnknownOutcome):
             pass
+        except conclave.PermissionDenied as error:
+            # While members of etcd restart, a client may get these refusals even after a new login.
+            if not any(text in str(error) for text in ("invalid auth token", "user name is empty")):
+                raise
+            print(f"{name}: {error}", file=sys.stderr)
 
 
 def main() -> None:

@@ -66,6 +66,9 @@ set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 3600 LABELS long
 add_test(NAME semaphore_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreSimulation.Holds*)
 set_tests_properties(semaphore_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=30000")
+add_test(NAME semaphore_crowd_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreCrowdSimulation.Holds*)
+set_tests_properties(semaphore_crowd_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")
 add_test(NAME registry_sim_long COMMAND recipes_sim_test --gtest_filter=RegistrySimulation.Holds*)
 set_tests_properties(registry_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")

@@ -229,15 +229,15 @@ SimReport run_calm_crowd(std::uint64_t seed) {
   return crowd.report;
 }
 
-TEST(SemaphoreSimulation, HoldsUnderFaultsInACrowd) {
+TEST(SemaphoreCrowdSimulation, HoldsUnderFaults) {
   expect_no_violation(100, run_crowd, {"batches", "ended", "refused", "sessions lost"});
 }
 
-TEST(SemaphoreSimulation, NobodyOversleepsInACrowd) {
+TEST(SemaphoreWakeUps, NobodyOversleepsInACrowd) {
   expect_no_violation(14, run_calm_crowd, {"batches", "ended"});
 }
 
-TEST(SemaphoreBugs, AreFoundInACrowd) {
+TEST(SemaphoreCrowdSimulation, FindsEachPlantedBug) {
   expect_bugs_found(1000, run_crowd,
                     {{PLANTED_BUG(semaphore, batch_passes_waiters), "has overtaken"},
                      {PLANTED_BUG(semaphore, batch_ignores_weights), "hold of"},
@@ -249,8 +249,8 @@ TEST(SemaphoreBugs, AreFoundInACrowd) {
                      {PLANTED_BUG(semaphore, trust_stale_holders)}});
 }
 
-// A turn needs two writes of its own, to join and to release, and a read for its ticket. The model's
-// network reorders requests, so even a single session seldom guesses a ticket. A batch shares the rest.
+// A turn needs two writes of its own, to join and to release, and a read for its ticket. A batch
+// shares the rest. The model reorders requests, so even a single session seldom guesses a ticket.
 TEST(SemaphoreCost, ATurnAmong64ContendersFor32Permits) {
   for (const int processes : {1, 16}) {
     CalmCrowd crowd(1,
