@@ -1,57 +1,10 @@
 #include "conclave/client/convert.h"
 
 #include <utility>
-#include <variant>
 
 namespace conclave::client {
 
 namespace {
-
-using WireCompare = etcdserverpb::Compare;
-using etcdserverpb::RangeRequest;
-
-// The enums of store/types.h list their values in the wire's order.
-static_assert(static_cast<int>(Compare::Relation::not_equal) == WireCompare::NOT_EQUAL);
-static_assert(static_cast<int>(Compare::Target::lease) == WireCompare::LEASE);
-static_assert(static_cast<int>(SortOrder::descending) == RangeRequest::DESCEND);
-static_assert(static_cast<int>(SortTarget::value) == RangeRequest::VALUE);
-
-WireCompare compare_to_wire(const Compare& compare) {
-  WireCompare out;
-  out.set_key(compare.key);
-  out.set_range_end(compare.range_end);
-  out.set_result(static_cast<WireCompare::CompareResult>(compare.relation));
-  out.set_target(static_cast<WireCompare::CompareTarget>(compare.target));
-  switch (compare.target) {
-    case Compare::Target::version:
-      out.set_version(compare.number);
-      break;
-    case Compare::Target::create_revision:
-      out.set_create_revision(compare.number);
-      break;
-    case Compare::Target::mod_revision:
-      out.set_mod_revision(compare.number);
-      break;
-    case Compare::Target::value:
-      out.set_value(compare.value);
-      break;
-    case Compare::Target::lease:
-      out.set_lease(compare.number);
-      break;
-  }
-  return out;
-}
-
-etcdserverpb::RequestOp op_to_wire(const Op& op) {
-  etcdserverpb::RequestOp out;
-  if (const auto* get = std::get_if<Get>(&op)) *out.mutable_request_range() = to_wire(*get);
-  if (const auto* put = std::get_if<Put>(&op)) *out.mutable_request_put() = to_wire(*put);
-  if (const auto* txn = std::get_if<Txn>(&op)) *out.mutable_request_txn() = to_wire(*txn);
-  if (const auto* erase = std::get_if<Delete>(&op)) {
-    *out.mutable_request_delete_range() = to_wire(*erase);
-  }
-  return out;
-}
 
 KeyValue kv_from_wire(mvccpb::KeyValue& kv) {
   return {.key = std::move(*kv.mutable_key()),
@@ -70,51 +23,6 @@ OpResult op_from_wire(etcdserverpb::ResponseOp& reply) {
 }
 
 }  // namespace
-
-etcdserverpb::RangeRequest to_wire(const Get& get) {
-  etcdserverpb::RangeRequest out;
-  out.set_key(get.key);
-  out.set_range_end(get.range_end);
-  out.set_limit(get.limit);
-  out.set_revision(get.revision);
-  out.set_sort_order(static_cast<RangeRequest::SortOrder>(get.sort_order));
-  out.set_sort_target(static_cast<RangeRequest::SortTarget>(get.sort_target));
-  out.set_serializable(get.serializable);
-  out.set_keys_only(get.keys_only);
-  out.set_count_only(get.count_only);
-  out.set_min_mod_revision(get.min_mod_revision);
-  out.set_max_mod_revision(get.max_mod_revision);
-  out.set_min_create_revision(get.min_create_revision);
-  out.set_max_create_revision(get.max_create_revision);
-  return out;
-}
-
-etcdserverpb::PutRequest to_wire(const Put& put) {
-  etcdserverpb::PutRequest out;
-  out.set_key(put.key);
-  out.set_value(put.value);
-  out.set_lease(put.lease);
-  out.set_prev_kv(put.prev_kv);
-  out.set_ignore_value(put.ignore_value);
-  out.set_ignore_lease(put.ignore_lease);
-  return out;
-}
-
-etcdserverpb::DeleteRangeRequest to_wire(const Delete& erase) {
-  etcdserverpb::DeleteRangeRequest out;
-  out.set_key(erase.key);
-  out.set_range_end(erase.range_end);
-  out.set_prev_kv(erase.prev_kv);
-  return out;
-}
-
-etcdserverpb::TxnRequest to_wire(const Txn& txn) {
-  etcdserverpb::TxnRequest out;
-  for (const Compare& compare : txn.compares) *out.add_compare() = compare_to_wire(compare);
-  for (const Op& op : txn.success) *out.add_success() = op_to_wire(op);
-  for (const Op& op : txn.failure) *out.add_failure() = op_to_wire(op);
-  return out;
-}
 
 etcdserverpb::WatchCreateRequest to_wire(const Watch& watch) {
   etcdserverpb::WatchCreateRequest out;
@@ -155,6 +63,7 @@ DeleteResult from_wire(etcdserverpb::DeleteRangeResponse& reply) {
 TxnResult from_wire(etcdserverpb::TxnResponse& reply) {
   TxnResult out{
       .revision = reply.header().revision(), .succeeded = reply.succeeded(), .results = {}};
+  out.results.reserve(static_cast<std::size_t>(reply.responses_size()));
   for (etcdserverpb::ResponseOp& op : *reply.mutable_responses()) {
     out.results.push_back(op_from_wire(op));
   }

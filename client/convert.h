@@ -5,13 +5,10 @@
 #include "conclave/store/store.h"
 #include "conclave/store/types.h"
 
-// Conversions between the values of store/types.h and the wire's messages.
+// Conversions between the values of store/types.h and the wire's messages. The requests of the KV
+// service are in request_encoding.h.
 namespace conclave::client {
 
-etcdserverpb::RangeRequest to_wire(const Get& get);
-etcdserverpb::PutRequest to_wire(const Put& put);
-etcdserverpb::DeleteRangeRequest to_wire(const Delete& erase);
-etcdserverpb::TxnRequest to_wire(const Txn& txn);
 // The request that creates a watch. The caller sets its id and its start revision.
 etcdserverpb::WatchCreateRequest to_wire(const Watch& watch);
 

@@ -204,7 +204,6 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   if (call.request.last_status) *call.request.last_status = status;
   const Verdict verdict = judge(status);
   const Endpoints::Index endpoint = attempt.connection.endpoint;
-  Error error = verdict.error(describe(status, endpoints_->name(endpoint), call.request.method));
   call.failed_endpoint = endpoint;
   call.failure = status.message;
   if (verdict.fate != Fate::unknown && verdict.fate != Fate::not_carried_out) {
@@ -214,11 +213,13 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   } else {
     dialer_->connections().note_failure(attempt.connection, status);
   }
+  if (verdict.fate == Fate::succeeded) {
+    // Move the streams off any endpoint that leaves its attempt unanswered for kStallTime.
+    for (const Attempt& other : std::exchange(call.under_way, {})) await_overtaken(id, other);
+    return finish(id, std::string(reply));
+  }
+  Error error = verdict.error(describe(status, endpoints_->name(endpoint), call.request.method));
   switch (verdict.fate) {
-    case Fate::succeeded:
-      // Move the streams off any endpoint that leaves its attempt unanswered for kStallTime.
-      for (const Attempt& other : std::exchange(call.under_way, {})) await_overtaken(id, other);
-      return finish(id, std::string(reply));
     case Fate::refused:
       return finish(id, std::move(error));
     case Fate::token_rejected:
@@ -230,6 +231,7 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
         return finish(id, Error{Errc::unknown_outcome, std::move(error.message)});
       }
       break;
+    case Fate::succeeded:
     case Fate::not_carried_out:
       break;
   }
@@ -308,9 +310,8 @@ void Caller::deadline_passed(CallId id) {
 }
 
 void Caller::finish(CallId id, Result<std::string> result) {
-  const auto found = calls_.find(id);
-  Call call = std::move(found->second);
-  calls_.erase(found);
+  const auto node = calls_.extract(id);
+  const Call& call = node.mapped();
   cancel_waits(call);
   if (ClientMonitor* monitor = dialer_->monitor(); monitor != nullptr && !call.authenticates) {
     monitor->count_call(/*has_failed=*/!result);

@@ -1,6 +1,7 @@
 #include "conclave/client/core/core.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
 #include <variant>
 
@@ -8,6 +9,7 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/convert.h"
+#include "conclave/client/request_encoding.h"
 
 namespace conclave::client {
 
@@ -33,18 +35,20 @@ bool is_result_of(const Txn& txn, const TxnResult& result) {
 }
 
 // Makes the call, parses the reply as `Reply`, and gives `convert`'s result to `done`.
-template <class Reply, class Request, class Done, class Convert>
-void call(StoreCore& core, std::string_view method, const Request& request, CallKind kind,
+template <class Reply, class Done, class Convert>
+void call(StoreCore& core, std::string_view method, std::string request, CallKind kind,
           Instant deadline, Done done, Convert convert) {
   core.caller().call({.method = std::string(method),
-                      .message = request.SerializeAsString(),
+                      .message = std::move(request),
                       .kind = kind,
                       .deadline = deadline},
                      [&core, kind, done = std::move(done),
                       convert = std::move(convert)](const Result<std::string>& bytes) {
                        if (!bytes) return done(bytes.error());
-                       // An arena saves three of the five allocations for each key.
-                       google::protobuf::Arena arena;
+                       // An arena saves three of the five allocations for each key. A short reply
+                       // fits into its first block.
+                       alignas(std::max_align_t) char first_block[2048];
+                       google::protobuf::Arena arena(first_block, sizeof(first_block));
                        Reply& reply = *Reply::default_instance().New(&arena);
                        if (reply.ParseFromString(*bytes)) {
                          core.note_answer(reply.header().cluster_id());
@@ -96,27 +100,27 @@ void StoreCore::close() {
 }
 
 void StoreCore::get(Get get, Instant deadline, Done<GetResult> done) {
-  call<etcdserverpb::RangeResponse>(*this, "/etcdserverpb.KV/Range", to_wire(get), CallKind::read,
-                                    deadline, std::move(done),
+  call<etcdserverpb::RangeResponse>(*this, "/etcdserverpb.KV/Range", encode_request(get),
+                                    CallKind::read, deadline, std::move(done),
                                     [](auto& reply) { return from_wire(reply); });
 }
 
 void StoreCore::put(Put put, Instant deadline, Done<PutResult> done) {
-  call<etcdserverpb::PutResponse>(*this, "/etcdserverpb.KV/Put", to_wire(put), CallKind::write,
-                                  deadline, std::move(done),
+  call<etcdserverpb::PutResponse>(*this, "/etcdserverpb.KV/Put", encode_request(put),
+                                  CallKind::write, deadline, std::move(done),
                                   [](auto& reply) { return from_wire(reply); });
 }
 
 void StoreCore::erase(Delete erase, Instant deadline, Done<DeleteResult> done) {
-  call<etcdserverpb::DeleteRangeResponse>(*this, "/etcdserverpb.KV/DeleteRange", to_wire(erase),
-                                          CallKind::write, deadline, std::move(done),
-                                          [](auto& reply) { return from_wire(reply); });
+  call<etcdserverpb::DeleteRangeResponse>(
+      *this, "/etcdserverpb.KV/DeleteRange", encode_request(erase), CallKind::write, deadline,
+      std::move(done), [](auto& reply) { return from_wire(reply); });
 }
 
 void StoreCore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
-  const etcdserverpb::TxnRequest request = to_wire(txn);
-  call<etcdserverpb::TxnResponse>(*this, "/etcdserverpb.KV/Txn", request, kind, deadline,
+  std::string request = encode_request(txn);
+  call<etcdserverpb::TxnResponse>(*this, "/etcdserverpb.KV/Txn", std::move(request), kind, deadline,
                                   std::move(done),
                                   [txn = std::move(txn), kind](auto& reply) -> Result<TxnResult> {
                                     TxnResult result = from_wire(reply);
@@ -131,8 +135,8 @@ void StoreCore::compact(std::int64_t revision, bool physical, Instant deadline,
   request.set_revision(revision);
   request.set_physical(physical);
   call<etcdserverpb::CompactionResponse>(
-      *this, "/etcdserverpb.KV/Compact", request, CallKind::write, deadline, std::move(done),
-      [](const auto& reply) { return reply.header().revision(); });
+      *this, "/etcdserverpb.KV/Compact", request.SerializeAsString(), CallKind::write, deadline,
+      std::move(done), [](const auto& reply) { return reply.header().revision(); });
 }
 
 void StoreCore::grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) {
@@ -140,8 +144,8 @@ void StoreCore::grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> do
   request.set_ttl(whole_seconds(ttl));
   request.set_id(id);
   call<etcdserverpb::LeaseGrantResponse>(
-      *this, "/etcdserverpb.Lease/LeaseGrant", request, CallKind::write, deadline, std::move(done),
-      [sent_at = executor_->now()](const auto& reply) -> Result<Grant> {
+      *this, "/etcdserverpb.Lease/LeaseGrant", request.SerializeAsString(), CallKind::write,
+      deadline, std::move(done), [sent_at = executor_->now()](const auto& reply) -> Result<Grant> {
         if (!reply.error().empty()) return Error{Errc::refused, reply.error()};
         return Grant{
             .id = reply.id(), .ttl = std::chrono::seconds(reply.ttl()), .sent_at = sent_at};
@@ -151,9 +155,9 @@ void StoreCore::grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> do
 void StoreCore::revoke(LeaseId id, Instant deadline, Done<void> done) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);
-  call<etcdserverpb::LeaseRevokeResponse>(*this, "/etcdserverpb.Lease/LeaseRevoke", request,
-                                          CallKind::write, deadline, std::move(done),
-                                          [](const auto&) { return Result<void>(); });
+  call<etcdserverpb::LeaseRevokeResponse>(
+      *this, "/etcdserverpb.Lease/LeaseRevoke", request.SerializeAsString(), CallKind::write,
+      deadline, std::move(done), [](const auto&) { return Result<void>(); });
 }
 
 void StoreCore::renew(LeaseId id, Instant deadline, Done<Renewal> done) {
@@ -165,8 +169,8 @@ void StoreCore::lease_info(LeaseId id, bool with_keys, Instant deadline, Done<Le
   request.set_id(id);
   request.set_keys(with_keys);
   call<etcdserverpb::LeaseTimeToLiveResponse>(
-      *this, "/etcdserverpb.Lease/LeaseTimeToLive", request, CallKind::read, deadline,
-      std::move(done), [](const auto& reply) {
+      *this, "/etcdserverpb.Lease/LeaseTimeToLive", request.SerializeAsString(), CallKind::read,
+      deadline, std::move(done), [](const auto& reply) {
         return LeaseInfo{.remaining = std::chrono::seconds(reply.ttl()),
                          .granted = std::chrono::seconds(reply.grantedttl()),
                          .keys = {reply.keys().begin(), reply.keys().end()}};
@@ -175,8 +179,8 @@ void StoreCore::lease_info(LeaseId id, bool with_keys, Instant deadline, Done<Le
 
 void StoreCore::leases(Instant deadline, Done<std::vector<LeaseId>> done) {
   call<etcdserverpb::LeaseLeasesResponse>(*this, "/etcdserverpb.Lease/LeaseLeases",
-                                          etcdserverpb::LeaseLeasesRequest(), CallKind::read,
-                                          deadline, std::move(done), [](const auto& reply) {
+                                          /*request=*/{}, CallKind::read, deadline, std::move(done),
+                                          [](const auto& reply) {
                                             std::vector<LeaseId> ids;
                                             for (const auto& lease : reply.leases()) {
                                               ids.push_back(lease.id());
