@@ -30,6 +30,11 @@ constexpr std::chrono::milliseconds kSignalInterval{100};
 // A caller leaves further tasks to the loop thread, so that its own call returns in time.
 constexpr int kMostInlineTasks = 16;
 
+// After this many tasks have queued up, the loop thread runs all tasks for a while. It is then
+// seldom asleep, so an inline run would save no wake-up, but would change the signal mask twice.
+constexpr std::size_t kCrowdedTasks = 8;
+constexpr std::chrono::milliseconds kCrowdedTime{5};
+
 // The loop whose task this thread runs; null while the task calls a user's code.
 thread_local const LoopExecutor* loop_of_running_task = nullptr;
 
@@ -156,8 +161,9 @@ void LoopExecutor::stop() {
     dropped.swap(tasks_);
   }
   // The destructor of a task may cancel a timer.
-  timer_instants_.clear();
-  const auto unfired = std::exchange(timers_, {});
+  timers_by_id_.clear();
+  Timers unfired(&timer_memory_);
+  unfired.swap(timers_);
 }
 
 bool LoopExecutor::any_runs_here() {
@@ -192,6 +198,10 @@ void LoopExecutor::count_sleepers(int change) {
   if (poller_) poller_->count_dependents(change);
 }
 
+bool LoopExecutor::is_crowded() const {
+  return now() < crowded_until_.load(std::memory_order_relaxed);
+}
+
 void LoopExecutor::post(Task task) {
   if (loop_of_running_task != this && runs_here()) forbid_inline();
   enqueue({.task = std::move(task)});
@@ -221,6 +231,7 @@ void LoopExecutor::enqueue(Queued queued) {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
     tasks_.push_back(std::move(queued));
+    if (tasks_.size() == kCrowdedTasks) crowded_until_ = now() + kCrowdedTime;
     // Whoever runs tasks looks at the queue before it leaves.
     if (is_busy_) return;
   }
@@ -228,8 +239,9 @@ void LoopExecutor::enqueue(Queued queued) {
 }
 
 void LoopExecutor::run_or_post(Task task) {
-  if (!allows_inline_ || !runs_here() || !can_run_inline())
+  if (!allows_inline_ || is_crowded() || !runs_here() || !can_run_inline()) {
     return enqueue({.task = std::move(task)});
+  }
   const SignalBlocker blocker;
   // A write that is sent on a connection that has closed meanwhile would have an unknown outcome.
   poller_->catch_up();
@@ -238,6 +250,7 @@ void LoopExecutor::run_or_post(Task task) {
 }
 
 void LoopExecutor::deliver(Task task) {
+  if (is_crowded()) return enqueue({.task = std::move(task)});
   std::unique_lock lock(mutex_);
   if (stopping_) return;
   tasks_.push_back({.task = std::move(task)});
@@ -263,7 +276,7 @@ bool LoopExecutor::is_idle() {
 
 // If another thread runs the tasks, it may be the one that sets `done`. That would not end a poll.
 void LoopExecutor::work_until(const std::atomic<bool>& done) {
-  if (!allows_inline_ || !can_run_inline()) return;
+  if (!allows_inline_ || !can_run_inline() || !poller_->is_pausing()) return;
   const SignalBlocker blocker;
   poller_->poll_while([&] { return is_idle() && !done; });
 }
@@ -272,16 +285,18 @@ Executor::TimerId LoopExecutor::run_at(Instant when, Task task) {
   // A user's callback may start a request, and the answer would call it again.
   if (loop_of_running_task != this) forbid_inline();
   const TimerId id = next_timer_++;
-  timers_.emplace(std::pair(when, id), std::move(task));
-  timer_instants_.emplace(id, when);
+  timers_by_id_.emplace(id, timers_.emplace(std::pair(when, id), std::move(task)).first);
   return id;
 }
 
 void LoopExecutor::cancel(TimerId timer) {
-  const auto found = timer_instants_.find(timer);
-  if (found == timer_instants_.end()) return;
-  timers_.erase({found->second, timer});
-  timer_instants_.erase(found);
+  if (timer == 0) return;
+  const auto found = timers_by_id_.find(timer);
+  if (found == timers_by_id_.end()) return;
+  // The task's destructor may cancel timers, so it runs after both tables are in order.
+  const Task task = std::exchange(found->second->second, nullptr);
+  timers_.erase(found->second);
+  timers_by_id_.erase(found);
 }
 
 Instant LoopExecutor::first_timer() const {
@@ -305,7 +320,7 @@ void LoopExecutor::run_due_timer() {
   if (first_timer() > now()) return;
   const auto first = timers_.begin();
   Task task = std::move(first->second);
-  timer_instants_.erase(first->first.second);
+  timers_by_id_.erase(first->first.second);
   timers_.erase(first);
   run_task(task);
 }

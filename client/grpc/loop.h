@@ -5,9 +5,11 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <memory_resource>
 #include <mutex>
 #include <stop_token>
 #include <thread>
+#include <unordered_map>
 #include <utility>
 
 #include "conclave/store/caller_runs.h"
@@ -78,6 +80,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   void enqueue(Queued queued);
   void forbid_inline();
   bool is_idle();
+  bool is_crowded() const;
   void run();
   void run_task(Task& task) noexcept;
   void run_first_task(std::unique_lock<std::mutex>& lock);
@@ -92,6 +95,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   std::shared_ptr<Poller> poller_;
   std::atomic<bool> allows_inline_ = false;  // a caller reads it under mutex_ before each task
   std::atomic<Instant> task_began_ = Instant::max();  // of the task that is running
+  std::atomic<Instant> crowded_until_ = Instant::min();
 
   std::mutex mutex_;
   std::condition_variable wake_;
@@ -102,8 +106,10 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
 
   // These belong to the thread that has set is_busy_, and otherwise to mutex_. Timers of the same
   // instant run in the order of their ids.
-  std::map<std::pair<Instant, TimerId>, Task> timers_;
-  std::map<TimerId, Instant> timer_instants_;
+  using Timers = std::pmr::map<std::pair<Instant, TimerId>, Task>;
+  std::pmr::unsynchronized_pool_resource timer_memory_;  // each call sets and cancels timers
+  Timers timers_{&timer_memory_};
+  std::pmr::unordered_map<TimerId, Timers::iterator> timers_by_id_{&timer_memory_};
   TimerId next_timer_ = 1;
 
   std::thread thread_;

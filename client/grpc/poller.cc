@@ -79,6 +79,11 @@ void Poller::wait_for_end_of_pause() {
   polling_ = Polling::own_thread;
 }
 
+bool Poller::is_pausing() {
+  const std::lock_guard lock(mutex_);
+  return polling_ == Polling::nobody && dependents_ == 0;
+}
+
 bool Poller::begin_caller_poll(Clock::duration unpolled_min) {
   const std::lock_guard lock(mutex_);
   if (polling_ != Polling::nobody || dependents_ > 0) return false;

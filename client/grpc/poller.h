@@ -42,6 +42,8 @@ class Poller {
 
   // Counts those who rely on somebody else to poll. While there is one, there are no pauses.
   void count_dependents(int change);
+  // Whether a caller could poll now. The answer may be outdated at once.
+  bool is_pausing();
   // During a pause, polls on this thread while `goes_on`, for some milliseconds at most.
   void poll_while(const std::function<bool()>& goes_on);
   // During a pause, takes what has come since the last poll, and does not wait.
