@@ -14,8 +14,8 @@ namespace {
 // With fewer transactions under way, a batch would cost more than it saves.
 constexpr std::size_t kCrowdedCalls = 8;
 constexpr std::size_t kBatchedTxnBytesMax = 2 << 10;
-// While this many batches are under way, the next one waits for more transactions.
-constexpr std::size_t kBusyBatches = 2;
+// While a batch is under way, the next one waits longer for more transactions, because a call costs
+// as much as several of them.
 constexpr Duration kLongestLinger = std::chrono::milliseconds(1);
 constexpr Duration kShortLinger = std::chrono::microseconds(100);
 constexpr Duration kBatchProbePause = std::chrono::minutes(1);
@@ -51,7 +51,7 @@ void TxnBatcher::add(Txn txn) {
   next_.txns.push_back(std::move(txn));
   ++unanswered_;
   if (next_.timer != 0) return;
-  const Duration linger = sent_.size() < kBusyBatches ? kShortLinger : kLongestLinger;
+  const Duration linger = sent_.empty() ? kShortLinger : kLongestLinger;
   next_.timer = executor_.run_at(executor_.now() + linger, [this] { send_next(); });
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +15,7 @@
 #include <netdb.h>
 
 #include "conclave/api/token_text.h"
+#include "conclave/api/txn_batch.h"
 #include "conclave/api/txn_stream.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/client/core/txn_batcher.h"
@@ -42,6 +44,8 @@ constexpr int kAddressesTried = 4;
 // After a connection was given up, this many attempts to make a new one come before the old one is
 // tried again. That is one attempt for each address of a usual cluster.
 constexpr int kDialsBeforeReturn = 3;
+// Each stream carries one transaction at a time, and counts against a server's limit of calls.
+constexpr std::size_t kTxnStreamsMax = 4;
 constexpr std::string_view kSignOfLife = "/grpc.health.v1.Health/Check";
 
 grpc::ByteBuffer to_buffer(const std::string& bytes) {
@@ -142,8 +146,12 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
   grpc::ClientContext& context() { return context_; }
 
   void start(grpc::GenericStub& stub, const std::string& method) {
+    // A batch is sent whole, so its headers wait for its one message and leave in the same packet.
+    is_corked_ = method == api::kTxnBatchPath;
+    context_.set_initial_metadata_corked(is_corked_);
     stream_ = stub.PrepareCall(&context_, method, &completions_->queue());
-    stream_->StartCall(begin(start_));
+    // gRPC does not complete the start of a corked call.
+    stream_->StartCall(is_corked_ ? nullptr : begin(start_));
   }
 
   void send(std::string request) {
@@ -153,7 +161,10 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
 
   void finish_sending() {
     no_more_ = true;
+    if (!std::exchange(is_corked_, false)) return write_next();
+    started_ = true;
     write_next();
+    resume();
   }
 
   void pause() { paused_ = true; }
@@ -163,8 +174,8 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
   }
 
   void abandon() {
-    sink_.reset();
-    context_.TryCancel();
+    // gRPC would go through the whole cancellation even for a call that has closed.
+    if (std::exchange(sink_, nullptr) != nullptr) context_.TryCancel();
   }
 
  private:
@@ -243,6 +254,7 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
   std::deque<std::string> outgoing_;
   grpc::ByteBuffer incoming_;
   grpc::Status status_;
+  bool is_corked_ = false;  // nothing is sent before finish_sending()
   bool started_ = false;
   bool writing_ = false;
   bool reading_ = false;
@@ -289,7 +301,6 @@ class GrpcChannel final : public Channel {
         make_(std::move(make)),
         channel_(make_("")),
         stub_(channel_),
-        txn_stream_(executor, completions),
         batcher_(executor, *this, [this](TxnBatcher::Txn txn, std::string_view token) {
           start_call(api::kTxnPath, txn.request, token, txn.deadline, std::move(txn.done));
         }) {}
@@ -331,12 +342,14 @@ class GrpcChannel final : public Channel {
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
     if (method == api::kTxnPath && deadline > executor_->now() && connected()) {
-      if (batcher_.prepare(request, auth_token, calls_.size())) {
+      const auto streamed =
+          static_cast<std::size_t>(std::ranges::count_if(txn_streams_, &TxnStream::is_busy));
+      if (batcher_.prepare(request, auth_token, calls_.size() + streamed)) {
         return batcher_.add({std::move(request), deadline, std::move(done)});
       }
-      if (request.size() <= api::kStreamedTxnBytesMax &&
-          txn_stream_.prepare(channel_, auth_token)) {
-        return txn_stream_.send(request, deadline, std::move(done));
+      TxnStream* stream = request.size() <= api::kStreamedTxnBytesMax ? idle_txn_stream() : nullptr;
+      if (stream != nullptr && stream->prepare(channel_, auth_token)) {
+        return stream->send(request, deadline, std::move(done));
       }
     }
     start_call(method, request, auth_token, deadline, std::move(done));
@@ -364,6 +377,15 @@ class GrpcChannel final : public Channel {
  private:
   static bool is_ready(grpc::Channel& channel) {
     return channel.GetState(false) == GRPC_CHANNEL_READY;
+  }
+
+  // A further stream is tried only while all earlier ones carry a transaction. So a server without
+  // the method is asked by the first stream alone. Returns null if there may be no more streams.
+  TxnStream* idle_txn_stream() {
+    const auto idle = std::ranges::find_if_not(txn_streams_, &TxnStream::is_busy);
+    if (idle != txn_streams_.end()) return &*idle;
+    if (txn_streams_.size() == kTxnStreamsMax) return nullptr;
+    return &txn_streams_.emplace_back(*executor_, *completions_);
   }
 
   // A proxy may accept a connection although no member is behind it, so being ready is not enough.
@@ -450,7 +472,7 @@ class GrpcChannel final : public Channel {
   Make make_;
   std::shared_ptr<grpc::Channel> channel_;
   grpc::GenericStub stub_;
-  TxnStream txn_stream_;
+  std::list<TxnStream> txn_streams_;
   TxnBatcher batcher_;
   bool used_ = false;  // since the gRPC channel was made
   bool has_answered_ = false;                 // a probe on `channel_` got an answer

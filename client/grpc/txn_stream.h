@@ -31,6 +31,8 @@ class TxnStream {
   // Call it before each short transaction on a `channel` that is connected. It opens and closes the
   // stream as needed. False: this transaction needs a call of its own.
   bool prepare(const std::shared_ptr<grpc::Channel>& channel, std::string_view token);
+  // Whether a transaction is under way.
+  bool is_busy() const { return done_ != nullptr; }
   // Only right after prepare() has returned true.
   void send(const std::string& request, Instant deadline, Channel::UnaryDone done);
 
