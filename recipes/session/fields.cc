@@ -9,8 +9,7 @@
 namespace conclave::session {
 namespace {
 
-std::string escape(std::string_view text) {
-  std::string out;
+void append_escaped(std::string& out, std::string_view text) {
   for (const char c : text) {
     if (c == '\\') {
       out += "\\\\";
@@ -20,7 +19,6 @@ std::string escape(std::string_view text) {
       out += c;
     }
   }
-  return out;
 }
 
 std::string unescape(std::string_view text) {
@@ -74,8 +72,15 @@ std::map<std::string, std::string> Fields::below(std::string_view prefix) const 
 }
 
 std::string Fields::encode() const {
+  std::size_t bytes = 0;
+  for (const auto& [name, value] : fields_) bytes += name.size() + value.size() + 2;
   std::string out;
-  for (const auto& [name, value] : fields_) out += name + "=" + escape(value) + "\n";
+  out.reserve(bytes);
+  for (const auto& [name, value] : fields_) {
+    out.append(name).push_back('=');
+    append_escaped(out, value);
+    out.push_back('\n');
+  }
   return out;
 }
 

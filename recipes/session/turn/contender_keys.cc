@@ -50,6 +50,7 @@ Get ContenderKeys::read_older_keys(const OwnKey& own, std::int64_t max_create_re
 // contender waits only for older contenders, which rules out a deadlock.
 Txn ContenderKeys::create_txn(bool needs_empty_queue) const {
   Txn txn;
+  txn.success.reserve(2 * size());
   for (const OwnKey& own : keys_) txn.success.emplace_back(read_older_keys(own, 0));
   for (const OwnKey& own : keys_) {
     txn.success.emplace_back(Put{.key = own.key, .value = config_.value, .lease = config_.lease});

@@ -101,10 +101,11 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
   const bool reuses_keys = config.is_lock() && !config.needs_new_key;
+  // A claim makes its machine once.
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
     config.lease = lease;
     config.nonce = nonce;
-    return std::make_unique<TurnMachine>(config);
+    return std::make_unique<TurnMachine>(std::move(config));
   };
   return std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
 }
@@ -113,7 +114,9 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource
                                              TurnConfig config, const AcquireOptions& options) {
   return source->acquire({options.stop, options.deadline, in_pause_for(config.only_if_free)},
                          [&](const std::shared_ptr<SessionCore>& session) {
-                           return wait_on_session(session, config, options);
+                           // Only a lasting session may need the settings for another attempt.
+                           return wait_on_session(
+                               session, source->is_lasting() ? config : std::move(config), options);
                          });
 }
 

@@ -16,8 +16,12 @@ bool is_hex(std::string_view text) {
 
 std::string contender_key(std::string_view name, LeaseId lease, TurnKind kind,
                           std::uint64_t nonce) {
-  return queue_prefix(name) + hex(static_cast<std::uint64_t>(lease)) + "+" +
-         (kind == TurnKind::lock ? kLockTag : kElectionTag) + "-" + hex(nonce);
+  constexpr std::size_t kLongestSuffix = 39;
+  std::string key = queue_prefix(name);
+  key.reserve(key.size() + kLongestSuffix);
+  key.append(hex(static_cast<std::uint64_t>(lease))).append("+");
+  key.append(kind == TurnKind::lock ? kLockTag : kElectionTag).append("-").append(hex(nonce));
+  return key;
 }
 
 std::optional<TurnKind> kind_of_key(std::string_view prefix, std::string_view key) {
