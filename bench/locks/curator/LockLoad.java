@@ -106,7 +106,10 @@ public final class LockLoad {
     Duration cpuBefore = cpuTime();
     long began = System.nanoTime();
     phase = Phase.MEASURING;
-    Thread.sleep(settings.lengthMs);
+    // On a busy machine, a short round may be over before its first turn.
+    do {
+      Thread.sleep(settings.lengthMs);
+    } while (latenciesNs.isEmpty() && System.nanoTime() - began < TimeUnit.MINUTES.toNanos(1));
     phase = Phase.OVER;
     double seconds = (System.nanoTime() - began) / 1e9;
     double cpuUs = cpuTime().minus(cpuBefore).toNanos() / 1e3;

@@ -55,6 +55,7 @@ type round struct {
 
 	phase, holders, lastHolder, turns atomic.Int64
 	guardedCount                      atomic.Int64 // read and written in two steps, so only the lock guards it
+	hasCounted                        atomic.Bool
 }
 
 var names atomic.Int64
@@ -96,6 +97,7 @@ func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.D
 		r.holders.Add(-1)
 		check(mutex.Unlock(context.Background()))
 		if counts {
+			r.hasCounted.Store(true)
 			latencies = append(latencies, time.Since(began))
 		}
 	}
@@ -119,6 +121,10 @@ func (r *round) run(text string) {
 	cpuBefore, began := cpuTime(), time.Now()
 	r.phase.Store(measuring)
 	time.Sleep(r.length)
+	// On a busy machine, a short round may be over before its first turn.
+	for !r.hasCounted.Load() && time.Since(began) < time.Minute {
+		time.Sleep(r.length)
+	}
 	r.phase.Store(over)
 	length, cpu := time.Since(began), cpuTime()-cpuBefore
 	fmt.Println("end")
