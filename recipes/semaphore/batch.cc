@@ -45,9 +45,10 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
     if (!CONCLAVE_PLANTED(batch_admits_the_departed)) {
       admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
     }
-    admission.success.emplace_back(Put{.key = requests_.keys().holder_of_waiter(waiter->key),
-                                       .value = fields.encode(),
-                                       .lease = waiter->lease});
+    const std::string holder_key = requests_.keys().holder_of_waiter(waiter->key);
+    admission.compares.push_back(absent(holder_key));
+    admission.success.emplace_back(
+        Put{.key = holder_key, .value = fields.encode(), .lease = waiter->lease});
     admission.success.emplace_back(Delete{.key = waiter->key});
     admissions.emplace_back(std::move(admission));
   }

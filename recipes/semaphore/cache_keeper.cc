@@ -34,7 +34,7 @@ class CacheKeeper final : public session::SessionMember {
   // Receiving one notice costs about as much as reading this many holders.
   static constexpr std::int64_t kHoldersPerNotice = 16;
 
-  // The table tolerates missed deletions, so a watch that starts late or ends needs no repair.
+  // The table tolerates missed deletions, so a watch that starts late needs no repair.
   void follow_releases() {
     const Watch releases{
         .key = holders_prefix_, .range_end = prefix_end(holders_prefix_), .no_put = true};
@@ -45,7 +45,9 @@ class CacheKeeper final : public session::SessionMember {
   }
 
   void on_notice(const WatchNotice& notice) {
-    const std::shared_ptr<HolderTable>& table = cache_->holders;
+    std::shared_ptr<HolderTable>& table = cache_->holders;
+    // The store may have been restored, and may then have other holders.
+    if (notice.kind == WatchNotice::Kind::compacted) table.reset();
     if (!table || ++notices_since_use_ > 2 + table->size() / kHoldersPerNotice) {
       return session_.watches().unsubscribe(subscription_);
     }
@@ -66,6 +68,7 @@ class CacheKeeper final : public session::SessionMember {
   }
 
   void stop() {
+    cache_->holders.reset();
     session_.executor().cancel(std::exchange(timer_, 0));
     session_.watches().unsubscribe(subscription_);
   }

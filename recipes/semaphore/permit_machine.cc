@@ -122,6 +122,7 @@ class PermitMachine final : public session::ClaimMachine {
   // 4. Hold the permit until the user releases it, or the holder's key is lost.
   void hold(Moment moment, std::int64_t create_revision) {
     retry_at_ = recheck_at_ = Instant::max();
+    forget_holders();
     watches_.note_batch(config_.terms->own.batch);
     own_keys_.note_admitted(create_revision);
     if (!moment.session_valid()) return leave({Errc::session_lost, kExpiredWhileWaiting});
@@ -177,6 +178,7 @@ class PermitMachine final : public session::ClaimMachine {
     watches_.stop_following();
     send(now, std::exchange(request.txn, {}));
     asked_ = std::move(request);
+    if (config_.cache) asked_.session_revision = config_.cache->revision;
   }
 
   void read(Instant now) {
@@ -297,8 +299,15 @@ class PermitMachine final : public session::ClaimMachine {
 
   void end(Phase phase, session::ClaimAction report) {
     phase_ = phase;
+    forget_holders();
     watches_.stop_all();
     actions_.push_back(std::move(report));
+  }
+
+  // A table of holders can be large, and this machine lives as long as its permit.
+  void forget_holders() {
+    asked_.known_holders.reset();
+    release_shortcut_.disarm();
   }
 
   bool is_active() const { return underway() || phase_ == Phase::holding; }

@@ -263,6 +263,11 @@ void PermitRequests::note_holders(const Request& request, const GetResult& writt
     // Another contender of the session may have advanced the table beyond this response.
     const bool is_newer = reading.revision >= reading.table->revision();
     if (is_newer) reading.table->advance(reading.revision, written.kvs);
+    if (is_newer && reading.table->size() < all.count) {
+      // Only a restore can bring holders that the table has missed.
+      reading.accuracy = Reading::Accuracy::unusable;
+      return;
+    }
     // The table has every holder, so it has no others if the counts are equal.
     const bool is_exact = is_newer && reading.table->size() == all.count;
     if (!is_exact) reading.accuracy = Reading::Accuracy::too_high;

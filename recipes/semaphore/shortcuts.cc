@@ -107,6 +107,8 @@ std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& 
 void QuickEntry::remember(const Reading& seen, const Request& request) {
   constexpr int kBusyEntries = 4;
   SessionCache& cache = *config_.cache;
+  // The store has gone back, as after a restore, so all that the session has learned is void.
+  if (seen.revision < request.session_revision) cache = {};
   cache.revision = std::max(cache.revision, seen.revision);
   const bool has_read_limit = !request.is_brief || seen.own_gate == 0;
   if (has_read_limit) {
@@ -181,6 +183,15 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   // The events may be stale, and a delayed request may have added an older waiter.
   for (const std::string& key : released) request.txn.compares.push_back(absent(key));
   request.txn.compares.push_back(requests_.no_older_waiter(Level::gate));
+  // Our read may be hours old. A waiter with an old ticket may have joined within the batch since.
+  if (request.admits_others) {
+    const auto others = static_cast<std::size_t>(config_.terms->own.batch - 1);
+    request.txn.compares.push_back({.key = seen->behind.at(others - 1).key,
+                                    .range_end = requests_.gate_key(),
+                                    .target = Compare::Target::create_revision,
+                                    .relation = Compare::Relation::less,
+                                    .number = seen->revision + 1});
+  }
   return request;
 }
 

@@ -29,6 +29,7 @@ struct Request {
   // the others come from this table.
   std::shared_ptr<HolderTable> known_holders{};
   std::int64_t known_revision = 0;
+  std::int64_t session_revision = 0;  // SessionCache::revision when the request was sent
 };
 
 // What keeps a contender from getting its permit. The contender waits until `key` is deleted,

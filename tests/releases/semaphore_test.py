@@ -1,5 +1,7 @@
 """Programs of former releases share a semaphore with today's, with the manual's roles, while members are killed."""
+import base64
 import collections
+import json
 import os
 import pathlib
 import sys
@@ -8,12 +10,14 @@ from rig import BIN, PEERS, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
 RELEASES = pathlib.Path(os.environ["CONCLAVE_RELEASES"])
+FORMER = os.environ.get("CONCLAVE_FORMER_RELEASES", "0.4 0.5").split()
 LIMIT = 8
 ROOT = ("--user", "root:secret")
 
 
 class OnConclaved(Rig):
     server = BIN / "conclaved"
+    passing_refusals = ()
 
     def make_roles(self, users):
         self.do("user", "add", "root:secret")
@@ -29,7 +33,7 @@ class OnConclaved(Rig):
 
     def start_contenders(self, name, folder, package, threads):
         return self.start("/usr/bin/env", f"CONCLAVE_ENDPOINTS={self.endpoints}", f"PYTHONPATH={package}", sys.executable, "-B",
-                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT)
+                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT, *self.passing_refusals)
 
     def turns(self):
         path = self.folder / "turns"
@@ -55,19 +59,31 @@ class OnConclaved(Rig):
             weights[slot] = int(weight)
             self.assertLessEqual(sum(weights.values()), LIMIT, f"line {number}")
 
-    def check_batches(self):
-        """The test would prove little if every waiter had admitted itself."""
+    def admissions(self):
+        """Each pair of users of whom the first has admitted a waiter of the second."""
+        last = "+sem/jobs/h/end"
+        self.do(*ROOT, "put", last, "")
         self.start(BIN / "conclave", "--endpoints", self.endpoints, *ROOT, "watch", "--prefix", "+sem/jobs/h/", "--rev", 1,
-                   output="history")
-        self.until("a batch in the history", lambda: "\nbatch=" in (self.folder / "history").read_text())
+                   "-w", "json", output="history")
+        history = self.folder / "history"
+        self.until("the history", lambda: base64.b64encode(last.encode()).decode() in history.read_text().rpartition("\n")[0])
+        users = collections.defaultdict(list)
+        for line in history.read_text().splitlines():
+            for event in json.loads(line)["Events"] or []:
+                if value := base64.b64decode(event["kv"].get("value", "")).decode():
+                    users[event["kv"]["create_revision"]].append(dict(field.split("=", 1) for field in value.splitlines())["label"])
+        # The first waiter's own key comes first in its transaction.
+        return {(first, other) for first, *others in users.values() for other in others}
+
+    def check_rights_on_leases(self, admissions):
+        self.assertEqual({first for first, other in admissions if other == "private"}, {"private"})
 
     def test_nobody_starves_and_the_limit_holds(self):
-        former = [release for release in ("0.4", "0.5") if (RELEASES / release / "conclave").exists()]
-        self.assertIn("0.5", former, "see tests/releases/build_release.sh")
-        print("with", ", ".join(former), file=sys.stderr)
+        for release in FORMER:
+            self.assertTrue((RELEASES / release / "conclave").exists(), f"build {release} with build_release.sh")
         members = self.start_store(self.server, 3)
         programs = {name: (BIN, HERE.parents[1] / "python", 8) for name in ("first", "second", "private")}
-        programs |= {f"former-{release}": (RELEASES / release, HERE / release / "python/package.zip", 3) for release in former}
+        programs |= {f"former-{release}": (RELEASES / release, HERE / release / "python/package.zip", 3) for release in FORMER}
         self.make_roles(programs)
         contenders = {name: self.start_contenders(name, *program) for name, program in programs.items()}
         self.await_turns_of_all(contenders)
@@ -84,7 +100,9 @@ class OnConclaved(Rig):
         self.until("no key but the limit",
                    lambda: self.output(*ROOT, "get", "--prefix", "--keys-only", "+sem/").split() == ["+sem/jobs/limit"])
         self.check_turns()
-        self.check_batches()
+        admissions = self.admissions()
+        self.assertTrue({("first", "second"), ("second", "first")} & admissions, "no user has admitted another")
+        self.check_rights_on_leases(admissions)
         (self.folder / "exit").touch()
         for process in contenders.values():
             self.assertEqual(process.wait(), 0, self.recent())
@@ -92,3 +110,8 @@ class OnConclaved(Rig):
 
 class OnEtcd(OnConclaved):
     server = PEERS / "etcd"
+    # While members of etcd restart, a client of any release may get these even after a new login.
+    passing_refusals = ("invalid auth token", "user name is empty")
+
+    def check_rights_on_leases(self, admissions):
+        """Not every version of etcd checks them in a nested transaction."""

@@ -218,13 +218,13 @@ class CalmCrowd final : public Simulation {
   std::list<SemaphoreProcess> processes_;
 };
 
-// The timers that repair a missed wake-up take 100 ms or more, so this run would notice one.
+// The timers that repair a missed wake-up take 25 ms or more, so this run would notice one.
 SimReport run_calm_crowd(std::uint64_t seed) {
   CalmCrowd crowd(seed, crowd_habits(seed), 8, 2 + static_cast<std::int64_t>(seed % 7));
   crowd.advance(2s);
   const SemaphoreTally& tally = crowd.checker.tally;
-  if (tally.longest_stall > 40ms) crowd.fail("the first waiter slept although it had room");
-  if (tally.longest_wake_up > 40ms) crowd.fail("a waiter slept although it was admitted");
+  if (tally.longest_stall > 20ms) crowd.fail("the first waiter slept although it had room");
+  if (tally.longest_wake_up > 20ms) crowd.fail("a waiter slept although it was admitted");
   crowd.report.counts = {{"batches", tally.batches}, {"ended", tally.ended}};
   return crowd.report;
 }

@@ -420,6 +420,49 @@ TEST_F(BatchTest, EndsAtAWaiterThatAdmitsItself) {
   }
 }
 
+TEST_F(BatchTest, AfterAReleasePassesNobodyWhoHasJoinedLate) {
+  set_limit(4);
+  Contender& leaves = join({.weight = 4});
+  Contender& first = join();
+  Contender& late = contenders_.emplace_back(store_, PermitConfig{.demand = {.weight = 4}});
+  const SendTxn look = late.request().value();
+  late.answer(look, store_.txn(look.txn));
+  ASSERT_TRUE(store_.txn({.success = {Put{.key = "another revision"}}}));
+  join();
+  wake(first);
+  late.run();
+  release(leaves);
+  first.hear_of_deletion(leaves.machine().key());
+  first.run();
+  EXPECT_EQ(slots(), Slots{0});
+}
+
+TEST_F(BatchTest, ASessionDoesNotTrustItsCacheAfterARestore) {
+  for (const bool has_caught_up : {false, true}) {
+    contenders_.clear();
+    store_ = {};
+    set_limit(3);
+    const auto cache = std::make_shared<SessionCache>();
+    const auto try_once = [&]() -> Contender& {
+      return join_with({.only_if_free = true, .cache = cache, .fewest_cached_holders = 1});
+    };
+    Contender& first = join();
+    Contender& second = join();
+    join();
+    const sim::ModelStore backup = store_;
+    release(first);
+    release(second);
+    release(try_once());
+    ASSERT_TRUE(cache->holders);
+    store_ = backup;
+    while (has_caught_up && store_.revision() <= cache->revision) {
+      ASSERT_TRUE(store_.txn({.success = {Put{.key = "another revision"}}}));
+    }
+    EXPECT_EQ(try_once().ended(), Errc::would_block);
+    EXPECT_EQ(cache->revision, store_.revision());
+  }
+}
+
 TEST_F(BatchTest, IncludesNobodyOnceFailuresAreCounted) {
   set_limit(3);
   Contender& leaves = join({.weight = 3});
