@@ -19,7 +19,7 @@ help:
 	@echo "make sim         seeds of a whole simulated cluster (200; make sim SEEDS=n for more)"
 	@echo "make chaos       real databases, gateways and rollouts under random faults (three seeds, ten minutes; needs root)"
 	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
-	@echo "make bench       build, then measure against etcd (three quarters of an hour on a quiet machine)"
+	@echo "make bench       build, then measure against etcd (an hour on a quiet machine)"
 	@echo "make bench-failover  measure PostgreSQL's failovers beside Patroni's (a quiet machine; needs root)"
 	@echo "make check-long  the tests that take longer; PART=… runs one of those that scripts/check_long.sh lists"
 	@echo "make check-platforms  build and test elsewhere; PART=… runs one of: $(PLATFORMS)"
