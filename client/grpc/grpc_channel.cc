@@ -163,6 +163,8 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
     no_more_ = true;
     if (!std::exchange(is_corked_, false)) return write_next();
     started_ = true;
+    // A corked call begins only here, and may make a new connection.
+    const OwnConnectionScope scope;
     write_next();
     resume();
   }
