@@ -16,6 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include <unistd.h>
+
 #include "conclave/client/client.h"
 #include "conclave/election/election.h"
 #include "conclave/lock/mutex.h"
@@ -327,7 +329,9 @@ class Round {
 
   conclave::Result<conclave::Lock> lock_new_name(conclave::Session& session) const {
     static std::atomic<int> names = 0;
-    return conclave::Mutex(session, settings_.name + "-order-" + std::to_string(++names)).acquire();
+    // Several processes run on one cluster, one after another, and none may reuse a name.
+    static const std::string prefix = "-order-" + std::to_string(::getpid()) + "-";
+    return conclave::Mutex(session, settings_.name + prefix + std::to_string(++names)).acquire();
   }
 
   // Returns whether the turn counts.

@@ -21,8 +21,10 @@ constexpr const char* kOtherRows[] = {"tries", "command", "idle"};
 
 // A run is slower than the release's if it reaches less than this share of its rate.
 constexpr double kSlowerBelow = 0.9;
-// This many pairs that are not slower show that there is no loss.
-constexpr int kAcquittingPairs = 2;
+// There is no loss if the pairs that are not slower lead by this many.
+constexpr int kAcquittingLead = 2;
+// A row that is still undecided after this many pairs has not lost.
+constexpr int kMostPairs = 25;
 // A turn of a single lock waits for one write to acquire, and for one to release.
 constexpr double kWritesPerTurn = 2;
 
@@ -85,6 +87,8 @@ void add_rows_beside_holders(std::vector<LockRow>& rows, std::int64_t many) {
 struct PairCounts {
   int all = 0;
   int slower = 0;
+
+  int lead_of_slower() const { return slower - (all - slower); }
 };
 
 PairCounts count_pairs(const LibraryRuns& runs, const std::string& round) {
@@ -110,10 +114,8 @@ void add_release(Row& row, const LibraryRuns& runs, const std::string& round) {
   const PairCounts pairs = count_pairs(runs, round);
   row.metrics.push_back({"pairs of runs", "", static_cast<double>(pairs.all), Better::lower,
                          /*is_context=*/true});
-  // Slower pairs count only while too few others have shown that there is no loss.
-  const bool is_acquitted = pairs.all - pairs.slower >= kAcquittingPairs;
-  row.metrics.push_back(
-      {kEvidenceOfLoss, "pairs", is_acquitted ? 0.0 : pairs.slower, Better::lower});
+  const double evidence = std::max(0, pairs.lead_of_slower());
+  row.metrics.push_back({kEvidenceOfLoss, "pairs", evidence, Better::lower});
 }
 
 void add_peers(Row& row, const LockRow& plan, const RoundFigures& ours,
@@ -182,8 +184,9 @@ bool names_a_lock_row(const Parameters& parameters, const std::string& name) {
 
 bool needs_another_pair(const LibraryRuns& runs, const std::string& round) {
   const PairCounts pairs = count_pairs(runs, round);
-  return pairs.slower > 0 && pairs.slower < kPairsOfALoss &&
-         pairs.all - pairs.slower < kAcquittingPairs;
+  const int lead = pairs.lead_of_slower();
+  return pairs.slower > 0 && pairs.all < kMostPairs && -kAcquittingLead < lead &&
+         lead < kPairsOfALoss;
 }
 
 const RoundFigures* median_run(const LockRuns& runs, const std::string& round) {

@@ -19,9 +19,8 @@ inline constexpr char kShareOfLimit[] = "share of the limit";
 inline constexpr char kTimeGrowth[] = "growth of p50";
 inline constexpr char kCpuGrowth[] = "growth of client CPU";
 
-// A row has lost against the last release if this many pairs of runs are more than a tenth slower,
-// before two are not. Even if noise made every other pair slower, that would happen to 3 rows in
-// 1,000.
+// A row has lost against the last release if the pairs of runs that are more than a tenth slower
+// outnumber the other pairs by this many.
 inline constexpr int kPairsOfALoss = 11;
 inline constexpr char kEvidenceOfLoss[] = "evidence of a loss";
 

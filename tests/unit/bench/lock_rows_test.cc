@@ -68,6 +68,16 @@ TEST(LockRows, NoiseOfAQuarterFailsNoRun) {
   }
 }
 
+TEST(LockRows, ALossOfAFifthIsMostlyFoundDespiteThatNoise) {
+  std::mt19937 random(1);
+  const auto noisy = [&] { return 0.8 * (750 + static_cast<double>(random() % 500)); };
+  int found = 0;
+  for (int run = 0; run < 1'000; ++run) {
+    if (!failures_of("lock-1", pairs_of_runs(noisy)).empty()) ++found;
+  }
+  EXPECT_GT(found, 600);
+}
+
 TEST(LockRows, AMissedTargetIsShownAndFailsNothing) {
   LockFigures figures;
   figures.on_conclaved.puts_per_second = {3'000, 4'000, 9'000};
