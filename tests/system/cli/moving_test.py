@@ -1,4 +1,4 @@
-"""Moves from etcd and back, by the steps and commands of docs/moving.md."""
+"""Moves from etcd and back, by the steps and commands of docs/etcd.md."""
 import base64
 import fcntl
 import gzip
@@ -22,7 +22,7 @@ CONCLAVE = BIN / "conclave"
 
 
 def example_of(section: str) -> str:
-    text = (ROOT / "docs/moving.md").read_text().split(f"\n## {section}\n")[1]
+    text = (ROOT / "docs/etcd.md").read_text().split(f"\n## {section}\n")[1]
     return re.sub(r"(?m)^(\$| +) ", "", text.split("```console\n")[1].split("```")[0])
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/moving.md from Debian's etcd to the server's package, and removes both again: see in_container.sh.
+# Follows docs/etcd.md from Debian's etcd to the server's package, and removes both again: see in_container.sh.
 set -euxo pipefail
 cd /opt
 apt_get() { apt-get -y -qq -o Dpkg::Use-Pty=0 "$@" > /dev/null; }
@@ -14,7 +14,7 @@ test "$(state conclaved) $(systemctl is-enabled conclaved)" = 'inactive disabled
 
 printf 'ETCD_%s_CLIENT_URLS=http://127.0.0.1:12379\n' LISTEN ADVERTISE >> /etc/default/etcd
 systemctl restart etcd
-sed -En '/^## Moving in/,/^## Moving out/s/^(\$|   ) //p' /usr/share/doc/conclave/docs/moving.md | sh -ex
+sed -En '/^## Moving in/,/^## Moving out/s/^(\$|   ) //p' /usr/share/doc/conclave/docs/etcd.md | sh -ex
 test "$(conclave get origin --print-value-only)" = etcd
 
 # Data that lie one folder too high are not passed over.
