@@ -145,7 +145,7 @@ def check_errors(findings: list[str]) -> None:
 def check_key_roots(findings: list[str], files: list[pathlib.Path]) -> None:
     """A root that the table lacks is unknown to the mirror and the console."""
     table = (ROOT / ROOTS_TABLE).read_text()
-    manual = (ROOT / "docs/keys.md").read_text()
+    manual = (ROOT / "docs/other-languages.md").read_text()
     roots = re.findall(rf'(\w+) = "({KEY_ROOT})"', table)
     if not roots:
         findings.append(f"{ROOTS_TABLE}: no root is written in the form that this check knows")
@@ -153,7 +153,7 @@ def check_key_roots(findings: list[str], files: list[pathlib.Path]) -> None:
         if not re.search(rf"\.prefix = {constant}\b", table):
             findings.append(f"{ROOTS_TABLE}: kAll lacks {constant}")
         if not re.search(rf"^\|.*`{re.escape(root)}", manual, re.M):
-            findings.append(f"docs/keys.md: its table lacks the root {root}")
+            findings.append(f"docs/other-languages.md: its table lacks the root {root}")
     product = tuple(f"{folder}/" for folder in [*ROOM_FOLDERS, "hooks", "python"])
     for path in files:
         name = str(path.relative_to(ROOT))
