@@ -37,9 +37,9 @@ class ManualGateways(Rig):
         text = re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=^:))\d+", lambda number: str(ports[number[0]]), text, flags=re.M)
         return text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib/", "").replace("/run/", "./")
 
-    def configure(self, name: str, page: str = "gateways.md", folder: str = ".", before: str = "") -> int:
+    def configure(self, name: str, folder: str = ".", before: str = "") -> int:
         """Writes the manual's file with this test's ports, and returns that of the gateway."""
-        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs" / page).read_text(), re.S)
+        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs/gateways.md").read_text(), re.S)
         port = self.port()
         (self.folder / folder / name).write_text(before + self.localized(text, port))
         return port
@@ -62,9 +62,9 @@ class ManualGateways(Rig):
         self.until(f"a gateway on {port}", lambda: get(port, "/")[0] != 0)
         return port
 
-    def start_caddy(self, page: str, folder: str) -> int:
-        port = self.configure("Caddyfile", page, folder, f"{{\nadmin 127.0.0.1:{self.port()}\ndefault_bind 127.0.0.1\n}}\n")
-        self.start(CONDA / "caddy", "run", "--config", f"{folder}/Caddyfile")
+    def start_caddy(self, path: str) -> int:
+        port = self.configure(path, before=f"{{\nadmin 127.0.0.1:{self.port()}\ndefault_bind 127.0.0.1\n}}\n")
+        self.start(CONDA / "caddy", "run", "--config", path)
         return self.listening(port)
 
     def nginx_by_render(self) -> int:
@@ -87,7 +87,7 @@ class ManualGateways(Rig):
         return self.listening(port)
 
     def start_haproxy_master(self) -> int:
-        port = self.configure("haproxy.cfg", "render.md", "etc/haproxy")
+        port = self.configure("etc/haproxy/haproxy.cfg")
         self.first_file("haproxy-backends", "etc/haproxy/backends.cfg")
         self.start(DEBIAN / "haproxy", "-W", "-db", "-S", "unix@haproxy-master.sock",
                    "-f", "etc/haproxy/haproxy.cfg", "-f", "etc/haproxy/backends.cfg")
@@ -96,18 +96,18 @@ class ManualGateways(Rig):
 
     def haproxy_by_render(self) -> int:
         port = self.start_haproxy_master()
-        self.bridge("render haproxy-backends", "render.md")
+        self.bridge("render haproxy-backends")
         return port
 
     def caddy_by_dns(self) -> int:
         self.bridge("dns")
-        return self.start_caddy("gateways.md", ".")
+        return self.start_caddy("Caddyfile")
 
     def caddy_by_render(self) -> int:
         self.first_file("caddy-upstreams", "etc/caddy/upstreams")
-        port = self.start_caddy("render.md", "etc/caddy")
+        port = self.start_caddy("etc/caddy/Caddyfile")
         self.stand_in("reload-caddy", "exec caddy reload --config etc/caddy/Caddyfile")
-        self.bridge("render caddy-upstreams", "render.md")
+        self.bridge("render caddy-upstreams")
         return port
 
     def caddy_by_whole_file(self) -> int:

@@ -108,7 +108,7 @@ class Long(Promise):
     def test_haproxy_misses_no_reload_that_follows_another(self) -> None:
         self.start_store(BIN / "conclaved")
         port = self.start_haproxy_master()
-        words = self.command("render haproxy-backends", "render.md")
+        words = self.command("render haproxy-backends", "gateways.md")
         for pause_ms in range(0, 200, 25):
             for body in f"first-{pause_ms}", f"second-{pause_ms}":
                 (self.folder / "next").write_text(
