@@ -25,7 +25,7 @@ class Installed(PythonRig):
     def assert_runs_the_readme(self) -> None:
         [example] = re.findall(r"```python\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)
         (self.folder / "example.py").write_text(example)
-        self.assertRegex(self.run_ok(self.python, "example.py"), r"fence \d+")
+        self.assertRegex(self.run_ok(self.python, "example.py"), r"fencing token \d+")
 
 
 class Wheel(Installed):
