@@ -176,11 +176,11 @@ struct CandidateStatus {
   bool waits_for_better = false;
   // The candidate is healthy, but may not lead because its data may be too old.
   bool held_by_max_lag = false;
-  // `hindrance` as one word for programs, such as "unhealthy"; docs/keys.md lists the words. This
-  // field is set even if the cluster does not remember the candidate.
+  // `hindrance` as one word for programs, such as "unhealthy"; recipes/election/KEYS.md lists the
+  // words. This field is set even if the cluster does not remember the candidate.
   std::string reason{};
 
-  // What the candidate's hooks report (docs/hooks.md). Set only while the candidate is running.
+  // What the candidate's hooks report (hooks/README.md). Set only while the candidate is running.
   std::vector<std::string> warnings{};
   std::string check_error{};  // why the health check fails
   std::string hook_error{};   // why the last hook that changes the service's role has failed
@@ -376,7 +376,7 @@ class Election {
   static Result<PauseChange> resume(Store& store, const std::string& name,
                                     const PauseOptions& options = {});
 
-  // Lets a leader with `copies` and a set-copies hook (docs/hooks.md) acknowledge writes without
+  // Lets a leader with `copies` and a set-copies hook (hooks/README.md) acknowledge writes without
   // replicas, and blocks until it does. From then on, no replica is promoted without those writes.
   // This ends by itself when enough replicas have caught up. If they are running now, it lasts
   // until they have gone down and come back, or for 15 minutes if they stay.

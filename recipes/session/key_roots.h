@@ -2,8 +2,9 @@
 
 #include <string_view>
 
-// The key prefixes that Conclave reserves for itself; docs/keys.md describes them. The leading "+"
-// distinguishes them from users' lock names. Use these constants instead of repeating the strings.
+// The key prefixes that Conclave reserves for itself; docs/other-languages.md describes them. The
+// leading "+" distinguishes them from users' lock names. Use these constants instead of repeating
+// the strings.
 namespace conclave::roots {
 
 inline constexpr std::string_view kElections = "+elect/";

@@ -447,7 +447,7 @@ TEST_F(MirrorCase, ALeasedKeyLivesAsLongAsAMirrorRuns) {
   EXPECT_EQ(rig_.copy().size(), 0U);
 }
 
-// The keys below the roots of docs/keys.md.
+// The keys below the roots of docs/other-languages.md.
 class MirrorOfRecipeKeys : public MirrorCase {
  protected:
   void SetUp() override {

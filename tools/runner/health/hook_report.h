@@ -14,7 +14,7 @@
 
 namespace conclave::runner {
 
-// What one run of a hook says beyond its exit status. docs/hooks.md describes the lines.
+// What one run of a hook says beyond its exit status. hooks/README.md describes the lines.
 struct HookReport {
   // The texts are stored in the cluster, so their size is limited.
   static constexpr std::size_t kTextBytesMax = 300;
