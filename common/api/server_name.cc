@@ -10,7 +10,7 @@ namespace {
 
 // Far above the numbers of etcd's own fields.
 constexpr int kServerField = 1000;
-constexpr int kLevelsField = 1001;          // cluster:u32 *( member:u64 level:u32 ), little-endian
+constexpr int kLevelsField = 1001;  // cluster:u32 *( member:u64 level:u32 ), little-endian
 constexpr int kFingerprintField = 1002;
 constexpr int kWarningField = 1010;         // repeated
 constexpr int kEnforcerField = 1020;        // "member" or "proxy"
