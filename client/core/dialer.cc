@@ -108,8 +108,15 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
     stop();
     return call_waiters();
   }
-  last_failure_ = failure_text(endpoints_->name(index), status.message);
-  connections_.note_failed_dial(index, last_failure_);
+  const std::string& name = endpoints_->name(index);
+  const std::string failure = failure_text(name, status.message);
+  connections_.note_failed_dial(index, failure);
+  // A server that refuses the connection, for example because of the client's certificate, explains
+  // more than a dead member does. So only news about that same server replaces its refusal.
+  const bool keeps_refusal = tells_of_no_server(failure) && !last_failure_.empty() &&
+                             !tells_of_no_server(last_failure_) &&
+                             last_failure_.find(name + ": ") == std::string::npos;
+  if (!keeps_refusal) last_failure_ = failure;
   if (!searching_) return;
   const Instant now = executor_->now();
   line.short_pause_ends_at = now + line.backoff.next(*random_);
