@@ -41,10 +41,30 @@ po::options_description describe_all() {
   po::options_description all;
   for (const FlagGroup& group : flag_groups()) all.add(describe(group.title, group.flags));
   po::options_description asked("Help", 80, 44);
-  asked.add_options()("help,h", "this text")("version", "the version");
+  asked.add_options()("help", "this text; -h prints one screen")("version", "the version");
   all.add(asked);
   return all;
 }
+
+// The text of -h has to fit on a screen of 24 lines, together with the shell's next prompt.
+constexpr const char* kShortHelp =
+    "usage: conclaved [--FLAG VALUE | --FLAG=VALUE]...\n\n"
+    "Serves the etcd v3 API, alone or as a member of a cluster. Without flags, it\n"
+    "listens on http://127.0.0.1:2379 and keeps its data in ./default.conclave.\n\n"
+    "Main flags:\n"
+    "  --name NAME                         name of this member\n"
+    "  --data-dir DIR                      directory for the data\n"
+    "  --listen-client-urls URLS           where clients are served\n"
+    "  --listen-peer-urls URLS             where the other members are served\n"
+    "  --initial-advertise-peer-urls URLS  where the other members reach this one\n"
+    "  --initial-cluster NAME=URL,...      all members of a new cluster\n"
+    "  --cert-file FILE, --key-file FILE   the TLS certificate and its key\n"
+    "  --config-file FILE                  read all flags from this file\n"
+    "  --version                           print the version\n\n"
+    "Example:\n"
+    "  conclaved --data-dir /srv/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
+    "conclave setup cluster writes the settings for a cluster with TLS.\n"
+    "conclaved --help lists all flags, and has more examples.\n";
 
 std::string help_text() {
   std::ostringstream text;
@@ -409,7 +429,8 @@ Result<CommandLine> parse_command_line(const std::vector<std::string>& arguments
                                        const Environment& environment) {
   Result<GivenFlags> given = gather_flags(arguments, environment);
   if (!given) return given.error();
-  if (given->asks_for_help) return CommandLine{std::nullopt, help_text()};
+  if (given->asks_for_all_flags) return CommandLine{std::nullopt, help_text()};
+  if (given->asks_for_help) return CommandLine{std::nullopt, kShortHelp};
   if (given->asks_for_version) {
     return CommandLine{std::nullopt, "conclaved " CONCLAVE_VERSION "\nAPI: etcd v3\n"};
   }

@@ -263,6 +263,7 @@ Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
   std::erase_if(*split_arguments, [&gatherer](const Argument& argument) {
     const bool is_help = argument.name == "help" || argument.name == "h";
     gatherer.flags().asks_for_help |= is_help;
+    gatherer.flags().asks_for_all_flags |= argument.name == "help";
     gatherer.flags().asks_for_version |= argument.name == "version";
     return is_help || argument.name == "version";
   });

@@ -24,6 +24,7 @@ struct GivenFlags {
   std::vector<std::string> notices;       // for the log: which settings were ignored, and why
   std::vector<std::string> misspellings;  // those of the notices that are about a typing error
   bool asks_for_help = false;
+  bool asks_for_all_flags = false;  // with --help; -h alone asks for one screen
   bool asks_for_version = false;
 };
 
