@@ -90,6 +90,10 @@ int main(int argc, char** argv) {
   }
   explain_failures_with(unread_variables(*arguments, process_variable));
   conclave::explain_remarks_with(take_explanation);
+  // `setup` finds its cluster in its own files, and `completion` runs while the user types.
+  if (!arguments->verb->name.starts_with("setup ") && arguments->verb->name != "completion") {
+    comment_on_connecting(*arguments, default_address_warnings(*arguments, process_variable));
+  }
   for (const std::string& warning : arguments->warnings) say("warning: " + warning);
   for (const std::string& hint : likely_mistakes(*arguments)) say("hint: " + hint);
   arguments->command_line = command_line(argc, argv);

@@ -26,6 +26,8 @@ constexpr const char* kOperand = " operand";
 
 constexpr Flag kHelpRow{kHelpFlag, {.letter = 'h', .help = "print this and exit"}};
 
+constexpr std::string_view kCommandFlagsHint = " (flags of the command go after --)";
+
 bool is_flag(const std::string& word) {
   return word.size() > 1 && word[0] == '-';
 }
@@ -33,6 +35,20 @@ bool is_flag(const std::string& word) {
 // Whether `word` is the flag, without a value.
 bool names(const std::string& word, const Flag& flag) {
   return word == dashed(flag) || (flag.letter != 0 && word == std::string{'-', flag.letter});
+}
+
+// For messages: "--ttl", "-q (--quiet)".
+std::string both_spellings(const Flag& flag) {
+  if (flag.letter == 0) return dashed(flag);
+  return std::string{'-', flag.letter} + " (" + dashed(flag) + ")";
+}
+
+// The flag that `word` gives, with or without a value; null if it gives none of `flags`.
+const Flag* flag_given_by(const std::string& word, std::span<const Flag> flags) {
+  if (!is_flag(word)) return nullptr;
+  const std::string name = word.substr(0, word.starts_with("--") ? word.find('=') : 2);
+  const auto found = std::ranges::find_if(flags, [&](const Flag& it) { return names(name, it); });
+  return found == flags.end() ? nullptr : &*found;
 }
 
 // Respells the flags so that Boost reads them as etcdctl does. Left to itself, it takes the "a" of
@@ -178,7 +194,9 @@ class Parser {
     arguments_.help_is_short = std::ranges::count(words_, "-h") > 0;
     if (auto found = find_verb(); !found) return found.error();
     collect_flags();
+    find_program();
     if (auto read = read_words(); !read) return read.error();
+    if (auto checked = check_flags_after_program(); !checked) return checked.error();
     if (arguments_.help) return std::move(arguments_);
     if (auto read = read_environment(); !read) return read.error();
     if (auto checked = check_operands(); !checked) return checked.error();
@@ -187,6 +205,7 @@ class Parser {
       if (auto checked = check_combinations(); !checked) return checked.error();
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
+    if (!write_out_pointer_.empty()) warn(write_out_pointer_);
     return std::move(arguments_);
   }
 
@@ -195,6 +214,10 @@ class Parser {
     // A terminal would write the rest of the message over its beginning.
     for (auto at = what.find('\r'); at != std::string::npos; at = what.find('\r', at)) {
       what.replace(at, 1, "\\r");
+    }
+    if (!what.ends_with('?') && what.find(kCommandFlagsHint) == std::string::npos) {
+      if (!flags_after_program_.empty()) what += kCommandFlagsHint;
+      if (!write_out_pointer_.empty()) what += "; " + write_out_pointer_;
     }
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
@@ -278,7 +301,9 @@ class Parser {
                             std::ranges::any_of(global_flags(), is_meant) ||
                             std::ranges::any_of(verbs_, takes_it);
       if (is_flag(name) && !is_known) {
-        return wrong("unknown flag " + name + suggested_flag(flags_of_no_verb(), words_[i]));
+        const std::string pointer = pointer_for_flag(nullptr, name);
+        return wrong("unknown flag " + name +
+                     (pointer.empty() ? suggested_flag(flags_of_no_verb(), words_[i]) : pointer));
       }
       if (takes_next_word(words_[i])) ++i;
     }
@@ -318,6 +343,73 @@ class Parser {
     return *found;
   }
 
+  // Without "--", the first word beyond the verb's operands names the program to run. The flags
+  // after that word are still read as ours, although their author may mean them for the program.
+  void find_program() {
+    const Verb* const verb = arguments_.verb;
+    if (verb == nullptr) return;
+    std::size_t plain_words = 0;
+    for (std::size_t i = 0; i < words_.size(); ++i) {
+      const std::string& word = words_[i];
+      if (!is_flag(word)) {
+        if (verb->takes_command && plain_words++ == operand_words(*verb).size()) program_at_ = i;
+        continue;
+      }
+      const Flag* const flag = flag_given_by(word, flags_);
+      if (flag == nullptr) continue;
+      if (program_at_) flags_after_program_.push_back(*flag);
+      if (*flag == kHelpFlag && plain_words > 0) help_follows_operand_ = true;
+      if (flag->kind == ValueKind::boolean) continue;
+      std::string value = word.substr(word.size() > 2 && word[2] == '=' ? 3 : 2);
+      if (names(word, *flag) && ++i < words_.size()) value = words_[i];
+      if (word.starts_with("-w") && !program_at_) {
+        write_out_pointer_ = pointer_for_write_out(*verb, value);
+      }
+    }
+  }
+
+  // A line that would skip its program is refused, since it would exit with 0. A line that runs its
+  // program only gets a warning, since scripts may put our flags last on purpose.
+  Result<void> check_flags_after_program() {
+    if (!program_at_) return {};
+    const std::string program = go_quoted(words_[*program_at_]);
+    const auto skips_program = [&](const Flag& flag) {
+      return wrong("nothing was run: " + both_spellings(flag) + " is a flag of conclave, and " +
+                   "with it the command " + program + " is not started" +
+                   std::string(kCommandFlagsHint));
+    };
+    // If an empty variable has left out an operand, -h stands before the word taken for a program.
+    if (arguments_.help) return help_follows_operand_ ? skips_program(kHelpRow) : Result<void>();
+    const auto is_not_passed = [&](const std::string& word) {
+      warn(word + " is read by conclave, and is not passed to " + program +
+           "; write conclave's flags first, then --, then the command");
+    };
+    for (const Flag& flag : flags_after_program_) {
+      const Flag& meant = flag.name == alias_ ? flag_of(alias_target_) : flag;
+      const bool is_action = meant.acts_on_existing && !meant.runs_command;
+      if (is_action && arguments_.is_in_effect(meant)) return skips_program(flag);
+      is_not_passed(both_spellings(flag));
+    }
+    if (has_dashes_) is_not_passed("--");
+    return {};
+  }
+
+  // `word` is the flag as Boost reports it.
+  Error unknown_flag(const std::string& word) {
+    const Verb* const verb = arguments_.verb;
+    // The value is cut off: it may be a password.
+    const std::string typed = word.substr(0, word.find('='));
+    const auto is_typed = [&](const std::string& each) { return each.starts_with(typed); };
+    const auto own_words = std::span(words_).first(program_at_.value_or(words_.size()));
+    const std::string pointer = pointer_for_flag(verb, typed);
+    if (!pointer.empty() && std::ranges::any_of(own_words, is_typed)) {
+      return wrong("unknown flag " + typed + pointer);
+    }
+    if (verb == nullptr) flags_.push_back({BooleanFlag("version"), {}});
+    const std::string hint(verb != nullptr && verb->takes_command ? kCommandFlagsHint : "");
+    return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
+  }
+
   Result<void> read_words() {
     options::options_description description;
     for (const Flag& flag : flags_) {
@@ -340,15 +432,7 @@ class Parser {
         if (auto taken = take(option); !taken) return taken;
       }
     } catch (const options::unknown_option& error) {
-      std::string hint;
-      if (arguments_.verb != nullptr && arguments_.verb->takes_command) {
-        hint = " (flags of the command go after --)";
-      }
-      if (arguments_.verb == nullptr) flags_.push_back({BooleanFlag("version"), {}});
-      // The value is cut off: it may be a password.
-      const std::string word = error.get_option_name();
-      const std::string typed = word.substr(0, word.find('='));
-      return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
+      return unknown_flag(error.get_option_name());
     } catch (const options::error_with_option_name& error) {
       return wrong("flag " + error.get_option_name() + " lacks its value or has one too many");
     } catch (const std::exception& error) {
@@ -544,6 +628,10 @@ class Parser {
   std::vector<std::string> after_dashes_;
   bool has_dashes_ = false;
   bool begins_with_help_ = false;
+  std::optional<std::size_t> program_at_;  // in words_; nullopt if no program stands before "--"
+  std::vector<Flag> flags_after_program_;
+  bool help_follows_operand_ = false;
+  std::string write_out_pointer_;  // not empty if -w seems to be meant as in another tool
   std::string_view alias_;
   std::string_view alias_target_;
   std::vector<Flag> flags_;

@@ -93,6 +93,7 @@ struct FlagDetails {
   // With this flag the verb works only on what is stored already, and so can make no second lock.
   // An exclusive name among its operands then gets a warning instead of being refused.
   bool acts_on_existing = false;
+  bool runs_command = false;  // COMMAND runs although acts_on_existing is set
   // What must not be given together with it, separated by blanks: the names of flags, words of
   // Verb::operands, or COMMAND. Only one of two flags needs to name the other.
   std::string_view excludes{};

@@ -1,31 +1,78 @@
 #include "conclave/cli/args/unread_variables.h"
 
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
+#include "conclave/client/settings/variables.h"
 
 namespace conclave::cli {
+namespace {
+
+// Other names under which people give the members' addresses. The singular is the usual typing
+// error, since most people have one address.
+constexpr const char* kOtherEndpointVariables[] = {"ETCDCTL_ENDPOINT", "ETCDCTL_PEERS",
+                                                   "ETCDCTL_DISCOVERY_SRV", "CONCLAVE_ENDPOINT"};
+
+// Whether `text`, the value of etcdctl's variable for `flag`, says what is used anyway.
+bool equals_used_value(const Arguments& arguments, const Flag& flag, std::string_view text) {
+  if (flag.kind == ValueKind::duration) {
+    return parse_duration(text) == arguments.get(DurationFlag(flag.name));
+  }
+  if (flag.kind == ValueKind::boolean) return parse_boolean(text) == arguments.is_in_effect(flag);
+  const std::string used = arguments.get(TextFlag(flag.name, flag.kind));
+  return text == used || (flag == kEndpointsFlag && text == "http://" + used);
+}
+
+}  // namespace
 
 std::string unread_variables(const Arguments& arguments, const Environment& environment) {
+  const auto value_of = [&](const std::string& name) {
+    return std::string(trimmed(environment(name).value_or("")));
+  };
   std::string theirs;
   std::string ours;
   int count = 0;
-  for (const TextFlag flag : {kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag, kUserFlag}) {
+  const auto add = [&](const std::string& other, const std::string& own) {
+    theirs.append(count++ == 0 ? "" : ", ").append(other);
+    if (!ours.ends_with(own)) ours.append(ours.empty() ? "" : ", ").append(own);
+  };
+  for (const char* const other : kOtherEndpointVariables) {
+    if (arguments.has(kEndpointsFlag) || value_of(other).empty()) continue;
+    add(other, variable_of(kEndpointsFlag));
+  }
+  for (const Flag& flag : global_flags()) {
     const std::string own = variable_of(flag);
     const std::string other = "ETCDCTL" + own.substr(own.find('_'));
-    const std::string text(trimmed(environment(other).value_or("")));
+    const std::string text = value_of(other);
     const bool is_replaced = flag != kEndpointsFlag && arguments.has(flag);
-    if (text.empty() || is_replaced || text == arguments.get(flag)) continue;
-    const std::string_view comma = count++ == 0 ? "" : ", ";
-    theirs.append(comma).append(other);
-    ours.append(comma).append(own);
-  }
-  // The singular is the usual typing error, since most people have one address.
-  if (count == 0 && !arguments.has(kEndpointsFlag) && environment("CONCLAVE_ENDPOINT")) {
-    theirs = "CONCLAVE_ENDPOINT";
-    ours = variable_of(kEndpointsFlag);
-    count = 1;
+    if (!text.empty() && !is_replaced && !equals_used_value(arguments, flag, text)) add(other, own);
   }
   if (count == 0) return {};
   return theirs + (count == 1 ? " is" : " are") + " set but ignored: conclave reads " + ours;
+}
+
+std::vector<std::string> default_address_warnings(const Arguments& arguments,
+                                                  const Environment& environment) {
+  if (arguments.has(kEndpointsFlag)) return {};
+  const std::string consequence = "; connecting to the default, " + arguments.get(kEndpointsFlag);
+  std::vector<std::string> warnings;
+  if (const std::string unread = unread_variables(arguments, environment); !unread.empty()) {
+    warnings.push_back(unread + consequence);
+  }
+  const std::string path = environment(client::kSettingsFileVariable).value_or("");
+  // These values turn the settings file off on purpose.
+  if (client::counts_as_unset(path) || path == "/dev/null") return warnings;
+  std::error_code failure;
+  std::string why = "is ignored because a login or a TLS file is given";
+  if (!std::filesystem::is_regular_file(path, failure)) {
+    why = failure ? "cannot be read (" + failure.message() + ")" : "is not a regular file";
+  }
+  warnings.push_back(std::string(client::kSettingsFileVariable) + " names " + printable(path) +
+                     ", which " + why + consequence);
+  return warnings;
 }
 
 }  // namespace conclave::cli

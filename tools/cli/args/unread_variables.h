@@ -1,16 +1,22 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "conclave/cli/args/parse.h"
 
 namespace conclave::cli {
 
-// etcdctl's variables for reaching a store, such as ETCDCTL_ENDPOINTS, are not read: a script that
+// etcdctl's variables, such as ETCDCTL_ENDPOINTS, are not read: a script that
 // has them set for another cluster must not take its locks there. But who expects them to count
 // should learn why the store cannot be reached.
 //
 // Returns a sentence that names them; empty if none is set to something else than what is used.
 std::string unread_variables(const Arguments& arguments, const Environment& environment);
+
+// Warnings for a command that will use the default address although the environment seems to name a
+// cluster. A server at the default address would grant locks that this cluster knows nothing of.
+std::vector<std::string> default_address_warnings(const Arguments& arguments,
+                                                  const Environment& environment);
 
 }  // namespace conclave::cli

@@ -160,6 +160,7 @@ int run_lock(const Arguments& arguments) {
   const auto flags = lock_flags(arguments);
   if (!flags) return fail(flags.error());
   if (flags->action == hold || flags->action == detach) return take_lock(arguments, *flags);
+  warn_of_unused_command(arguments);
   if (flags->action != list && flags->action != break_lock) {
     const auto guard = locks::guard_of_token(flags->name, flags->token);
     if (!guard) return fail(guard.error());

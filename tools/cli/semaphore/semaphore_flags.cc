@@ -179,7 +179,8 @@ constexpr Flag kSemaphoreFlags[] = {
     {kSemaphoreResumeFlag,
      {.help = "for use at boot: run only if --id still has a durable permit, and otherwise exit "
               "with status 120",
-      .acts_on_existing = true}},
+      .acts_on_existing = true,
+      .runs_command = true}},
     {kSemaphoreDeadlineFlag,
      {.help = "a durable permit held for longer is overdue, which counts as a failure"}},
     {kSettleFlag,

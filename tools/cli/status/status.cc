@@ -18,6 +18,7 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/status_flags.h"
+#include "conclave/client/settings/variables.h"
 #include "conclave/console/reading/model.h"
 #include "conclave/session/wall_clock.h"
 
@@ -41,6 +42,8 @@ struct StatusFlags {
   bool watches;
   bool shows_all;
   bool is_json;
+  bool redraws;  // with --watch, each status replaces the one before it on the screen
+  bool has_colour;
 };
 
 Result<StatusFlags> status_flags(const Arguments& arguments) {
@@ -48,7 +51,14 @@ Result<StatusFlags> status_flags(const Arguments& arguments) {
   if (!json) return json.error();
   Result<console::InformerOptions> source = informer_options(arguments);
   if (!source) return source.error();
-  return StatusFlags{*std::move(source), arguments.get(kWatchFlag), arguments.get(kAllFlag), *json};
+  const bool takes_escapes = !*json && output_takes_escapes();
+  return StatusFlags{
+      .source = *std::move(source),
+      .watches = arguments.get(kWatchFlag),
+      .shows_all = arguments.get(kAllFlag),
+      .is_json = *json,
+      .redraws = takes_escapes,
+      .has_colour = takes_escapes && client::process_variable("NO_COLOR").value_or("").empty()};
 }
 
 // A heading, and a name with a text in each row.
@@ -56,6 +66,8 @@ struct StatusPart {
   std::string heading;
   std::vector<std::pair<std::string, std::string>> rows{};
   std::size_t shown = 0;
+  bool is_alarming = false;      // the heading tells of a problem
+  std::size_t problem_rows = 0;  // so many of the first rows have a problem
 };
 
 std::string for_how_long(std::int64_t since_ms, std::int64_t now_ms) {
@@ -115,6 +127,7 @@ StatusPart cluster_part(const Model& model, std::int64_t now_ms, bool has_prefix
   } else if (!model.rights.reads_everything()) {
     part.heading += "; this user may read only some keys";
   }
+  part.is_alarming = is_unhealthy || model.error();
   part.rows.reserve(members.size());
   for (const MemberState& one : members) part.rows.emplace_back(one.name, row_text(one));
   return part;
@@ -128,6 +141,8 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
   if (problems == 0 && model.rights.reads != model.rights.scope) {
     part.heading += " among the keys that this user may read";
   }
+  part.is_alarming = problems > 0;
+  part.problem_rows = static_cast<std::size_t>(problems);
   part.rows.reserve(findings.size());
   for (const Finding& finding : findings) {
     std::string name(name_of(finding.section));
@@ -158,6 +173,7 @@ StatusPart section_part(const Model& model, Section section, std::int64_t now_ms
       if (std::ranges::any_of(item.findings, &summary::Finding::is_problem) != with_problem)
         continue;
       part.rows.emplace_back(name, row_text(item, now_ms));
+      if (with_problem) ++part.problem_rows;
     }
   }
   return part;
@@ -190,9 +206,10 @@ void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size
 }
 
 // What `conclave status` prints for people, in at most `lines` lines, but four at least; 0: all of
-// it. `has_prefixes` says that the user has asked for only some keys.
-std::string status_text(const Model& model, std::int64_t now_ms, std::size_t lines,
-                        bool has_prefixes) {
+// it.
+std::string status_text(const StatusFlags& flags, const Model& model, std::int64_t now_ms,
+                        std::size_t lines) {
+  const bool has_prefixes = !flags.source.scope.prefixes.empty();
   std::vector<StatusPart> parts{cluster_part(model, now_ms, has_prefixes)};
   // A store that cannot be read is a problem, and its members may tell why.
   if (model.is_loaded || model.error()) parts.push_back(attention_part(model, now_ms));
@@ -215,11 +232,17 @@ std::string status_text(const Model& model, std::int64_t now_ms, std::size_t lin
     }
   }
   std::string out;
+  const auto add_line = [&](const std::string& line, bool is_problem) {
+    out.append(is_problem && flags.has_colour ? "\x1b[31m" + line + "\x1b[0m" : line);
+    out.push_back('\n');
+  };
   for (const StatusPart& part : parts) {
-    out.append(part.heading).push_back('\n');
-    for (const auto& [name, text] : part.rows) {
-      out.append("  ").append(name).append(2 + width - std::min(width, width_of(name)), ' ');
-      out.append(printable(text)).push_back('\n');
+    add_line(part.heading, part.is_alarming);
+    for (std::size_t row = 0; row < part.rows.size(); ++row) {
+      const auto& [name, text] = part.rows[row];
+      std::string line = "  " + name;
+      line.append(2 + width - std::min(width, width_of(name)), ' ').append(printable(text));
+      add_line(line, row < part.problem_rows);
     }
   }
   return out;
@@ -279,21 +302,19 @@ std::string status_output(const StatusFlags& flags, const console::Model& model,
   if (flags.is_json) return status_json(model);
   const std::size_t rows = terminal_rows().value_or(0);
   const std::size_t lines = rows > 2 ? rows - 2 : kLinesWithoutTerminal;
-  return status_text(model, now_ms, flags.shows_all ? 0 : lines,
-                     !flags.source.scope.prefixes.empty());
+  return status_text(flags, model, now_ms, flags.shows_all ? 0 : lines);
 }
 
 int print_status_changes(const StatusFlags& flags, Client& client, const std::stop_token& stop) {
-  const bool redraws = !flags.is_json && terminal_rows().has_value();
   std::string shown;
   const auto format = [&](const console::Model& model) -> std::string {
     // Ages count as a change only on a terminal. At the time 0 they are all the same.
     const std::int64_t now_ms = session::wall_clock_ms();
-    std::string text = status_output(flags, model, redraws ? now_ms : 0);
+    std::string text = status_output(flags, model, flags.redraws ? now_ms : 0);
     if (text == shown) return "";
     shown = std::move(text);
     // Long lines are cut, so that the top stays on the screen.
-    if (redraws) return "\x1b[H\x1b[J\x1b[?7l" + shown + "\x1b[?7h";
+    if (flags.redraws) return "\x1b[H\x1b[J\x1b[?7l" + shown + "\x1b[?7h";
     return status_output(flags, model, now_ms);
   };
   int status = 0;

@@ -7,8 +7,10 @@
 #include <filesystem>
 #include <iostream>
 #include <iterator>
+#include <memory>
 #include <mutex>
 #include <system_error>
+#include <utility>
 
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -21,7 +23,9 @@
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/client/core/failure_text.h"
+#include "conclave/client/settings/variables.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/supervisor/unreachable_notice.h"
 
 namespace conclave::cli {
 namespace {
@@ -34,6 +38,8 @@ constexpr const char* kNoServerAdvice =
 // the client tells us why its requests fail, and the next line gets the advice.
 struct Advice {
   std::string unread_variables;
+  std::vector<std::string> connection_warnings;                   // not printed yet
+  std::shared_ptr<runner::UnreachableNotice> unreachable_notice;  // null if the user gets none
   std::atomic<bool> may_be_wrong_store = false;
   std::atomic<bool> has_said_line = false;  // since the client was set up
   std::mutex mutex;
@@ -79,6 +85,18 @@ void explain_failures_with(std::string unread_variables) {
   advice().unread_variables = std::move(unread_variables);
 }
 
+void comment_on_connecting(const Arguments& arguments, std::vector<std::string> warnings) {
+  advice().connection_warnings = std::move(warnings);
+  // Under cron every line becomes a mail, even if the cluster is back in time for the run.
+  if (::isatty(STDERR_FILENO) != 1) return;
+  if (arguments.takes(kQuietFlag) && arguments.get(kQuietFlag)) return;
+  advice().unreachable_notice = std::make_shared<runner::UnreachableNotice>(
+      arguments.get(kEndpointsFlag), [](const std::string& line) {
+        // A verb that has printed a line without having a connection has reported the trouble.
+        if (!advice().has_said_line) try_to_tell("conclave: " + line);
+      });
+}
+
 int fail(const Error& error) {
   std::string text = error.message;
   if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
@@ -118,6 +136,16 @@ std::optional<std::size_t> terminal_rows() {
   return size.ws_row;
 }
 
+void warn_of_unused_command(const Arguments& arguments) {
+  if (arguments.command.empty()) return;
+  say("warning: with these flags no command runs, so " + go_quoted(arguments.command.front()) +
+      " is not started");
+}
+
+bool output_takes_escapes() {
+  return terminal_rows().has_value() && client::process_variable("TERM") != "dumb";
+}
+
 Result<std::string> all_of_standard_input() {
   std::string text{std::istreambuf_iterator<char>(std::cin), {}};
   if (std::ferror(stdin) != 0) return Error{Errc::io, "cannot read standard input"};
@@ -155,6 +183,9 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   options.on_request_failed = note_failed_request;
   options.on_clusters_differ = [](const std::string& line) { say("warning: " + printable(line)); };
   options.on_warning = options.on_clusters_differ;
+  for (const std::string& warning : std::exchange(advice().connection_warnings, {})) {
+    say("warning: " + warning);
+  }
   advice().has_said_line = false;
   const bool has_password =
       arguments.has(kPasswordFlag) || options.user != arguments.get(kUserFlag);
@@ -164,6 +195,12 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
     // Without a terminal the answer comes from standard input, which may have Windows line ends.
     options.password = password_in(typed);
     options.fallback_password = typed;
+  }
+  if (const auto notice = advice().unreachable_notice) {
+    options.on_event = [notice](const ClientEvent& event) { notice->observe(event); };
+    // Other verbs may run a check or a hook first, so their second begins with their first failure.
+    const std::string_view verb = arguments.verb->name;
+    if (verb == "lock" || verb == "semaphore" || verb == "once") notice->start_timer();
   }
   return options;
 }
@@ -226,6 +263,7 @@ std::vector<std::pair<std::string, std::string>> connection_variables(const Argu
 Result<Client> connect(const Arguments& arguments) {
   auto options = client_options(arguments);
   if (!options) return options.error();
+  if (advice().unreachable_notice) advice().unreachable_notice->start_timer();
   return Client::connect(std::move(*options));
 }
 

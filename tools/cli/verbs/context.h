@@ -16,6 +16,10 @@ namespace conclave::cli {
 // From now on fail() and say() add this sentence of unread_variables() where they may be the cause.
 // To be called before any thread starts.
 void explain_failures_with(std::string unread_variables);
+// Makes the first client_options() print `warnings`, so that a verb which connects nowhere prints
+// none. If stderr is a terminal and --quiet is not given, it also enables the UnreachableNotice.
+// To be called before any thread starts.
+void comment_on_connecting(const Arguments& arguments, std::vector<std::string> warnings);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
 // Marks an error as the store's answer: its "invalid argument" is a refusal (exit status 1), not a
@@ -29,6 +33,11 @@ void say(const std::string& text);
 std::string take_explanation(const std::string& line);
 // The height of the terminal on standard output, which may say 0; nullopt if that is no terminal.
 std::optional<std::size_t> terminal_rows();
+// For an action, such as --list, that accepts a COMMAND and does not run it.
+void warn_of_unused_command(const Arguments& arguments);
+// Whether standard output is a terminal that understands escape sequences. Call it before any
+// thread starts, since it reads the environment.
+bool output_takes_escapes();
 // All of standard input. Errc::io if it cannot be read, for example because it is closed.
 Result<std::string> all_of_standard_input();
 // Writes to standard output and flushes it. Returns the exit status; a closed pipe is a failure.
