@@ -56,7 +56,7 @@ Result<void> make_log(const DataDirectory& directory, const Identity& identity,
   Result<wal::Recovered> created = wal::Log::open(disk, directory.log(), options);
   if (!created) return created.error();
   wal::Log& log = *created->log;
-  const auto restarted = log.restart_after(head.place().index(), head.place().term());
+  auto restarted = log.restart_after(head.place().index(), head.place().term());
   if (!restarted) return restarted;
   return log.close();
 }
@@ -85,14 +85,14 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
   const replica::Membership members(initial_members(options));
   const replica::NewBeginning beginning{members.encode(), revision_bump};
-  const Result<SnapshotSummary> summary = input->finish(reader, &beginning);
+  Result<SnapshotSummary> summary = input->finish(reader, &beginning);
   if (!summary) return summary;
   const Result<Identity> identity = new_identity(options);
   if (!identity) return identity.error();
   if (!options.wal_dir.empty()) {
     if (Result<void> placed = directory.place_log(options.wal_dir); !placed) return placed.error();
   }
-  if (Result<void> made = make_log(directory, *identity, *reader.head()); !made) {
+  if (Result<void> made = make_log(directory, *identity, reader.head().value()); !made) {
     return made.error();
   }
   if (auto written = directory.write_member(encode(*identity)); !written) return written.error();

@@ -69,7 +69,7 @@ void NameFinder::take(const KeyValue& kv) {
                           has_host(facts_.bridges, location.host) ||
                           match(facts_.machine, location) == Match::yes;
   if (!may_be_own) return;
-  Instance instance = registry::decode_instance(*name, kv).value();
+  Instance instance = registry::decode_instance(name.value(), kv).value();
   const std::uint16_t port = parse_host_port(instance.address).value().port;
   entries_.push_back({kv, std::move(instance), std::move(location), port});
 }

@@ -47,7 +47,7 @@ std::vector<Member> members_without(const Site& site, const std::string& name) {
 Result<Site> with_additional_member(const Site& site, const Member& member) {
   std::vector<std::string> texts{member.text()};
   for (const Member& one : site.members) texts.push_back(one.text());
-  const Result<Site> checked = Site::of(texts);
+  Result<Site> checked = Site::of(texts);
   if (!checked) return checked;
   return with_members(site, checked->members);
 }

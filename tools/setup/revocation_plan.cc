@@ -13,6 +13,13 @@ namespace {
 // them.
 constexpr std::time_t kCutoffMargin_s = std::time_t{5} * 60;
 
+std::string shared_address_warning(const std::string& sharer, const std::string& host,
+                                   const std::string& machine) {
+  return "warning: the member " + sharer + " also has the address " + host +
+         ", so only those member certificates of " + machine +
+         " are revoked that the directory has. If release 0.5 has made others, replace the CA";
+}
+
 }  // namespace
 
 bool revokes_name(const tls::RevocationList& revocations, const std::string& name) {
@@ -70,10 +77,7 @@ Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const S
              normalized_host(one.host) == normalized_host(host);
     });
     if (sharer != site.members.end()) {
-      plan.remarks.push_back(
-          "warning: the member " + sharer->name + " also has the address " + host +
-          ", so only those member certificates of " + machine +
-          " are revoked that the directory has. If release 0.5 has made others, replace the CA");
+      plan.remarks.push_back(shared_address_warning(sharer->name, host, machine));
     } else if (is_news || earlier.covering({.hosts = {normalized_host(host)}}).empty()) {
       plan.revocations.add(tls::revocation_of_host(host, cutoff));
     }

@@ -318,7 +318,7 @@ Result<void> revoke_machine(const IssuingOptions& options, const std::string& ma
   // the cluster does not take the revocation.
   const bool keeps_rights = has_unrevoked_login(name, issuer->record, issuer->revocations);
   const bool has_successor = has_unrevoked_certificate(name, issuer->record, issuer->revocations);
-  const Result<void> shared = issuer->share_revocations(*client);
+  Result<void> shared = issuer->share_revocations(*client);
   if (name != kAdministratorName && !keeps_rights) done = take_rights(*issuer, *client, name);
   if (!shared) return shared;
   if (!done) return done;

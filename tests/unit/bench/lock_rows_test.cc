@@ -61,7 +61,7 @@ TEST(LockRows, ASmallDifferenceNeedsNoFurtherRuns) {
 }
 
 TEST(LockRows, NoiseOfAQuarterFailsNoRun) {
-  std::mt19937 random(1);
+  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): a failure must repeat
   const auto noisy = [&] { return 750 + static_cast<double>(random() % 500); };
   for (int run = 0; run < 1'000; ++run) {
     ASSERT_TRUE(failures_of("lock-1", pairs_of_runs(noisy)).empty()) << run;
@@ -69,7 +69,7 @@ TEST(LockRows, NoiseOfAQuarterFailsNoRun) {
 }
 
 TEST(LockRows, ALossOfAFifthIsMostlyFoundDespiteThatNoise) {
-  std::mt19937 random(1);
+  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): a failure must repeat
   const auto noisy = [&] { return 0.8 * (750 + static_cast<double>(random() % 500)); };
   int found = 0;
   for (int run = 0; run < 1'000; ++run) {

@@ -2,13 +2,13 @@
 
 #include <cstddef>
 #include <cstdio>
-#include <cstdlib>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+#include "conclave/client/settings/variables.h"
 
 namespace conclave::cli {
 
@@ -43,12 +43,7 @@ class TerminalLine {
  private:
   static constexpr char kErase[] = "\r\033[K";
 
-  static bool is_dumb_terminal() {
-    const char* const kind = std::getenv("TERM");
-    return kind != nullptr && std::string_view(kind) == "dumb";
-  }
-
-  bool is_dumb_ = is_dumb_terminal();
+  bool is_dumb_ = client::process_variable("TERM") == "dumb";
   bool is_shown_ = false;
 };
 

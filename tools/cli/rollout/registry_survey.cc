@@ -66,7 +66,7 @@ Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOpt
   // A host that does not drain only names its services in its permit. That is worth one request.
   const bool drains = !host.request.drain_host.empty();
   int pages = 0;
-  const Result<void> read =
+  Result<void> read =
       read_in_pages(client, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
         for (const KeyValue& kv : page.kvs) finder.take(kv);
         if (++pages == 1 && !page.more) next.whole = std::move(page.kvs);
