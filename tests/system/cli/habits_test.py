@@ -92,6 +92,12 @@ class Habits(Rig):
         self.endpoints = f"127.0.0.1:{self.port()},{self.endpoints}"
         self.assertNotIn("cannot reach", self.in_terminal("lock a -- sleep 2", 0))
 
+    def test_asking_each_member_causes_no_notice(self) -> None:
+        self.start_store(BIN / "conclaved")
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.endpoints += f",127.0.0.1:{silent.getsockname()[1]}"
+        self.assertNotIn(NOTICE, self.in_terminal("endpoint health --command-timeout 2s --dial-timeout 2s", 1))
+
     def test_a_slow_condition_before_the_first_request_causes_no_notice(self) -> None:
         self.start_store(BIN / "conclaved")
         (self.folder / "slow").write_text("#!/bin/sh\nsleep 2\n")

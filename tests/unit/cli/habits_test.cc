@@ -132,18 +132,20 @@ TEST_F(HabitsTest, TheWordsOfOtherToolsGetAPointer) {
 
 TEST_F(HabitsTest, EtcdctlsVariablesGetAWarningUnlessAClusterIsNamed) {
   for (const std::string name :
-       {"ENDPOINTS", "ENDPOINT", "DISCOVERY_SRV", "CACERT", "CERT", "KEY", "USER", "PASSWORD",
-        "COMMAND_TIMEOUT", "DIAL_TIMEOUT", "WRITE_OUT", "HEX"}) {
+       {"ENDPOINTS", "ENDPOINT", "DISCOVERY_SRV", "CACERT", "CERT", "KEY", "USER", "PASSWORD"}) {
     variables_ = {{"ETCDCTL_" + name, "1"}};
     EXPECT_THAT(address_warnings("lock a"), ElementsAre(HasSubstr("ETCDCTL_" + name + " is set")));
     EXPECT_THAT(address_warnings("lock a --endpoints h:1"), IsEmpty());
   }
   variables_ = {{"ETCDCTL_PASSWORD", "secret"}};
   EXPECT_THAT(address_warnings("lock a"), ElementsAre(Not(HasSubstr("secret"))));
-  variables_ = {{"ETCDCTL_API", "3"},
-                {"ETCDCTL_ENDPOINTS", "http://127.0.0.1:2379"},
-                {"ETCDCTL_COMMAND_TIMEOUT", "5000ms"}};
-  EXPECT_THAT(address_warnings("lock a"), IsEmpty());
+  for (const char* same : {"http://127.0.0.1:2379", "http://127.0.0.1:2379/", "localhost:2379"}) {
+    variables_ = {{"ETCDCTL_API", "3"},
+                  {"ETCDCTL_ENDPOINTS", same},
+                  {"ETCDCTL_COMMAND_TIMEOUT", "30s"},
+                  {"ETCDCTL_WRITE_OUT", "json"}};
+    EXPECT_THAT(address_warnings("lock a"), IsEmpty());
+  }
 }
 
 TEST_F(HabitsTest, ASettingsFileThatIsNotUsedGetsAWarning) {

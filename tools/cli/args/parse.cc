@@ -379,7 +379,8 @@ class Parser {
                    std::string(kCommandFlagsHint));
     };
     // If an empty variable has left out an operand, -h stands before the word taken for a program.
-    if (arguments_.help) return help_follows_operand_ ? skips_program(kHelpRow) : Result<void>();
+    if (arguments_.help)
+      return help_follows_operand_ && !begins_with_help_ ? skips_program(kHelpRow) : Result<void>();
     const auto is_not_passed = [&](const std::string& word) {
       warn(word + " is read by conclave, and is not passed to " + program +
            "; write conclave's flags first, then --, then the command");

@@ -17,13 +17,13 @@ constexpr const char* kOtherEndpointVariables[] = {"ETCDCTL_ENDPOINT", "ETCDCTL_
                                                    "ETCDCTL_DISCOVERY_SRV", "CONCLAVE_ENDPOINT"};
 
 // Whether `text`, the value of etcdctl's variable for `flag`, says what is used anyway.
-bool equals_used_value(const Arguments& arguments, const Flag& flag, std::string_view text) {
-  if (flag.kind == ValueKind::duration) {
-    return parse_duration(text) == arguments.get(DurationFlag(flag.name));
-  }
-  if (flag.kind == ValueKind::boolean) return parse_boolean(text) == arguments.is_in_effect(flag);
-  const std::string used = arguments.get(TextFlag(flag.name, flag.kind));
-  return text == used || (flag == kEndpointsFlag && text == "http://" + used);
+bool equals_used_value(const Arguments& arguments, TextFlag flag, std::string text) {
+  const std::string used = arguments.get(flag);
+  if (text == used || flag != kEndpointsFlag) return text == used;
+  if (text.starts_with("http://")) text.erase(0, std::string_view("http://").size());
+  if (text.ends_with('/')) text.pop_back();
+  if (text.starts_with("localhost:")) text.replace(0, text.find(':'), "127.0.0.1");
+  return text == used;
 }
 
 }  // namespace
@@ -43,7 +43,9 @@ std::string unread_variables(const Arguments& arguments, const Environment& envi
     if (arguments.has(kEndpointsFlag) || value_of(other).empty()) continue;
     add(other, variable_of(kEndpointsFlag));
   }
-  for (const Flag& flag : global_flags()) {
+  // Only these choose a cluster or a user. A warning about the others would just be noise.
+  for (const TextFlag flag :
+       {kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag, kUserFlag, kPasswordFlag}) {
     const std::string own = variable_of(flag);
     const std::string other = "ETCDCTL" + own.substr(own.find('_'));
     const std::string text = value_of(other);

@@ -18,7 +18,10 @@ constexpr NumberFlag kHashRevFlag{"rev"};
 
 // Connects, and calls `ask` with the endpoints that the flags name. Returns its exit status.
 int ask_endpoints(const Arguments& arguments, const std::function<int(MemberLinks&)>& ask) {
-  auto client = connect(arguments);
+  // connect() would report that nobody answers, because the links have connections of their own.
+  auto options = client_options(arguments);
+  if (!options) return fail(options.error());
+  auto client = Client::connect(*std::move(options));
   if (!client) return fail(client.error());
   auto links = asked_endpoints(*client, arguments);
   if (!links) return fail(links.error());
