@@ -125,6 +125,7 @@ TEST_F(HabitsTest, TheWordsOfOtherToolsGetAPointer) {
   }
   EXPECT_THAT(parse("lock -w 5 a job").value().warnings, ElementsAre(HasSubstr("--timeout 5")));
   EXPECT_THAT(parse("status -w json").value().warnings, IsEmpty());
+  EXPECT_THAT(parse("discover web -w addr").value().warnings, IsEmpty());
   for (const char* line : {"lock a head -n 1", "lock a sh -c job", "lock a curl -o file"}) {
     EXPECT_THAT(complaint(line), testing::AllOf(HasSubstr("go after --"), Not(HasSubstr("write"))));
   }

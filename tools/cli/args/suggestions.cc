@@ -104,7 +104,8 @@ std::string pointer_for_write_out(const Verb& verb, std::string_view value) {
   if (verb_has_flag(verb, kTimeoutFlag) && parse_duration(value)) {
     return meaning + "to limit the wait, write --timeout " + printable(std::string(value));
   }
-  if (!verb_has_flag(verb, kWatchFlag) || with_format(value, {})) return {};
+  const bool is_format = with_format(value, {}) || (verb.name == "discover" && value == "addr");
+  if (!verb_has_flag(verb, kWatchFlag) || is_format) return {};
   return meaning + "to follow changes, write --watch";
 }
 
