@@ -72,7 +72,7 @@ class Site:
         for host in {"none": [], "web": [backends[0]], "web-and-member": [backends[0], members[-1]]}[settings["nat"]]:
             host.is_behind_nat = True
         if backends[0].is_behind_nat:
-            # Conclave takes an instance at a private address that the machine lacks for another machine's.
+            # The outside address is a public one, as in a cloud.
             backends[0].address = "203.0.113.11"
         cluster_kind = Cluster if self.manual.offers("conclave setup cluster") else HandMadeCluster
         self.cluster = cluster_kind(self.manual, members, self.workstation, programs.etcd)

@@ -166,7 +166,11 @@ TEST_P(TurnTest, AWaiterThatLosesItsLeaseIsTold) {
 TEST_P(TurnTest, AWaiterThatGivesUpLeavesNoKey) {
   EXPECT_EQ(lock("name: 'a' lease: 5"), "@1 a/5");
   // The text after the status depends on which side notices the deadline first.
-  EXPECT_TRUE(lock("name: 'a' lease: 6", seconds(1)).starts_with("DEADLINE_EXCEEDED "));
+  const std::string answer = lock("name: 'a' lease: 6", seconds(1));
+  // If etcd 3.4 notices it first, the status is UNKNOWN.
+  EXPECT_TRUE(answer.starts_with("DEADLINE_EXCEEDED ") ||
+              (is_etcd() && answer == "UNKNOWN context deadline exceeded"))
+      << answer;
   await("a/6", false);
 }
 

@@ -2,6 +2,7 @@
 // own server if CONCLAVE_TEST_SERVER names it.
 
 #include <algorithm>
+#include <ctime>
 #include <fstream>
 #include <list>
 #include <sstream>
@@ -306,9 +307,11 @@ TEST_F(ClusterTest, ASavedSnapshotIsWholeAndRestored) {
   const json status = snapshot_status(file("b.db"));
   ASSERT_TRUE(status.contains("revision")) << status;
   EXPECT_EQ(status["revision"], 11);
-  const Ended restored = run({"snapshot", "restore", file("b.db"), "--data-dir", file("new")});
+  const std::string now_s = std::to_string(std::time(nullptr));
+  const Ended restored =
+      run({"snapshot", "restore", file("b.db"), "--data-dir", file("new"), "--time", now_s});
   EXPECT_EQ(restored.status, 0) << restored.output;
-  EXPECT_THAT(restored.output, StartsWith("revision 1000000000011, "));
+  EXPECT_THAT(restored.output, StartsWith("revision " + now_s + "000000, "));
   if (is_ours()) {
     EXPECT_EQ(status["bytes"], saved["size"]);
   }

@@ -93,7 +93,9 @@ TEST_F(CertificatesTest, NeitherProgramFreesOpensslWhenItExits) {
 }
 
 TEST_F(CertificatesTest, AnExpiryIsAnnouncedAndAnExpiredRenewalIsNotUsed) {
-  const std::string ca = install("ca", ca_);
+  // The CA's key in this file would cause a warning of its own.
+  const std::string ca = dir_.path() / "ca.pem";
+  std::ofstream(ca) << ca_.pem();
   const std::string own = install("own", issue_for_loopback("server", 1200));
   const auto server = serve({"--listen-client-urls", url(port_), "--cert-file", own, "--key-file",
                              own, "--trusted-ca-file", ca},
