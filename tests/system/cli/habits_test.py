@@ -96,7 +96,7 @@ class Habits(Rig):
         self.start_store(BIN / "conclaved")
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         self.endpoints += f",127.0.0.1:{silent.getsockname()[1]}"
-        self.assertNotIn(NOTICE, self.in_terminal("endpoint health --command-timeout 2s --dial-timeout 2s", 1))
+        self.assertNotIn(NOTICE, self.in_terminal("endpoint health --command-timeout 2s --dial-timeout 2s", 122))
 
     def test_a_slow_condition_before_the_first_request_causes_no_notice(self) -> None:
         self.start_store(BIN / "conclaved")

@@ -121,7 +121,9 @@ class ClusterRestore : public ::testing::Test {
       words.insert(words.end(), flags.begin(), flags.end());
       const Ended ended = command_.run(words);
       ASSERT_EQ(ended.status, 0) << ended.output;
-      EXPECT_EQ(ended.output.find("revision " + std::to_string(revision) + ", "), 0U)
+      // Without flags, a warning about repeated restores comes first.
+      EXPECT_EQ(ended.output.find("revision " + std::to_string(revision) + ", "),
+                flags.empty() ? ended.output.find('\n') + 1 : 0)
           << ended.output;
     }
     for (std::size_t i = 0; i < new_.size(); ++i) new_.start(i, kToken);

@@ -205,7 +205,11 @@ class Parser {
       if (auto checked = check_combinations(); !checked) return checked.error();
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
-    if (!write_out_pointer_.empty()) warn(write_out_pointer_);
+    // These two verbs refuse a wrong format themselves, and one error is enough.
+    const std::string_view verb = arguments_.verb == nullptr ? "" : arguments_.verb->name;
+    if (!write_out_pointer_.empty() && verb != "discover" && verb != "status") {
+      warn(write_out_pointer_);
+    }
     return std::move(arguments_);
   }
 
