@@ -47,7 +47,9 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
     busy = {RolloutReason::group_busy, refuses + "while " + other->id + " holds a permit"};
   }
   if (busy && group.has_positions) return busy;
-  if (group.is_paused && group.has_positions && std::ranges::any_of(group.members, leads_here)) {
+  // The end of a pause lets a leader hand over, which helps only if another machine can lead.
+  if (group.is_paused && group.has_positions && std::ranges::any_of(group.members, leads_here) &&
+      std::ranges::any_of(group.members, could_lead_elsewhere)) {
     return RolloutRefusal{RolloutReason::group_busy,
                           refuses + "during its pause; end that with conclave elect " +
                               shell_word(group.election) + " --resume"};

@@ -54,12 +54,10 @@ class Elections(Groups):
         self.order("skip", "h1")
         self.ends(self.upgrade(broken, NOTE))
 
-    def test_a_paused_primary_waits_also_if_the_election_can_never_spare_it(self) -> None:
+    def test_a_paused_primary_without_another_candidate_does_not_wait(self) -> None:
         self.candidate(1, "--stay", "--priority-from", "echo 5")
         self.do("elect", "db", "--pause")
         self.order("start")
-        self.is_refused(1, "during its pause")
-        self.do("elect", "db", "--resume")
         self.ends(self.upgrade(1, NOTE))
 
     def test_a_host_that_says_not_now_does_not_keep_moving_the_leader(self) -> None:

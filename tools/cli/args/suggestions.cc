@@ -93,7 +93,7 @@ std::string pointer_for_flag(const Verb* verb, std::string_view typed) {
   if (!verb->takes_command || !verb_has_flag(*verb, kTimeoutFlag)) return {};
   if (is_one_of({"--wait", "-try"})) return "; to limit the wait, write --timeout TIME";
   if (!is_one_of({"-n", "--nb", "--nonblock", "--no-wait"})) return {};
-  const std::string pointer = "; to give up instead of waiting, write --timeout 0";
+  std::string pointer = "; to give up instead of waiting, write --timeout 0";
   // In Consul, -n is the number of holders.
   if (typed != "-n" || (verb->name != "lock" && verb->name != "semaphore")) return pointer;
   return pointer + "; for N holders at once, use conclave semaphore NAME --limit N";
