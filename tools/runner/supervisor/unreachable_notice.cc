@@ -1,9 +1,9 @@
 #include "conclave/runner/supervisor/unreachable_notice.h"
 
 #include <chrono>
-#include <csignal>
 #include <thread>
 
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/display.h"
 #include "conclave/client/core/failure_text.h"
 
@@ -13,15 +13,10 @@ void UnreachableNotice::start_timer() {
   const std::lock_guard lock(mutex_);
   if (has_connected_ || std::exchange(has_started_, true)) return;
   // The verb may block its signals only later, and the new thread must not receive any of them.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  ::pthread_sigmask(SIG_BLOCK, &all, &before);
-  std::thread([self = shared_from_this()] {
+  thread_without_signals<std::thread>([self = shared_from_this()] {
     std::this_thread::sleep_for(std::chrono::seconds(1));
     self->print_unless_connected();
   }).detach();
-  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 void UnreachableNotice::observe(const ClientEvent& event) {
