@@ -34,6 +34,8 @@ struct PlantedBugs {
   bool believe_backup = false;
   // A directory keeps a missing instance whose address another service has got.
   bool keep_reused_address = false;
+  // A directory keeps a missing instance at the address of an instance that an operator drains.
+  bool drain_spares_missing = false;
   // A directory takes an instance that only a backup has brought back for a living one.
   bool revive_departed = false;
   // An instance goes on getting requests while a full store refuses its new status.

@@ -16,6 +16,11 @@ constexpr Duration kSharingTime = std::chrono::minutes(1);
 // somebody renews its lease.
 constexpr Duration kDoubtTime = std::chrono::minutes(10);
 
+// Whether the override would keep requests from a healthy instance.
+bool takes_out(const std::optional<InstanceOverride>& decided) {
+  return !gets_requests(Instance{}, decided);
+}
+
 }  // namespace
 
 InstancePointer DirectoryState::Service::known(const std::string& id) const {
@@ -193,6 +198,9 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   service.available += static_cast<int>(gets) - static_cast<int>(got);
 
   if (entry.announced) {
+    if (!is_instance && takes_out(entry.decided) && !CONCLAVE_PLANTED(drain_spares_missing)) {
+      take_address(now, entry, /*is_new=*/false);
+    }
     if (!is_instance || is_outdated) return;
     const bool returns = missing_at_.contains({entry.announced->address, name.service, name.id});
     const bool was_up =

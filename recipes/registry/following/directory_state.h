@@ -39,6 +39,10 @@ struct KeepRule {
 // before the first of them vanished. From then on each is kept for as long as it is missing, even
 // if others come back.
 //
+// A key may expire after a successor with another id has come to its address. The old id is then
+// missing too, because both may be living workers that share a port. An override that takes the
+// successor out also drops the old id, which would otherwise draw requests throughout a drain.
+//
 // Addresses are used again, and requests must not reach another service. So an instance is not
 // missing either if one of another service has come to its address since its last write. But one
 // process may serve two services. Such a neighbour takes nothing away if it has been there for a
@@ -127,7 +131,7 @@ class DirectoryState {
   template <class Change>
   void update(Instant now, const EntryName& name, Origin origin, Change change);
   bool may_be_alive(Instant now, const Entry& vanished) const;
-  // Called for each write of an instance's key.
+  // Called for each write of an instance's key, and of an override that takes the instance out.
   void take_address(Instant now, const Entry& entry, bool is_new);
   void leave_address(const Instance& instance);
   // Their services and ids.

@@ -64,7 +64,7 @@ void RegistryChecker::changed(const std::vector<Event>& events) {
         const Instance instance =
             registry::decode_instance(*parse_key(event.kv.key), event.kv).value();
         Address& address = addresses_[instance.address];
-        address.services.insert(instance.service);
+        address.instances.insert(event.kv.key);
         address.lowest_revision = std::min(address.lowest_revision, event.kv.mod_revision);
         if (instance.status == InstanceStatus::up) {
           address.last_up = {histories_.size() - 1, event.kv.mod_revision};
@@ -187,13 +187,24 @@ void RegistryChecker::shows(Shown& shown, std::shared_ptr<const DirectoryView> v
 }
 
 void RegistryChecker::check_addresses(const DirectoryView& view) {
-  for (const InstancePointer& other : view.service("c")->instances()) {
-    for (const char* service : {"a", "b"}) {
-      for (const InstancePointer& known : view.service(service)->instances()) {
-        if (known->missing && !other->missing && known->revision < other->revision &&
-            known->instance.address == other->instance.address) {
-          fail("a directory keeps " + known->instance.id + " at the address of another service");
-        }
+  std::vector<InstancePointer> all;
+  for (const auto& [name, service] : view.services()) {
+    all.insert(all.end(), service->instances().begin(), service->instances().end());
+  }
+  for (const InstancePointer& other : all) {
+    if (other->missing || !other->instance.id.starts_with(kNewcomer)) continue;
+    for (const InstancePointer& known : all) {
+      const Instance& instance = known->instance;
+      if (!known->missing || instance.address != other->instance.address) continue;
+      // Within one service, the address goes only to what is written after the old key vanished.
+      const bool is_taken =
+          instance.service == other->instance.service
+              ? changed_at_.at(registry::instance_prefix(instance.service, instance.id)).second <
+                    other->revision
+              : !other->decided && known->revision < other->revision;
+      if (is_taken) {
+        fail("a directory keeps " + known->instance.id + " at the address of " +
+             other->instance.id);
       }
     }
   }
@@ -208,7 +219,7 @@ void RegistryChecker::check_not_revived(Shown& shown, const DirectoryView& view,
       const Address& address = addresses_.at(instance.address);
       const auto drained = shown.drained.find(instance.address);
       const bool is_kept = known->missing && known->gets_requests() && !known->decided &&
-                           address.services.size() == 1;
+                           address.instances.size() == 1;
       if (is_kept && drained != shown.drained.end() && drained->second > address.last_up) {
         fail("a directory keeps " + instance.id + ", which it has seen drain");
       }
@@ -231,16 +242,16 @@ void RegistryChecker::check_not_revived(Shown& shown, const DirectoryView& view,
 
 bool RegistryChecker::is_to_be_kept(const Shown& shown, const KnownInstance& known) const {
   const std::string& address = known.instance.address;
-  // Between two views, the instance may have moved to an address that another service has taken.
+  // Between two views, the instance may have moved to an address that another instance has taken.
   const History& history = histories_.at(shown.cluster);
   const std::string key = registry::instance_key(known.instance.service, known.instance.id);
   for (auto later = history.upper_bound(shown.view->revision()); later != history.end(); ++later) {
     const auto found = later->second.find(key);
     if (found == later->second.end()) continue;
     const auto moved = addresses_.find(session::Fields::of(found->second.value).text("address"));
-    if (moved != addresses_.end() && moved->second.services.size() > 1) return false;
+    if (moved != addresses_.end() && moved->second.instances.size() > 1) return false;
   }
-  return !known.missing && addresses_.at(address).services.size() == 1 &&
+  return !known.missing && addresses_.at(address).instances.size() == 1 &&
          !shown.maybe_revived.contains(address);
 }
 

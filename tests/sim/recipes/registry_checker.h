@@ -37,7 +37,8 @@ struct Shown {
 // - A service does not become empty unless its instances said that they left.
 // - An instance gets requests for as long as nobody writes or deletes its keys, whatever becomes of
 //   the store.
-// - An instance is not missing at an address that another service has got since.
+// - An instance is not missing at an address that another service has got since, or at which an
+//   instance of its own service was announced or drained after it vanished.
 // - A backup does not make an instance missing that a directory has seen drain.
 //
 // The promises to keep an instance hold neither for such an address, nor for an instance that a
@@ -56,6 +57,8 @@ class RegistryChecker {
   void shows(Shown& shown, std::shared_ptr<const DirectoryView> view);
   // How long directories keep showing a missing instance.
   static constexpr Duration kKeepFor = std::chrono::seconds(5);
+  // The start of the id of each instance that comes to an address which is in use.
+  static constexpr const char* kNewcomer = "newcomer-";
   void fail(const std::string& what) { simulation_.fail(what); }
   // Called for each instance that the store deletes because its lease has ended.
   std::function<void(const KeyValue&)> on_expired;
@@ -94,7 +97,7 @@ class RegistryChecker {
   std::map<std::string, std::pair<std::size_t, std::int64_t>> changed_at_;
   // What the store has had at each address.
   struct Address {
-    std::set<std::string> services;
+    std::set<std::string> instances;  // their keys
     std::int64_t lowest_revision = INT64_MAX;
     std::pair<std::size_t, std::int64_t> last_up;  // the cluster and the revision
   };

@@ -165,17 +165,25 @@ class RegistrySimulation final : public Simulation {
     apply(Put{.key = key, .value = registry::encode(decided)});
   }
 
-  // An instance of a third service comes to the address of an instance, dead or alive.
+  // A new instance comes to the address of an instance, dead or alive, of the same or another
+  // service. An operator may drain a newcomer of the service a.
   void reuse_address() {
     const std::set<std::string> used = addresses_in_store();
     if (used.empty()) return;
     const auto lease = server.store().grant(1min, 0, world.now());
     if (!lease) return;
-    const Instance instance{
-        .service = "c", .id = hex(world.random().next()), .address = any_of(used)};
-    apply(Put{.key = registry::instance_key("c", instance.id),
+    const Instance instance{.service = world.chance(1, 3) ? "a" : "c",
+                            .id = RegistryChecker::kNewcomer + hex(world.random().next()),
+                            .address = any_of(used)};
+    apply(Put{.key = registry::instance_key(instance.service, instance.id),
               .value = registry::encode(instance, {}),
               .lease = lease->id});
+    world.after(world.between(1s, 6s), [this, instance, id = lease->id] {
+      if (instance.service != "a" || server.store().expires_at(id) == Instant::max()) return;
+      apply(Put{.key = registry::override_key(instance.service, instance.id),
+                .value = registry::encode(InstanceOverride{.status = InstanceStatus::draining}),
+                .lease = id});
+    });
     world.after(world.between(2s, 8s),
                 [this, id = lease->id] { static_cast<void>(server.store().revoke(id)); });
     count("reused");
@@ -343,6 +351,7 @@ TEST(RegistrySimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(registry, believe_restore)},
                      {PLANTED_BUG(registry, believe_backup)},
                      {PLANTED_BUG(registry, keep_reused_address)},
+                     {PLANTED_BUG(registry, drain_spares_missing)},
                      {PLANTED_BUG(registry, revive_departed)},
                      {PLANTED_BUG(registry, stay_up_when_full)},
                      {PLANTED_BUG(registry, expire_when_full)}});

@@ -202,6 +202,28 @@ TEST(DirectoryState, ASuccessorTakesThePlaceOfTheMissing) {
   EXPECT_EQ(story.available(), "a (c) (d) e");
 }
 
+// The old keys are those of a restored backup, or of a machine that has restarted within its TTL.
+TEST(DirectoryState, ADrainAlsoTakesOutTheMissingAtItsAddress) {
+  Story story;
+  for (const char* id : {"a", "b", "c"}) story.says(id);
+  story.says("d", InstanceStatus::up, "a:80");
+  story.says("e", InstanceStatus::starting, "b:80");
+  for (const char* id : {"a", "b", "c"}) story.vanishes(id);
+  for (const char* id : {"d", "e"}) story.decides(id, encode(InstanceOverride{.weight = 5}));
+  EXPECT_EQ(story.available(), "(a) (b) (c) d");
+  story.decides("d", encode(InstanceOverride{.status = InstanceStatus::draining}));
+  EXPECT_EQ(story.available(), "(b) (c)");
+  story.decides("e", encode(InstanceOverride{.status = InstanceStatus::draining}));
+  EXPECT_EQ(story.available(), "(c)");
+}
+
+TEST(DirectoryState, WorkersThatShareAPortAreAllKept) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+  for (const char* id : {"a", "b", "c"}) story.says(id, InstanceStatus::up, "host:80");
+  for (const char* id : {"a", "b", "c"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(a) (b) (c)");
+}
+
 TEST(DirectoryState, AnotherServiceTakesTheAddressOfTheMissing) {
   Story story;
   for (const char* id : {"a", "b", "c", "d"}) story.says(id);
