@@ -257,6 +257,21 @@ class Restarts(RedisRig):
         self.restart(master)
         self.assertEqual(self.info(master)["role"], "slave")
 
+    def test_a_replica_boots_without_a_master_after_config_rewrite(self) -> None:
+        master = self.redis()
+        leader = f"127.0.0.1:{master}"
+        (self.folder / "failover.conf").write_text(AS_IN_THE_MANUAL + "\n")
+        for line in AS_IN_THE_MANUAL, f"include {self.folder}/failover.conf":
+            replica = self.redis(line)
+            self.follow(replica, master)
+            for _ in range(2):
+                self.assertEqual(self.ask(replica, "config", "rewrite"), "OK")
+                for _ in range(2):
+                    self.assertEqual(self.hook("check", replica, "follower", leader), 0)
+            self.assertEqual((self.folder / str(replica) / "redis.conf").read_text().count(AS_IN_THE_MANUAL), 1)
+            self.restart(replica)
+            self.assertEqual(self.info(replica)["master_port"], "0")
+
     def test_a_configuration_that_includes_the_line_is_left_alone(self) -> None:
         (self.folder / "failover.conf").write_text(AS_IN_THE_MANUAL + "\n")
         port = self.redis(f"include {self.folder}/failover.conf")
