@@ -16,12 +16,12 @@ constexpr Duration kSharingTime = std::chrono::minutes(1);
 // somebody renews its lease.
 constexpr Duration kDoubtTime = std::chrono::minutes(10);
 
-// Whether the override would keep requests from a healthy instance.
-bool takes_out(const std::optional<InstanceOverride>& decided) {
-  return !gets_requests(Instance{}, decided);
-}
-
 }  // namespace
+
+bool DirectoryState::Entry::is_taken_out() const {
+  return announced && !registry::gets_requests(Instance{}, decided) &&
+         !CONCLAVE_PLANTED(drain_spares_missing);
+}
 
 InstancePointer DirectoryState::Service::known(const std::string& id) const {
   static const Entry none;
@@ -140,6 +140,7 @@ std::vector<std::pair<std::string, std::string>> DirectoryState::missing_at(
 bool DirectoryState::may_be_alive(Instant now, const Entry& vanished) const {
   if (now < vanished.doubted_until && !CONCLAVE_PLANTED(revive_departed)) return false;
   const Instance& instance = vanished.announced.value();
+  if (services_.at(instance.service).taken_out.contains(instance.address)) return false;
   if (CONCLAVE_PLANTED(keep_reused_address)) return true;
   const Address& address = addresses_.at(instance.address);
   if (address.last_service == instance.service || address.last_revision <= vanished.written)
@@ -183,6 +184,9 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   const bool stays =
       before.announced && entry.announced && before.announced->address == entry.announced->address;
   if (entry.announced && !stays) ++addresses_[entry.announced->address].instances;
+  if (before.is_taken_out())
+    service.taken_out.erase(service.taken_out.find(before.announced.value().address));
+  if (entry.is_taken_out()) service.taken_out.insert(entry.announced.value().address);
   if (got && before.announced && (!entry.announced || is_outdated) && may_be_alive(now, before)) {
     forget_missing(service, name.id);
     service.missing.add({*before.announced, before.revision, now, before.written},
@@ -198,9 +202,7 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   service.available += static_cast<int>(gets) - static_cast<int>(got);
 
   if (entry.announced) {
-    if (!is_instance && takes_out(entry.decided) && !CONCLAVE_PLANTED(drain_spares_missing)) {
-      take_address(now, entry, /*is_new=*/false);
-    }
+    if (!is_instance && entry.is_taken_out()) take_address(now, entry, /*is_new=*/false);
     if (!is_instance || is_outdated) return;
     const bool returns = missing_at_.contains({entry.announced->address, name.service, name.id});
     const bool was_up =

@@ -40,8 +40,8 @@ struct KeepRule {
 // if others come back.
 //
 // A key may expire after a successor with another id has come to its address. The old id is then
-// missing too, because both may be living workers that share a port. An override that takes the
-// successor out also drops the old id, which would otherwise draw requests throughout a drain.
+// missing too, because both may be living workers that share a port. But nothing is missing at the
+// address of an instance that an override takes out, or requests would go on throughout a drain.
 //
 // Addresses are used again, and requests must not reach another service. So an instance is not
 // missing either if one of another service has come to its address since its last write. But one
@@ -98,13 +98,16 @@ class DirectoryState {
     Instant doubted_until = Instant::min();
 
     bool gets_requests() const { return announced && registry::gets_requests(*announced, decided); }
+    // Whether an override keeps requests from the announced instance, however healthy it is.
+    bool is_taken_out() const;
   };
   // All by instance id. The work for a change depends on what changed, so nothing iterates over
   // `entries`.
   struct Service {
     std::unordered_map<std::string, Entry> entries;
     MissingInstances missing;
-    std::int64_t available = 0;  // how many announced instances get requests
+    std::int64_t available = 0;            // how many announced instances get requests
+    std::multiset<std::string> taken_out;  // the address of each entry that is_taken_out()
     std::shared_ptr<const ServiceView> shown = std::make_shared<const ServiceView>();
     std::set<std::string> stale;  // the instances for which `shown` is out of date
 

@@ -38,7 +38,7 @@ struct Shown {
 // - An instance gets requests for as long as nobody writes or deletes its keys, whatever becomes of
 //   the store.
 // - An instance is not missing at an address that another service has got since, or at which an
-//   instance of its own service was announced or drained after it vanished.
+//   instance of its own service is drained, or was announced after it vanished.
 // - A backup does not make an instance missing that a directory has seen drain.
 //
 // The promises to keep an instance hold neither for such an address, nor for an instance that a

@@ -217,6 +217,17 @@ TEST(DirectoryState, ADrainAlsoTakesOutTheMissingAtItsAddress) {
   EXPECT_EQ(story.available(), "(c)");
 }
 
+TEST(DirectoryState, NothingGoesMissingAtAnAddressWhileItIsDrained) {
+  Story story;
+  for (const char* id : {"a", "b"}) story.says(id);
+  story.says("c", InstanceStatus::up, "a:80");
+  story.says("d", InstanceStatus::up, "b:80");
+  for (const char* id : {"c", "d"}) story.decides(id, encode(InstanceOverride{.weight = 0}));
+  story.undecides("d");
+  for (const char* id : {"a", "b", "d"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(b) (d)");
+}
+
 TEST(DirectoryState, WorkersThatShareAPortAreAllKept) {
   Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
   for (const char* id : {"a", "b", "c"}) story.says(id, InstanceStatus::up, "host:80");
