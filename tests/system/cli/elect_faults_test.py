@@ -104,6 +104,8 @@ class FaultsOnConclaved(Candidates):
         self.until("a third term", lambda: len(self.events(f"{A} lead {A}") + self.events(f"{B} lead {B}")) == 3)
         self.until("a leader and a follower", lambda: sorted("".join(
             self.ask("discover", name, "-w", "addr").stdout for name in ("db", "db-replica")).split()) == [A, B])
+        # The registry does not tell whether the follower has campaigned again.
+        self.until("both candidates", lambda: {A, B} <= set(self.ask("get", "db/", "--prefix").stdout.split()))
         self.assertEqual(self.ask("get", "db/", "--prefix", "--keys-only").stdout.count("db/"), 2)
 
     def interrupt(self, step: str, victim: str, how: signal.Signals) -> None:
