@@ -22,7 +22,11 @@ chaos_test(chaos_week_28 long 2400 --week now --seed 28 --seeds 3)
 chaos_test(release_mixed_chaos long 2400 --week now --seed 31 --seeds 2)
 chaos_test(chaos_week_33 long 2400 --week now --seed 33 --seeds 3)
 chaos_test(release_mixed_planned_work long 2400 --week now --seed 36 --seeds 1)
-set_tests_properties(release_mixed_chaos release_mixed_planned_work PROPERTIES FIXTURES_REQUIRED release)
+# A running site of the last release is upgraded, and goes back. Each release has to do all three jobs.
+set(jobs hand_over:replica,kill_service:primary,roll_out:webs,deploy:webs)
+chaos_test(release_mixed_there_and_back long 2400 --release af5918ea --upgrade --set database=postgresql,replication=synchronous
+  --event upgrade_conclave,${jobs},upgrade_conclave,${jobs})
+set_tests_properties(release_mixed_chaos release_mixed_planned_work release_mixed_there_and_back PROPERTIES FIXTURES_REQUIRED release)
 
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})

@@ -21,7 +21,7 @@ from .site import Programs, Site
 TREE = pathlib.Path(__file__).resolve().parents[2]
 # A run is the first process of its own namespaces. When it ends for any reason, the kernel removes all that it has made.
 ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
-EARLIER_COMMIT, EARLIER_VERSION = "af5918ea", "0.5"
+EARLIER_COMMIT = "af5918ea"
 FAILED, BROKEN, SKIPPED = 1, 2, 77
 
 
@@ -39,15 +39,16 @@ def parser() -> argparse.ArgumentParser:
     add("--store", choices=("conclaved", "etcd"), default="conclaved")
     add("--without", choices=("failover", "failsafe", "copies"), help="turn this off but expect it, to see the checks fail")
     add("--release", metavar="COMMIT", help="take the programs, hooks and manual of this commit, which is built once")
-    add("--upgrade", action="store_true", help="with --release, let the event upgrade_conclave install this checkout")
+    add("--upgrade", action="store_true", help="with --release, let the event upgrade_conclave install this checkout, and go back the next time")
     add("--build", type=pathlib.Path, default=TREE / "build", help="the build folder; results go to its folder chaos")
     add("--jobs", type=int, default=1, help="how many seeds run at once (default: 1)")
     add("--list", action="store_true", help="list the events and settings, or with --seed that seed's")
     return result
 
 
-def other_release(commit: str, build: pathlib.Path, name: str = "") -> Release:
-    folder = build / "releases" / (name or commit)
+def other_release(commit: str, build: pathlib.Path) -> Release:
+    # The tests of tests/releases have built these already, in folders with such names.
+    folder = build / "releases" / {"af5918ea": "0.5", "ce914dc2": "0.4"}.get(commit, commit)
     subprocess.run([TREE / "tests/releases/build_release.sh", commit, folder], check=True)
     if not (folder / "tree/packaging").exists():
         (folder / "tree").mkdir(exist_ok=True)
@@ -67,7 +68,7 @@ def find_programs(flags: argparse.Namespace) -> Programs:
 def with_earlier_release(programs: Programs, settings: dict[str, str], build: pathlib.Path) -> Programs:
     if settings["earlier-release"] == "none":
         return programs
-    earlier = other_release(EARLIER_COMMIT, build, EARLIER_VERSION)
+    earlier = other_release(EARLIER_COMMIT, build)
     if settings["earlier-release"] == "hooks":
         earlier = dataclasses.replace(earlier, programs=programs.release.programs)
     return dataclasses.replace(programs, earlier=earlier)

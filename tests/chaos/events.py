@@ -156,7 +156,7 @@ def forget_setting(site, act):
 @event(Kind.ROUTINE, "all", Effect.DRAINS, lane="database")
 def upgrade_conclave(site, act):
     for host in set(site.hosts) - set(site.earlier_hosts):
-        host.install(site.programs.upgrade)
+        host.install(site.programs.release if host.release == site.programs.upgrade else site.programs.upgrade)
     with site.paused() as is_paused:
         act.expect(is_paused, "--pause")
         for host in site.cluster.members if is_paused else ():

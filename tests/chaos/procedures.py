@@ -63,8 +63,8 @@ class Procedures:
 
     def mix_releases(self) -> None:
         ours = self.site.programs.release
-        for commit, version in ("af5918ea", "0.5"), ("ce914dc2", "0.4"):
-            self.share_election(ours, other_release(commit, ours.programs.parent, version))
+        for commit in "af5918ea", "ce914dc2":
+            self.share_election(ours, other_release(commit, ours.programs.parent))
 
     def share_election(self, ours: Release, earlier: Release) -> None:
         """An earlier release takes part: alone, as copied hooks, and as a process that has outlasted the package's upgrade."""

@@ -29,7 +29,7 @@ SET_UP_TIMEOUT_S = 180
 @dataclasses.dataclass(frozen=True)
 class Programs:
     release: Release
-    upgrade: Release  # what the event upgrade_conclave installs
+    upgrade: Release  # the event upgrade_conclave changes between this and `release`
     peers: pathlib.Path
     etcd: pathlib.Path | None
     earlier: Release | None = None  # what some machines run; see the setting `earlier-release`
