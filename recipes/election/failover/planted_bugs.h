@@ -191,6 +191,8 @@ struct PlantedBugs {
   bool mixes_numberings = false;
   // A candidate that is behind, and has just recovered, does not wait for a better candidate.
   bool recovered_leads_at_once = false;
+  // A leader that has lost its data before any replica followed it is elected again.
+  bool emptied_leader_leads_again = false;
   // A candidate does not wait for a better candidate that is still loading its data.
   bool overtakes_loading = false;
   // The leader deletes its key as soon as one attempt to demote has failed.

@@ -86,6 +86,35 @@ TEST(FailoverSimulation, AnEmptyServiceWaitsForThoseThatAreLoading) {
   expect_rule_holds(run, {{PLANTED_BUG(election, overtakes_loading), "the empty one"}});
 }
 
+TEST(FailoverSimulation, ALeaderThatLosesDataBeforeItsFirstReplicaDoesNotLeadAgain) {
+  for (const bool has_dump : {false, true}) {
+    const SeedRun run = [has_dump](std::uint64_t seed) {
+      FailoverSimulation simulation(seed, false);
+      for (Replica& replica : simulation.replicas()) replica.provenance.history = "first";
+      simulation.set_ttl(10s);
+      simulation.start_calm(std::nullopt, 15s);
+      simulation.stop_checking();
+      Replica& restarted = simulation.replica_at(1);
+      for (Replica& replica : simulation.replicas()) replica.follow_time = 1h;
+      simulation.hand_over_to(restarted);
+      simulation.advance(3s);
+      EXPECT_EQ(simulation.leader(), &restarted);
+      FailoverSimulation::erase_data(restarted);
+      if (has_dump) restarted.position = 1;
+      for (Replica& replica : simulation.replicas()) replica.healthy = false;
+      simulation.advance(6s);
+      // Replicas that have just recovered wait for the last leader.
+      for (Replica& replica : simulation.replicas()) replica.healthy = &replica != &restarted;
+      simulation.advance(3s);
+      restarted.healthy = true;
+      EXPECT_LT(simulation.await_leader(5s), 5s);
+      if (simulation.leader() == &restarted) simulation.fail("the data are lost");
+      return simulation.report;
+    };
+    expect_rule_holds(run, {{PLANTED_BUG(election, emptied_leader_leads_again), "data are lost"}});
+  }
+}
+
 TEST(FailoverSimulation, AReplicaDoesNotWaitForALeaderThatIsLoading) {
   FailoverSimulation simulation(1, false);
   simulation.start_calm(std::nullopt, 10s);

@@ -43,6 +43,7 @@ struct Machine {
   Rank had{};             // a higher position that it has reported before
   bool cannot_demote = false;
   Duration silent_for{};  // when the term ends; only of b, as the first machine
+  const char* history = "";
 };
 
 struct Row {
@@ -57,6 +58,7 @@ struct Row {
   bool is_first_term = false;
   std::optional<Signal> given{};  // how b got the turn
   Clearance::Kind failsafe = Clearance::Kind::clear;
+  const char* last_leader = "a";  // b was promoted at kLastLeadersPosition
 };
 
 const std::vector<Row>& rows() {
@@ -98,6 +100,39 @@ const std::vector<Row>& rows() {
        .machines = {{"b", 990}},
        .verdict = "stay out: the election is paused",
        .is_paused = true},
+
+      // b has led, and c has not followed it.
+      {.when = "b has restarted empty",
+       .machines = {{.name = "b", .position = 0, .history = "new"},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
+       .verdict = "stay out: it lags too far behind the last leader",
+       .last_leader = "b"},
+      {.when = "b has restarted from an old dump",
+       .machines = {{.name = "b", .position = 500, .history = "first"},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
+       .verdict = "stay out: it lags too far behind the last leader",
+       .last_leader = "b"},
+      {.when = "c has not taken over for two TTLs",
+       .machines = {{.name = "b", .position = 0, .history = "new"},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
+       .verdict = "lead",
+       .waited = 20s,
+       .last_leader = "b"},
+      {.when = "b has what it was promoted with, and c has abandoned writes",
+       .machines = {{.name = "b", .position = 1000, .history = "first"},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
+       .verdict = "lead",
+       .last_leader = "b"},
+      {.when = "b's data are of unknown age",
+       .machines = {{.name = "b", .position = 1, .history = "new"},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
+       .verdict = "lead",
+       .last_leader = "b"},
+      {.when = "the numbers may be no amounts of data",
+       .machines = {{.name = "b", .position = 0, .history = ""},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = ""}},
+       .verdict = "lead",
+       .last_leader = "b"},
 
       // --failsafe
       {.when = "b has promised a not to lead, and an operator forces it",
@@ -321,6 +356,7 @@ Entry entry_of(const Machine& machine, const Row& row) {
   entry.upstreams = {machine.follows_a ? "a" : "another"};
   entry.follower.is_detached = machine.is_detached && machine.is != Is::absent;
   entry.highest_position = machine.had;
+  entry.provenance.history = machine.history;
   if (machine.is == Is::unhealthy) entry.set_reason(Reason::unhealthy);
   return entry;
 }
@@ -331,7 +367,7 @@ Snapshot election_of(const Row& row) {
   if (!row.is_first_term) {
     Term& term = snapshot.memory.terms.emplace_back();
     term.id = term.ended_ms = kLastTerm;
-    term.candidate = term.leader = "a";
+    term.candidate = term.leader = row.last_leader;
     term.promoted = true;
     term.demoted = !row.leader_crashed;
     term.position = kLastLeadersPosition;
@@ -362,6 +398,7 @@ std::string verdict_of_b(const Row& row) {
        .is_behind = row.max_lag && !row.is_first_term &&
                     lag_of(own.position.value_or(0), kLastLeadersPosition) > row.max_lag,
        .is_reading_overdue = row.waited >= 10s && !has_fresh_position(snapshot.memory, own),
+       .position_at_promotion = kLastLeadersPosition,
        .clearance = {row.failsafe},
        .now = Instant{} + row.waited,
        .answered_at = Instant{} - row.machines.front().silent_for});

@@ -199,6 +199,7 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
        .is_reading_overdue = position_.is_reading_overdue(),
        .position_moves = position_.has_moved(),
+       .position_at_promotion = position_.position_at_promotion(),
        .clearance = failsafe_.clearance(now),
        .last_objection = objection_,
        .now = now,

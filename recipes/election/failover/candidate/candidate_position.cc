@@ -141,6 +141,7 @@ void CandidatePosition::on_following(TermId term, bool succeeded) {
 
 void CandidatePosition::on_promoted() {
   is_just_promoted_ = true;
+  position_at_promotion_ = facts_.position;
   facts_.followed_history.clear();
   facts_.led.final_term = 0;
   highest_.reset();

@@ -64,6 +64,7 @@ class CandidatePosition {
   bool is_reading_overdue() const { return is_reading_overdue_; }
   Instant answered_at() const { return answered_at_; }
   bool has_moved() const { return has_moved_; }
+  Rank position_at_promotion() const { return position_at_promotion_; }
   // Whether the service has been promoted, and has not been told to follow anybody since.
   bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
   // Whether a position query has finished, even with an error, since this candidate's term ended.
@@ -106,7 +107,8 @@ class CandidatePosition {
   CandidateContext& context_;
   const CandidateMemory& memory_;
   const CandidateRole& role_;
-  Entry facts_;  // our status, without the fields that CandidateRole fills in
+  Entry facts_;                 // our status, without the fields that CandidateRole fills in
+  Rank position_at_promotion_;  // the last reading before this process last promoted the service
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
   bool has_loaded_ = false;  // we have looked for the status that an earlier process stored

@@ -195,6 +195,35 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
   return std::nullopt;
 }
 
+// Whether the last leader's service has certainly lost data that `other` still has. A number counts
+// as an amount of data only if its service names a history.
+bool has_lost_data_of(const Situation& at, const Entry& other) {
+  const Entry& own = at.own;
+  const std::string& history = own.provenance.history;
+  if (history.empty() || own.led.is_renumbered || !own.position || other.rank <= own.position) {
+    return false;
+  }
+  if (own.position == 0) return !other.provenance.history.empty();
+  return own.position < at.position_at_promotion && other.provenance.history == history;
+}
+
+// A leader may restart empty, or from an old dump, before any replica has followed it. It is then
+// the only candidate in sync, and the replicas would copy it. So it stays out for up to two TTLs
+// while a candidate that has its data can lead. With max_lag, no such candidate may lead.
+std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
+  if (CONCLAVE_PLANTED(emptied_leader_leads_again)) return std::nullopt;
+  const Instant until = at.vacant_since + 2 * at.ttl;
+  if (at.own.max_lag || is_forced(at) || at.now >= until) return std::nullopt;
+  if (!is_last_leader(at.memory, at.own) || !at.memory.last_promoted()->has_ended())
+    return std::nullopt;
+  const auto is_better = [&](const Entry* other) {
+    return other->candidate != at.own.candidate && has_lost_data_of(at, *other) &&
+           (other->reason == Reason::none || other->waits_for_better());
+  };
+  if (std::ranges::none_of(at.snapshot->running(), is_better)) return std::nullopt;
+  return Verdict{Verdict::Kind::stay_out, Reason::behind, "", until};
+}
+
 std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.own.reason != Reason::none) return stay_out(at.own.reason);
   // After a failover pause or a cancelled hand-over, the leader continues unless it lacks data.
@@ -216,6 +245,7 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
     return stay_out(Reason::not_on_roster);
   }
   if (std::optional<Verdict> objection = objection_to_data(at)) return objection;
+  if (std::optional<Verdict> objection = objection_to_leader_without_data(at)) return objection;
   return objection_after_return(at);
 }
 

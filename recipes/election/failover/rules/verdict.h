@@ -53,6 +53,7 @@ struct Situation {
   bool is_behind = false;           // the candidate exceeds its maximum lag
   bool is_reading_overdue = false;  // a failover has waited a TTL for our replication position
   bool position_moves = false;      // the service's replication position has been seen to change
+  Rank position_at_promotion{};     // empty if this process has not promoted the service
   Clearance clearance{};
   // The previous verdict, if it was `stay_out`. decide() repeats it while `snapshot` is null.
   std::optional<Verdict> last_objection{};
