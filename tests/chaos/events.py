@@ -132,6 +132,7 @@ def bulk_load(site, act):
 
 @event(Kind.ROUTINE, "databases", Effect.MEDDLES, lane="database", servers="three")
 def restart_replicas_in_pause(site, act):
+    site.await_write()
     with site.paused() as is_paused:
         act.expect(is_paused, "--pause")
         for host in [host for host in act.hosts if is_paused and host is not site.primary()]:

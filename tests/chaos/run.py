@@ -116,6 +116,8 @@ class Run:
             has_target = not step.awaits_primary or site.wait_until(self.has_working_primary, ttls=10)
             if self.history.unmended:
                 return  # The run has failed, and each further rollout would wait as long.
+            if kind.kind is Kind.ROUTINE and Effect.PAUSES in kind.effects:
+                site.await_write()
             act = Act(site.pick(step.target, chance), step.duration_s, chance)
             event = Event(f"{step.number} {step}", kind.kind, [host.name for host in act.hosts], set(kind.effects), self.history.now())
             self.history.events.append(event)

@@ -258,6 +258,11 @@ class Site:
         time.sleep(self.rules.window_s)
         self.wait_until(lambda: not any(text.startswith(("no server", "db-")) for text in self.impairments()), ttls=3)
 
+    def await_write(self) -> None:
+        """Until a new write is acknowledged, primary() may name a server that has handed over."""
+        since = self.history.now()
+        self.wait_until(lambda: self.history.writes[-1].began > since, ttls=1)
+
     def restart_database(self, host: Host) -> bool:
         """As the manual says, a primary is restarted in a pause. The result is whether the server was restarted."""
         if not self.database.is_durable and any(text.startswith("no server") for text in self.impairments()):
