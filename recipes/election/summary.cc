@@ -310,7 +310,9 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   if (!candidate.waiting.empty()) parts.push_back(candidate.waiting);
   const election::Reason reason = reason_of(candidate);
   if (reason == election::Reason::behind) {
-    parts.emplace_back("over --max-lag");
+    const bool has_limit = candidate.max_lag || candidate.copies != 0;
+    if (has_limit || !candidate.has_lost_data)
+      parts.emplace_back(has_limit ? "over --max-lag" : "has lost data");
   } else if (reason != election::Reason::none && reason != election::Reason::out_of_sync) {
     parts.push_back(candidate.hindrance);
   }

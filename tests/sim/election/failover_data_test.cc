@@ -102,7 +102,7 @@ TEST(FailoverSimulation, ALeaderThatLosesDataBeforeItsFirstReplicaDoesNotLeadAga
       FailoverSimulation::erase_data(restarted);
       if (has_dump) restarted.position = 1;
       for (Replica& replica : simulation.replicas()) replica.healthy = false;
-      simulation.advance(6s);
+      simulation.advance(seed % 2 == 0 ? 6s : 25s);
       // Replicas that have just recovered wait for the last leader.
       for (Replica& replica : simulation.replicas()) replica.healthy = &replica != &restarted;
       simulation.advance(3s);

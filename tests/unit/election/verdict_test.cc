@@ -44,6 +44,7 @@ struct Machine {
   bool cannot_demote = false;
   Duration silent_for{};  // when the term ends; only of b, as the first machine
   const char* history = "";
+  bool is_loading = false;
 };
 
 struct Row {
@@ -58,7 +59,8 @@ struct Row {
   bool is_first_term = false;
   std::optional<Signal> given{};  // how b got the turn
   Clearance::Kind failsafe = Clearance::Kind::clear;
-  const char* last_leader = "a";  // b was promoted at kLastLeadersPosition
+  const char* last_leader = "a";
+  Rank promoted_at = kLastLeadersPosition;  // b's position, if b is the last leader
 };
 
 const std::vector<Row>& rows() {
@@ -112,6 +114,23 @@ const std::vector<Row>& rows() {
                     {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
        .verdict = "stay out: it lags too far behind the last leader",
        .last_leader = "b"},
+      {.when = "b has restarted empty, and c is loading its data",
+       .machines = {{.name = "b", .position = 0, .history = "new"},
+                    {.name = "c",
+                     .position = 2000,
+                     .is = Is::unhealthy,
+                     .in_sync = false,
+                     .reading_fails = true,
+                     .history = "first",
+                     .is_loading = true}},
+       .verdict = "stay out: it lags too far behind the last leader",
+       .last_leader = "b"},
+      {.when = "b's promotion has begun to count from 0",
+       .machines = {{.name = "b", .position = 0, .history = "new"},
+                    {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
+       .verdict = "lead",
+       .last_leader = "b",
+       .promoted_at = 0},
       {.when = "c has not taken over for two TTLs",
        .machines = {{.name = "b", .position = 0, .history = "new"},
                     {.name = "c", .position = 2000, .in_sync = false, .history = "first"}},
@@ -357,6 +376,7 @@ Entry entry_of(const Machine& machine, const Row& row) {
   entry.follower.is_detached = machine.is_detached && machine.is != Is::absent;
   entry.highest_position = machine.had;
   entry.provenance.history = machine.history;
+  entry.notes.is_loading = machine.is_loading;
   if (machine.is == Is::unhealthy) entry.set_reason(Reason::unhealthy);
   return entry;
 }
@@ -398,7 +418,7 @@ std::string verdict_of_b(const Row& row) {
        .is_behind = row.max_lag && !row.is_first_term &&
                     lag_of(own.position.value_or(0), kLastLeadersPosition) > row.max_lag,
        .is_reading_overdue = row.waited >= 10s && !has_fresh_position(snapshot.memory, own),
-       .position_at_promotion = kLastLeadersPosition,
+       .position_at_promotion = row.promoted_at,
        .clearance = {row.failsafe},
        .now = Instant{} + row.waited,
        .answered_at = Instant{} - row.machines.front().silent_for});

@@ -205,6 +205,7 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .now = now,
        .vacant_since = vacant_since_.value_or(now),
        .has_turn_since = place_.has_turn_since(),
+       .recovered_at = position_.recovered_at(),
        .answered_at = position_.answered_at(),
        .ttl = context_.config.ttl});
 }

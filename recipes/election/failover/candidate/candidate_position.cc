@@ -399,7 +399,11 @@ void CandidatePosition::note_led_position(const Term& own) {
   // finished.
   if (is_outdated() && leads) return;
   const std::string& name = facts_.provenance.history;
-  if (std::exchange(is_just_promoted_, false)) note_renumbering(own, leads && !name.empty());
+  if (std::exchange(is_just_promoted_, false)) {
+    const bool names_history = leads && !name.empty();
+    note_renumbering(own, names_history);
+    if (names_history) position_at_promotion_ = facts_.position;
+  }
   // A new name belongs to the term's history if the service says so, or if it appears in the term
   // without a drop of the position.
   const bool is_known = !facts_.led.history.empty() && !is_of_other_history(own, facts_);

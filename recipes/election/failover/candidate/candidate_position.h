@@ -63,6 +63,7 @@ class CandidatePosition {
   // Whether a failover has waited a whole TTL for a new reading of this candidate's position.
   bool is_reading_overdue() const { return is_reading_overdue_; }
   Instant answered_at() const { return answered_at_; }
+  Instant recovered_at() const { return recovered_at_; }
   bool has_moved() const { return has_moved_; }
   Rank position_at_promotion() const { return position_at_promotion_; }
   // Whether the service has been promoted, and has not been told to follow anybody since.
@@ -107,8 +108,10 @@ class CandidatePosition {
   CandidateContext& context_;
   const CandidateMemory& memory_;
   const CandidateRole& role_;
-  Entry facts_;                 // our status, without the fields that CandidateRole fills in
-  Rank position_at_promotion_;  // the last reading before this process last promoted the service
+  Entry facts_;  // our status, without the fields that CandidateRole fills in
+  // The last reading before this process last promoted the service. The first reading afterwards
+  // replaces it if that one names a history, because a promotion may begin to count anew.
+  Rank position_at_promotion_;
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
   bool has_loaded_ = false;  // we have looked for the status that an earlier process stored

@@ -200,10 +200,11 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
 bool has_lost_data_of(const Situation& at, const Entry& other) {
   const Entry& own = at.own;
   const std::string& history = own.provenance.history;
-  if (history.empty() || own.led.is_renumbered || !own.position || other.rank <= own.position) {
+  const Rank others = other.notes.is_loading ? other.position : other.rank;
+  if (history.empty() || own.led.is_renumbered || !own.position || others <= own.position) {
     return false;
   }
-  if (own.position == 0) return !other.provenance.history.empty();
+  if (own.position == 0) return at.position_at_promotion != 0 && !other.provenance.history.empty();
   return own.position < at.position_at_promotion && other.provenance.history == history;
 }
 
@@ -212,13 +213,14 @@ bool has_lost_data_of(const Situation& at, const Entry& other) {
 // while a candidate that has its data can lead. With max_lag, no such candidate may lead.
 std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
   if (CONCLAVE_PLANTED(emptied_leader_leads_again)) return std::nullopt;
-  const Instant until = at.vacant_since + 2 * at.ttl;
+  const Instant until = std::max(at.vacant_since, at.recovered_at) + 2 * at.ttl;
   if (at.own.max_lag || is_forced(at) || at.now >= until) return std::nullopt;
   if (!is_last_leader(at.memory, at.own) || !at.memory.last_promoted()->has_ended())
     return std::nullopt;
   const auto is_better = [&](const Entry* other) {
     return other->candidate != at.own.candidate && has_lost_data_of(at, *other) &&
-           (other->reason == Reason::none || other->waits_for_better());
+           !other->settings.never_leads &&
+           (other->reason == Reason::none || other->waits_for_better() || other->notes.is_loading);
   };
   if (std::ranges::none_of(at.snapshot->running(), is_better)) return std::nullopt;
   return Verdict{Verdict::Kind::stay_out, Reason::behind, "", until};

@@ -61,7 +61,8 @@ struct Situation {
   Instant now{};
   Instant vacant_since{};  // when the candidate first saw, in this session, that nobody leads
   Instant has_turn_since{};
-  Instant answered_at{};  // when the last attempt to read the position finished
+  Instant recovered_at{};  // when the service first became healthy again in this failover
+  Instant answered_at{};   // when the last attempt to read the position finished
   Duration ttl = std::chrono::seconds(10);
 };
 
