@@ -196,13 +196,12 @@ void RegistryChecker::check_addresses(const DirectoryView& view) {
     for (const InstancePointer& known : all) {
       const Instance& instance = known->instance;
       if (!known->missing || instance.address != other->instance.address) continue;
-      // Within one service, the address goes to a drained instance, or to a write after the old key vanished.
-      const bool is_taken =
-          instance.service == other->instance.service
-              ? other->decided ||
-                    changed_at_.at(registry::instance_prefix(instance.service, instance.id))
-                            .second < other->revision
-              : !other->decided && known->revision < other->revision;
+      // Within one service, the address goes to a drained instance, or to one that was written
+      // after the old key vanished.
+      const std::string prefix = registry::instance_prefix(instance.service, instance.id);
+      const bool is_taken = instance.service == other->instance.service
+                                ? other->decided || changed_at_.at(prefix).second < other->revision
+                                : !other->decided && known->revision < other->revision;
       if (is_taken) {
         fail("a directory keeps " + known->instance.id + " at the address of " +
              other->instance.id);
