@@ -127,6 +127,11 @@ class Redis(Database):
     def load(self, host: Host) -> None:
         self.command(host, "EVAL", f"for i = 1, {BULK_KEYS} do redis.call('set', 'bulk' .. i, string.rep('x', 1000)) end", 0)
 
+    def repair_after_full_disk(self, host: Host) -> None:
+        """Redis cuts off a short write, but goes on writing behind it. The gap would keep it from starting."""
+        if self.command(host, "CONFIG", "GET", "appendonly")[1:] == [b"yes"]:
+            self.command(host, "BGREWRITEAOF")
+
     def erase(self, host: Host) -> None:
         for folder in self.directory, "var/lib/conclave-redis":
             for path in (host.folder / folder).glob("*"):
