@@ -418,12 +418,18 @@ def is_visible(history: History, rules: Rules, impairment: str, status: Status) 
     return impairment == NO_PRIMARY
 
 
+def is_about_boot(history: History, rules: Rules, status: Status) -> bool:
+    """A rollout that the operator has resumed reboots a database's machine outside any event, and too fast to leave an impairment."""
+    boots = between(history.boots, status.began - rules.ttl_s / 2, status.ended + rules.ttl_s / 2)
+    return any(boot.host.startswith("db-") for boot in boots) and all(text.startswith("elections ") for text in status.problems)
+
+
 def check_status(history: History, rules: Rules) -> Iterator[Finding]:
     spans = impaired_spans(history, rules)
     causes = [*spans, *(event for event in history.events if event.disturbs)]
     for status in history.statuses:
         since = status.began - rules.settle_s
-        if status.problems and since > history.began and status.ended < history.ended:
+        if status.problems and since > history.began and status.ended < history.ended and not is_about_boot(history, rules, status):
             if not any(each.began <= status.ended + rules.window_s and each.ended >= since for each in causes):
                 yield Finding(f"the site is whole, but status tells {status.user}: {status.problems[0]}", status.began, status.ended)
         elif not status.problems:

@@ -150,6 +150,14 @@ class Checks(MadeUpHistory):
         self.event(Kind.LOUD, "db-1", 55, 55)
         self.assertEqual(self.failed(), [])
 
+    def test_the_boot_of_a_database_explains_only_a_problem_of_its_election(self):
+        bound = 60 - ASYNCHRONOUS.ttl_s / 2
+        for problem, boot, failed in [("elections db", Boot("db-2", bound + 0.1), []), ("elections db", Boot("db-2", bound - 0.1), [5]),
+                                      ("elections db", Boot("web-2", 59), [5]), ("rollouts upgrades", Boot("db-2", 59), [5])]:
+            self.history.statuses[60] = Status("root", (problem,), (), 60, 60.1)
+            self.history.boots = [boot]
+            self.assertEqual(self.failed(), failed)
+
     def test_each_kind_of_event_stops_the_writes_for_a_limited_time(self):
         failsafe = dataclasses.replace(COPIES, has_failsafe=True)
         for kind, hosts, effects, rules, allowed_s, too_long_s in [

@@ -131,6 +131,10 @@ class Redis(Database):
         """Redis cuts off a short write, but goes on writing behind it. The gap would keep it from starting."""
         if self.command(host, "CONFIG", "GET", "appendonly")[1:] == [b"yes"]:
             self.command(host, "BGREWRITEAOF")
+            deadline = time.monotonic() + 10
+            while time.monotonic() < deadline and (state := self.command(host, "INFO", "persistence")) and (
+                    state["aof_rewrite_in_progress"] or state["aof_rewrite_scheduled"]):
+                time.sleep(0.1)
 
     def erase(self, host: Host) -> None:
         for folder in self.directory, "var/lib/conclave-redis":
