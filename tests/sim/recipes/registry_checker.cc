@@ -197,11 +197,12 @@ void RegistryChecker::check_addresses(const DirectoryView& view) {
       const Instance& instance = known->instance;
       if (!known->missing || instance.address != other->instance.address) continue;
       // Within one service, the address goes to a drained instance, or to one that was written
-      // after the old key vanished.
+      // after the old key vanished. Only in c, which has no overrides, a revision tells an arrival.
       const std::string prefix = registry::instance_prefix(instance.service, instance.id);
-      const bool is_taken = instance.service == other->instance.service
-                                ? other->decided || changed_at_.at(prefix).second < other->revision
-                                : !other->decided && known->revision < other->revision;
+      const bool is_taken =
+          instance.service == other->instance.service
+              ? other->decided || changed_at_.at(prefix).second < other->revision
+              : other->instance.service == "c" && known->revision < other->revision;
       if (is_taken) {
         fail("a directory keeps " + known->instance.id + " at the address of " +
              other->instance.id);
