@@ -310,9 +310,7 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   if (!candidate.waiting.empty()) parts.push_back(candidate.waiting);
   const election::Reason reason = reason_of(candidate);
   if (reason == election::Reason::behind) {
-    const bool has_limit = candidate.max_lag || candidate.copies != 0;
-    if (has_limit || !candidate.has_lost_data)
-      parts.emplace_back(has_limit ? "over --max-lag" : "has lost data");
+    parts.emplace_back("over --max-lag");
   } else if (reason != election::Reason::none && reason != election::Reason::out_of_sync) {
     parts.push_back(candidate.hindrance);
   }
@@ -354,15 +352,21 @@ std::string vacancy_text(const ElectionStatus& status) {
     }
   }
   std::vector<std::string> parts;
+  const auto is_any_held_for = [&held](election::Reason reason) {
+    return std::ranges::any_of(held,
+                               [reason](const auto* one) { return reason_of(*one) == reason; });
+  };
   // This advice comes first, because long findings are truncated.
   if (status.unreplicated_on) {
     parts.push_back(unreplicated_text(status));
   } else if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
-    const bool lags = std::ranges::any_of(held, [](const CandidateStatus* one) {
-      return reason_of(*one) == election::Reason::behind;
-    });
+    const bool lags = is_any_held_for(election::Reason::behind);
     parts.push_back((lags ? "--max-lag" : "--copies " + std::to_string(status.copies)) +
                     " is not met, and --hand-over VALUE --force would accept the loss");
+  } else if (status.max_lag && is_any_held_for(election::Reason::may_lack_writes)) {
+    parts.emplace_back(
+        "a candidate is empty; bring back the one with data, or choose with --hand-over VALUE "
+        "--force");
   }
   if (status.max_lag && status.mark) {
     parts.push_back("the last leader reached " + std::to_string(*status.mark) +

@@ -193,6 +193,10 @@ struct PlantedBugs {
   bool recovered_leads_at_once = false;
   // A leader that has lost its data before any replica followed it is elected again.
   bool emptied_leader_leads_again = false;
+  // Such a leader goes on leading after a pause, although it is empty.
+  bool resumes_empty_without_follower = false;
+  // An empty service is elected, because the last leader's position is less than the maximum lag.
+  bool empty_service_is_within_lag = false;
   // A candidate does not wait for a better candidate that is still loading its data.
   bool overtakes_loading = false;
   // The leader deletes its key as soon as one attempt to demote has failed.

@@ -86,19 +86,79 @@ TEST(FailoverSimulation, AnEmptyServiceWaitsForThoseThatAreLoading) {
   expect_rule_holds(run, {{PLANTED_BUG(election, overtakes_loading), "the empty one"}});
 }
 
+// While a term lasts, a replica whose follow hook hangs counts as in sync, unlike one whose hook fails.
+enum class FollowHooks : std::uint8_t { hang, fail };
+
+Replica& start_leader_without_follower(FailoverSimulation& simulation, election::Rank max_lag,
+                                       FollowHooks hooks = FollowHooks::hang) {
+  for (Replica& replica : simulation.replicas()) replica.provenance.history = "first";
+  simulation.set_ttl(10s);
+  simulation.start_calm(max_lag, 15s);
+  simulation.stop_checking();
+  Replica& leader = simulation.replica_at(1);
+  for (Replica& replica : simulation.replicas()) {
+    if (hooks == FollowHooks::hang) replica.follow_time = 1h;
+    if (hooks == FollowHooks::fail && &replica != &leader) replica.stalled_until = Instant::max();
+  }
+  simulation.hand_over_to(leader);
+  simulation.advance(3s);
+  EXPECT_EQ(simulation.leader(), &leader);
+  return leader;
+}
+
+TEST(FailoverSimulation, AnEmptyServiceDoesNotLeadHoweverLargeTheMaximumLagIs) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    Replica& restarted = start_leader_without_follower(simulation, 1'000'000);
+    FailoverSimulation::erase_data(restarted);
+    restarted.provenance.history = "second";
+    restarted.healthy = false;
+    simulation.advance(6s);
+    restarted.healthy = true;
+    simulation.await_leader(60s);
+    if (simulation.leader() == &restarted) simulation.fail("the data are lost");
+    return simulation.report;
+  };
+  expect_rule_holds(run, {{PLANTED_BUG(election, empty_service_is_within_lag), "data are lost"}});
+}
+
+TEST(FailoverSimulation, AnEmptyLeaderWithoutFollowersDoesNotGoOnAfterAPause) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false);
+    const election::Rank max_lag = seed % 2 == 0 ? election::Rank(1'000'000) : std::nullopt;
+    Replica& restarted = start_leader_without_follower(simulation, max_lag, FollowHooks::fail);
+    simulation.set_paused(true);
+    FailoverSimulation::erase_data(restarted);
+    simulation.advance(3s);
+    simulation.try_resume(false);
+    simulation.advance(30s);
+    if (simulation.leader() == &restarted) simulation.fail("the data are lost");
+    return simulation.report;
+  };
+  expect_rule_holds(run,
+                    {{PLANTED_BUG(election, resumes_empty_without_follower), "data are lost"}});
+}
+
+TEST(FailoverSimulation, APauseDoesNotEndWhileThoseWithTheDataOfAnEmptyLeaderAreDown) {
+  FailoverSimulation simulation(1, false);
+  Replica& restarted = start_leader_without_follower(simulation, std::nullopt, FollowHooks::fail);
+  simulation.set_paused(true);
+  FailoverSimulation::erase_data(restarted);
+  for (Replica& replica : simulation.replicas()) replica.healthy = &replica == &restarted;
+  simulation.advance(6s);
+  EXPECT_NE(simulation.try_resume(false).find("has lost data"), std::string::npos);
+  for (Replica& replica : simulation.replicas()) replica.healthy = true;
+  simulation.advance(3s);
+  EXPECT_EQ(simulation.try_resume(false), "");
+  EXPECT_LT(simulation.await_leader(20s), 20s);
+  EXPECT_NE(simulation.leader(), &restarted);
+}
+
 TEST(FailoverSimulation, ALeaderThatLosesDataBeforeItsFirstReplicaDoesNotLeadAgain) {
   for (const bool has_dump : {false, true}) {
     const SeedRun run = [has_dump](std::uint64_t seed) {
       FailoverSimulation simulation(seed, false);
-      for (Replica& replica : simulation.replicas()) replica.provenance.history = "first";
-      simulation.set_ttl(10s);
-      simulation.start_calm(std::nullopt, 15s);
-      simulation.stop_checking();
-      Replica& restarted = simulation.replica_at(1);
-      for (Replica& replica : simulation.replicas()) replica.follow_time = 1h;
-      simulation.hand_over_to(restarted);
-      simulation.advance(3s);
-      EXPECT_EQ(simulation.leader(), &restarted);
+      Replica& restarted = start_leader_without_follower(simulation, std::nullopt);
       FailoverSimulation::erase_data(restarted);
       if (has_dump) restarted.position = 1;
       for (Replica& replica : simulation.replicas()) replica.healthy = false;

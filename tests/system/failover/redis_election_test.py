@@ -145,6 +145,22 @@ class Election(Site):
 class Returns(Site):
     """Servers come back in an awkward order."""
 
+    def test_an_empty_replica_does_not_lead_although_it_is_within_the_lag(self) -> None:
+        master, replica = self.begin('save ""', flags=("--max-lag", 1000000, "--ttl", 3), count=2)
+        self.fill(master, 100)
+        self.catch_up(replica, master)
+        self.shut_down(replica)
+        (self.folder / str(replica) / "dump.rdb").unlink(missing_ok=True)
+        self.ask(master, "save")
+        self.shut_down(master)
+        self.start_machine(replica)
+        self.until("a verdict", lambda: self.master() or "may lack acknowledged writes" in self.output("elect", "cache", "--list"))
+        self.assertEqual(self.master(), 0)
+        self.until("advice", lambda: "a candidate is empty" in self.status())
+        self.start_machine(master)
+        self.until_whole()
+        self.assertEqual(self.ask(self.master(), "dbsize"), "101")
+
     def restart_before_the_first_replica(self, *settings: str, awaits_backlog: bool) -> None:
         master, *replicas = self.begin(*settings, flags=("--max-lag", 1000, "--ttl", 3))
         self.fill(master, 100)

@@ -9,17 +9,51 @@
 namespace conclave::election {
 namespace {
 
+// A number from a service that names no history may be a priority.
+bool has_data(const Entry& entry) {
+  return entry.position > 0 && !entry.provenance.history.empty();
+}
+
+// Returns the other candidate that `counts` and is furthest ahead of `entry`, or null.
+template <class Predicate>
+const Entry* best_ahead_of(const std::map<std::string, Entry>& records, const Entry& entry,
+                           const Predicate& counts) {
+  const Entry* best = &entry;
+  for (const auto& [candidate, record] : records) {
+    if (candidate == entry.candidate || !counts(record)) continue;
+    if (record.position > best->position) best = &record;
+  }
+  return best != &entry ? best : nullptr;
+}
+
 // If the service of `entry` has lost data, returns the other in-sync candidate that has the most
 // data. Returns null if nothing was lost, or if no other candidate has more.
 const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
                                  const Entry& entry) {
   if (!entry.has_lost_data()) return nullptr;
-  const Entry* best = &entry;
-  for (const auto& [candidate, record] : records) {
-    if (candidate == entry.candidate || !is_in_sync(memory, record)) continue;
-    if (record.position > best->position) best = &record;
+  return best_ahead_of(records, entry,
+                       [&](const Entry& other) { return is_in_sync(memory, other); });
+}
+
+bool can_lead_after_pause(const Entry& running) {
+  return (running.is_fit() || running.reason == Reason::paused) && !running.settings.never_leads &&
+         !running.reading.is_missing;
+}
+
+// Without a maximum lag, an emptied leader that nobody has followed is elected again, unless a
+// candidate with data can lead. If none can, returns one that was running in that leader's term.
+const Entry* unready_keeper_for_emptied(const Snapshot& snapshot, const Entry& entry) {
+  const Term* last = snapshot.memory.last_promoted();
+  if (entry.max_lag || entry.position != 0 || !entry.has_lost_data() || last == nullptr) {
+    return nullptr;
   }
-  return best != &entry ? best : nullptr;
+  const auto can_take_over = [](const Entry* other) {
+    return has_data(*other) && can_lead_after_pause(*other);
+  };
+  if (std::ranges::any_of(snapshot.running(), can_take_over)) return nullptr;
+  return best_ahead_of(snapshot.records, entry, [last](const Entry& other) {
+    return has_data(other) && other.seen == last->id;
+  });
 }
 
 std::string why_restore_would_be_undone(const Snapshot& snapshot) {
@@ -50,11 +84,20 @@ bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
   return reached >= final_position && has_followed_last_term(memory, *successor);
 }
 
+const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records,
+                                     const Entry& entry) {
+  return entry.position == 0 ? best_ahead_of(records, entry, has_data) : nullptr;
+}
+
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader) {
   if (CONCLAVE_PLANTED(resumes_emptied_leader) && !leader.has_max_lag) return false;
   if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
   if (keeper_of_lost_data(memory, records, leader.entry) != nullptr) return true;
+  bool is_emptied =
+      leader.entry.has_lost_data() && keeper_of_data_if_empty(records, leader.entry) != nullptr;
+  if (CONCLAVE_PLANTED(resumes_empty_without_follower)) is_emptied = false;
+  if (is_emptied) return true;
   if (CONCLAVE_PLANTED(resumes_behind_follower)) return false;
   // The number that a service reports is either a replication position or a fixed priority. It
   // measures data only if --max-lag is set, or if it has been seen to change.
@@ -76,13 +119,12 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
   if (std::string why = why_restore_would_be_undone(snapshot); !why.empty()) return why;
   const Entry* best = nullptr;
   for (const Entry* entry : snapshot.running()) {
-    const bool can_lead =
-        (entry->is_fit() || entry->reason == Reason::paused) && !entry->settings.never_leads;
-    if (!can_lead || entry->reading.is_missing || !is_in_sync(snapshot.memory, *entry)) continue;
+    if (!can_lead_after_pause(*entry) || !is_in_sync(snapshot.memory, *entry)) continue;
     if (best == nullptr || entry->position > best->position) best = entry;
   }
-  const Entry* keeper =
-      best != nullptr ? keeper_of_lost_data(snapshot.memory, snapshot.records, *best) : nullptr;
+  if (best == nullptr) return {};
+  const Entry* keeper = keeper_of_lost_data(snapshot.memory, snapshot.records, *best);
+  if (keeper == nullptr) keeper = unready_keeper_for_emptied(snapshot, *best);
   if (keeper == nullptr) return {};
   const Entry* running = snapshot.entry_of(keeper->candidate);
   const Reason reason = running == nullptr  ? Reason::not_running
@@ -90,7 +132,8 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
                                             : running->reason;
   return best->process.label + " has lost data in the pause, and " + keeper->process.label +
          ", which has them, cannot lead: " + sentence_of(reason) +
-         "; bring it back, or accept the loss and resume with --force";
+         "; bring it back, or accept the loss and resume with --force" +
+         (best->max_lag ? "; if nobody leads then, use --hand-over VALUE --force" : "");
 }
 
 void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {

@@ -19,6 +19,12 @@ bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
+// If the position of `entry` is 0, returns the other candidate with the highest position above 0,
+// whether or not it is running or in sync. Otherwise returns null. Only a service that names its
+// history counts.
+const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records,
+                                     const Entry& entry);
+
 // Describes a leader at the moment when an operator resumes failover. Its service has stayed
 // promoted throughout the pause.
 struct PausedLeader {

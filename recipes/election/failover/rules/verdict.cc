@@ -13,6 +13,7 @@
 #include "conclave/election/failover/planted_bugs.h"
 #include "conclave/election/failover/rules/alone.h"
 #include "conclave/election/failover/rules/bystander.h"
+#include "conclave/election/failover/rules/data_loss.h"
 #include "conclave/election/failover/rules/holders.h"
 #include "conclave/election/failover/rules/succession.h"
 
@@ -87,6 +88,20 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, joined(doubts, " and ")};
 }
 
+// A position counts only the writes since replication began, and not the data from before. So a
+// service that has restarted empty can be within the maximum lag, although it lacks everything.
+std::optional<Verdict> objection_to_empty_service(const Situation& at) {
+  if (CONCLAVE_PLANTED(empty_service_is_within_lag)) return std::nullopt;
+  const Term* last = at.memory.last_promoted();
+  if (last == nullptr || !last->has_ended() || at.memory.leader_position() <= 0)
+    return std::nullopt;
+  // If the term began to count anew, 0 is no sign of a loss, and an empty service is out of sync.
+  if (at.own.provenance.history.empty() || !last->new_history.empty()) return std::nullopt;
+  const Entry* keeper = keeper_of_data_if_empty(at.records, at.own);
+  if (keeper == nullptr) return std::nullopt;
+  return stay_out(Reason::may_lack_writes, keeper);
+}
+
 // With a maximum lag, a candidate whose data may be too old never leads, however long it waits.
 std::optional<Verdict> objection_to_data(const Situation& at) {
   if (!at.own.max_lag || is_forced(at)) return std::nullopt;
@@ -106,7 +121,7 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (CONCLAVE_PLANTED(hung_reading_keeps_turn)) hangs = false;
   if (at.own.reading.is_missing || hangs) return stay_out(Reason::no_position);
   if (at.is_behind) return stay_out(Reason::behind);
-  return holders ? objection_by_copies(at, *holders) : std::nullopt;
+  return holders ? objection_by_copies(at, *holders) : objection_to_empty_service(at);
 }
 
 // Returns a known candidate that might be better than this one but cannot take over yet, because it
@@ -210,7 +225,7 @@ bool has_lost_data_of(const Situation& at, const Entry& other) {
 
 // A leader may restart empty, or from an old dump, before any replica has followed it. It is then
 // the only candidate in sync, and the replicas would copy it. So it stays out for up to two TTLs
-// while a candidate that has its data can lead. With max_lag, no such candidate may lead.
+// while a candidate that has its data can lead. With max_lag, objection_to_data() decides.
 std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
   if (CONCLAVE_PLANTED(emptied_leader_leads_again)) return std::nullopt;
   const Instant until = std::max(at.vacant_since, at.recovered_at) + 2 * at.ttl;
@@ -222,8 +237,10 @@ std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
            !other->settings.never_leads &&
            (other->reason == Reason::none || other->waits_for_better() || other->notes.is_loading);
   };
-  if (std::ranges::none_of(at.snapshot->running(), is_better)) return std::nullopt;
-  return Verdict{Verdict::Kind::stay_out, Reason::behind, "", until};
+  const std::vector<const Entry*> running = at.snapshot->running();
+  const auto better = std::ranges::find_if(running, is_better);
+  if (better == running.end()) return std::nullopt;
+  return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, (*better)->process.label, until};
 }
 
 std::optional<Verdict> reason_to_stay_out(const Situation& at) {
