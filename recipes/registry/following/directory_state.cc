@@ -143,9 +143,10 @@ bool DirectoryState::may_be_alive(Instant now, const Entry& vanished) const {
   if (services_.at(instance.service).taken_out.contains(instance.address)) return false;
   if (CONCLAVE_PLANTED(keep_reused_address)) return true;
   const Address& address = addresses_.at(instance.address);
-  if (address.last_service == instance.service || address.last_revision <= vanished.written)
-    return true;
-  return now - kSharingTime >= (address.last_at == Instant::min() ? begun_at_ : address.last_at);
+  const Arrival& other =
+      address.last.service == instance.service ? address.last_of_other_service : address.last;
+  if (other.revision <= vanished.written) return true;
+  return now - kSharingTime >= (other.at == Instant::min() ? begun_at_ : other.at);
 }
 
 void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) {
@@ -156,8 +157,12 @@ void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) 
   }
   if (!is_new) return;
   Address& address = addresses_.at(instance.address);
-  if (entry.written >= address.last_revision) {
-    address = {address.instances, instance.service, entry.written, now};
+  // load() brings the arrivals in any order.
+  Arrival arrival{instance.service, entry.written, now};
+  if (arrival.revision >= address.last.revision) std::swap(arrival, address.last);
+  if (arrival.service != address.last.service &&
+      arrival.revision >= address.last_of_other_service.revision) {
+    address.last_of_other_service = std::move(arrival);
   }
 }
 

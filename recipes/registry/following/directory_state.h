@@ -115,12 +115,17 @@ class DirectoryState {
     InstancePointer known(const std::string& id) const;  // nullptr: the views do not show it
   };
 
+  // An instance of `service` has come to an address.
+  struct Arrival {
+    std::string service;
+    std::int64_t revision = 0;
+    Instant at;
+  };
   // How many instances have an address, and which came to it last.
   struct Address {
     std::int64_t instances = 0;
-    std::string last_service;
-    std::int64_t last_revision = 0;
-    Instant last_at;
+    Arrival last;
+    Arrival last_of_other_service;  // other than that of `last`
   };
   // What load() knows about a value.
   struct Origin {

@@ -172,12 +172,9 @@ class RegistrySimulation final : public Simulation {
     if (used.empty()) return;
     const auto lease = server.store().grant(1min, 0, world.now());
     if (!lease) return;
-    const std::string address = any_of(used);
-    // If the address went to c and back to a, a directory would be right to keep a's old instance.
-    const bool is_first = reused_.insert(address).second;
-    const Instance instance{.service = world.chance(1, 3) && is_first ? "a" : "c",
+    const Instance instance{.service = world.chance(1, 3) ? "a" : "c",
                             .id = RegistryChecker::kNewcomer + hex(world.random().next()),
-                            .address = address};
+                            .address = any_of(used)};
     apply(Put{.key = registry::instance_key(instance.service, instance.id),
               .value = registry::encode(instance, {}),
               .lease = lease->id});
@@ -323,7 +320,6 @@ class RegistrySimulation final : public Simulation {
   const bool is_harsh_;  // the store is also wiped and filled, and directories have their defaults
   const bool ends_full_;
   Weather weather_;
-  std::set<std::string> reused_;  // the addresses to which a newcomer has come
   bool restores_ = false;
   bool keeps_id_ = false;  // a restored store has the id of the former one
   std::vector<std::unique_ptr<AnnouncingProcess>> announcers_;

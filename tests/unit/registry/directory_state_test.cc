@@ -245,6 +245,15 @@ TEST(DirectoryState, AnotherServiceTakesTheAddressOfTheMissing) {
   EXPECT_EQ(story.available(), "(c) (d)");
 }
 
+TEST(DirectoryState, ALaterArrivalDoesNotHideThatAnotherServiceHasTheAddress) {
+  Story story;
+  for (const char* id : {"a", "b", "c", "d"}) story.says(id);
+  story.admin_says("a:80");
+  story.says("cannot-bind", InstanceStatus::draining, "a:80");
+  for (const char* id : {"cannot-bind", "a", "b", "c", "d"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "(b) (c) (d)");
+}
+
 TEST(DirectoryState, AProcessMayServeTwoServices) {
   Story story;
   story.admin_says("a:80");
