@@ -205,11 +205,8 @@ class Parser {
       if (auto checked = check_combinations(); !checked) return checked.error();
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
-    // These two verbs refuse a wrong format themselves, and one error is enough.
-    const std::string_view verb = arguments_.verb == nullptr ? "" : arguments_.verb->name;
-    if (!write_out_pointer_.empty() && verb != "discover" && verb != "status") {
-      warn(write_out_pointer_);
-    }
+    const bool checks_format = arguments_.verb != nullptr && arguments_.verb->checks_format;
+    if (!write_out_pointer_.empty() && !checks_format) warn(write_out_pointer_);
     return std::move(arguments_);
   }
 

@@ -117,6 +117,8 @@ struct Verb {
   std::array<ValueKind, 4> operand_kinds{};  // in their order; those left out are texts
   bool takes_command = false;  // the words after "--", or after the operands, are a command
   bool holds_turn = false;     // waits for a lock or the like; has more exit statuses
+  bool checks_format = false;  // it always refuses a wrong --write-out, so the parser does not warn
+  std::string_view extra_format{};  // a value of --write-out that only this verb takes
   std::string_view summary{};
   std::string_view details{};  // further lines of its help, may be empty
   std::string_view example{};

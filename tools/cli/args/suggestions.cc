@@ -104,7 +104,7 @@ std::string pointer_for_write_out(const Verb& verb, std::string_view value) {
   if (verb_has_flag(verb, kTimeoutFlag) && parse_duration(value)) {
     return meaning + "to limit the wait, write --timeout " + printable(std::string(value));
   }
-  const bool is_format = with_format(value, {}) || (verb.name == "discover" && value == "addr");
+  const bool is_format = with_format(value, {}) || (!value.empty() && value == verb.extra_format);
   if (!verb_has_flag(verb, kWatchFlag) || is_format) return {};
   return meaning + "to follow changes, write --watch";
 }

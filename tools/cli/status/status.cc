@@ -379,6 +379,7 @@ constexpr std::string_view kOverallStatusDetails =
 
 constexpr Verb kOverallStatusRows[] = {
     {.name = "status",
+     .checks_format = true,
      .summary = "show on one screen what is going on, and what needs attention",
      .details = kOverallStatusDetails,
      .example = "  conclave status\n"
