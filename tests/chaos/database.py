@@ -51,8 +51,9 @@ class Database(abc.ABC):
             elif settings["disk"] == "memory":
                 mount("-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "disk", host.folder / self.directory)
 
-    def repair_after_full_disk(self, host: Host) -> None:
-        """Takes the steps that the manual asks for, if any."""
+    def repair_after_full_disk(self, site, host: Host) -> bool:
+        """Takes the steps that the manual asks for, if any. The result is whether they have succeeded."""
+        return True
 
     def resize_disk(self, host: Host, size: object = DISK_SIZE) -> None:
         mount("-o", f"remount,size={size}", host.folder / self.directory)

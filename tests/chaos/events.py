@@ -303,7 +303,7 @@ def fill_disk(site, act):
     site.database.resize_disk(act.host, shutil.disk_usage(act.host.folder / site.database.directory).used + 4096)
     act.hold()
     site.database.resize_disk(act.host)
-    site.database.repair_after_full_disk(act.host)
+    act.expect(site.database.repair_after_full_disk(site, act.host), "the repair after a full disk")
 
 
 @event(Kind.LOUD, "primary replica", Effect.BLOCKS, Effect.UNSEEN)

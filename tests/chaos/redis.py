@@ -127,14 +127,17 @@ class Redis(Database):
     def load(self, host: Host) -> None:
         self.command(host, "EVAL", f"for i = 1, {BULK_KEYS} do redis.call('set', 'bulk' .. i, string.rep('x', 1000)) end", 0)
 
-    def repair_after_full_disk(self, host: Host) -> None:
+    def repair_after_full_disk(self, site, host: Host) -> bool:
         """Redis cuts off a short write, but goes on writing behind it. The gap would keep it from starting."""
-        if self.command(host, "CONFIG", "GET", "appendonly")[1:] == [b"yes"]:
-            self.command(host, "BGREWRITEAOF")
-            deadline = time.monotonic() + 10
-            while time.monotonic() < deadline and (state := self.command(host, "INFO", "persistence")) and (
-                    state["aof_rewrite_in_progress"] or state["aof_rewrite_scheduled"]):
-                time.sleep(0.1)
+        def is_rewritten() -> bool:
+            state = self.command(host, "INFO", "persistence")
+            return bool(state) and state["aof_last_bgrewrite_status"] == "ok" and not (
+                state["aof_rewrite_in_progress"] or state["aof_rewrite_scheduled"])
+
+        if self.command(host, "CONFIG", "GET", "appendonly")[1:] != [b"yes"]:
+            return True
+        self.command(host, "BGREWRITEAOF")
+        return site.wait_until(is_rewritten, ttls=2)
 
     def erase(self, host: Host) -> None:
         for folder in self.directory, "var/lib/conclave-redis":
