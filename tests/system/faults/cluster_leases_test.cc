@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cmath>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -66,11 +67,13 @@ class Leases {
     std::vector<std::jthread> callers;
     for (int i = 0; i < 64; ++i) {
       callers.emplace_back([&] {
-        for (int n = next++; n < count; n = next++) make(n);
+        for (int n = next++; n < count && has_time_left(); n = next++) make(n);
       });
     }
   }
 
+  // Whether there is still time to count the leases before the first one ends.
+  bool has_time_left() const { return end_ns_ - steady_now_ns() > 5s / 1ns; }
   // When the last of them has to be gone if each ends on time.
   std::int64_t end_ns() const { return end_ns_ + 1'000'000'000; }
   // Whether the lease of `key` may have ended by `gone_ns`: a lease must not live shorter than
@@ -87,7 +90,6 @@ class Leases {
     const std::int64_t begin = steady_now_ns();
     // TTLs are whole seconds, rounded up, so all leases end within one second.
     const std::int64_t ttl_s = (end_ns_ - begin + 999'999'999) / 1'000'000'000;
-    ASSERT_GT(ttl_s, 1) << "the grants took too long for leases to end together";
     const auto lease = client_.grant(std::chrono::seconds(ttl_s), 0, {.timeout = 30s});
     ASSERT_TRUE(lease) << lease.error().message;
     EXPECT_EQ(lease->ttl, std::chrono::seconds(ttl_s));
@@ -122,11 +124,20 @@ int leases_at(ConclaveCluster& cluster, std::size_t member) {
 
 TEST(ClusterLeases, ManyEndAtOnceWhileWritesGoOn) {
   const int count = rounds(5'000, 100'000);
-  const std::chrono::seconds until_end{rounds(15, 120)};
+  std::chrono::seconds until_end{rounds(15, 120)};
   ConclaveCluster cluster(3);
   ASSERT_TRUE(cluster.wait_until_ready());
-  const std::int64_t begin = steady_now_ns();
-  const Leases leases(cluster.endpoints(), count, until_end);
+  std::int64_t begin = steady_now_ns();
+  std::optional<Leases> granted(std::in_place, cluster.endpoints(), count, until_end);
+  // A slow machine lets those leases expire, and begins again with longer ones.
+  if (!granted->has_time_left()) {
+    ASSERT_TRUE(wait_until([&] { return leases_at(cluster, 0) == 0; }));
+    until_end *= 5;
+    begin = steady_now_ns();
+    granted.emplace(cluster.endpoints(), count, until_end);
+  }
+  const Leases& leases = *granted;
+  ASSERT_TRUE(leases.has_time_left()) << "the grants took too long for leases to end together";
   ASSERT_FALSE(HasFailure());
   std::printf("%d leases with a key each in %.1f s\n", count,
               static_cast<double>(steady_now_ns() - begin) / 1e9);
