@@ -86,7 +86,7 @@ TEST(FailoverSimulation, AnEmptyServiceWaitsForThoseThatAreLoading) {
   expect_rule_holds(run, {{PLANTED_BUG(election, overtakes_loading), "the empty one"}});
 }
 
-// While a term lasts, a replica whose follow hook hangs counts as in sync, unlike one whose hook fails.
+// During a term, a replica is in sync if its follow hook hangs, but not if that hook fails.
 enum class FollowHooks : std::uint8_t { hang, fail };
 
 Replica& start_leader_without_follower(FailoverSimulation& simulation, election::Rank max_lag,
