@@ -162,7 +162,9 @@ std::string TlsFiles::suspicion(std::string_view failure) const {
   }
   const auto certificate = first_certificate(texts_.certificate);
   // In TLS 1.3, a server refuses a client only after the client has finished its handshake.
+  // Recent releases of gRPC report the server's alert as corrupted data.
   const bool is_closed = failure.ends_with("Endpoint read failed") ||
+                         failure.ends_with("Unwrap failed (TSI_DATA_CORRUPTED)") ||
                          failure.ends_with("Connection reset by peer") ||
                          failure.ends_with("Socket closed") || failure.ends_with("Broken pipe");
   if (!certificate) return is_closed ? "the server may want a client certificate" : "";

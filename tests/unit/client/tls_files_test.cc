@@ -71,7 +71,8 @@ TEST_F(TlsFilesTest, AConnectionThatIsClosedAtOnceSuggestsTheClientsCertificate)
   const test::Issued made = test::issue({});
   const TlsFiles with = TlsFiles::read(save(made.pem(), made.pem(), made.key_pem())).value();
   const TlsFiles without = TlsFiles::read({}).value();
-  for (const char* failure : {"x: Endpoint read failed", "x: Connection reset by peer"}) {
+  for (const char* failure : {"x: Endpoint read failed", "x: Connection reset by peer",
+                              "x: Unwrap failed (TSI_DATA_CORRUPTED)"}) {
     EXPECT_EQ(without.suspicion(failure), "the server may want a client certificate");
     EXPECT_THAT(with.suspicion(failure), testing::ContainsRegex("refused the certificate .*/cert"));
   }
