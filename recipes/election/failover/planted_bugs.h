@@ -175,6 +175,8 @@ struct PlantedBugs {
   bool waits_although_all_report = false;
   // A new process waits until the lease of its predecessor expires.
   bool waits_for_predecessors_lease = false;
+  // A process waits for an earlier lease of its own, which a restore has brought back.
+  bool waits_for_restored_lease = false;
   // A new process revokes its predecessor's lease before the service has been demoted.
   bool revokes_predecessor_undemoted = false;
   // Positions from different replication histories are compared.

@@ -444,6 +444,57 @@ TEST(FailsafeCase, TheLeaderEntersAgainIfTheOutageEndsWithAWipedStore) {
   }
 }
 
+void expect_leader_outlasts_restore(CalmFailsafeSite& site, const ModelStore& backup) {
+  const FailsafeHost* leader = site.leader();
+  ASSERT_NE(leader, nullptr);
+  const int demotions = leader->demotions;
+  site.server.go_away(30s);
+  site.advance(29s);
+  site.has_lost_store = true;
+  restore_store(site.server, backup, false);
+  site.advance(30s);
+  site.expect(leader->demotions == demotions, "it goes on");
+  for (const FailsafeHost& host : site.hosts) {
+    site.expect(&host == leader || host.follows == leader->acts_on, "everybody follows");
+  }
+}
+
+TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeysOfEarlierSessions) {
+  const auto play = [](CalmFailsafeSite& site) {
+    // By default, a candidate of the library cannot pause.
+    site.hosts[1].config.service.may_pause = false;
+    site.hosts[1].process->quit();
+    site.advance(30s);
+    const ModelStore backup = site.server.store();
+    site.server.go_away(30s);
+    site.advance(60s);
+    expect_leader_outlasts_restore(site, backup);
+  };
+  expect_failsafe_case(play, {{PLANTED_BUG(election, waits_for_restored_lease), "it goes on"}});
+}
+
+TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeysOfEarlierProcesses) {
+  const auto play = [](CalmFailsafeSite& site) {
+    const ModelStore backup = site.server.store();
+    for (FailsafeHost& host : site.hosts) {
+      host.config.is_gone = [](const std::string&, std::int64_t) { return true; };
+      host.process->quit();
+      site.advance(30s);
+    }
+    expect_leader_outlasts_restore(site, backup);
+  };
+  expect_failsafe_case(play, {{PLANTED_BUG(election, waits_for_predecessors_lease), "it goes on"}});
+}
+
+TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeyOfAnEarlierLeader) {
+  expect_failsafe_case([](CalmFailsafeSite& site) {
+    const ModelStore backup = site.server.store();
+    site.hand_over_to(site.hosts[1], false);
+    site.advance(30s);
+    expect_leader_outlasts_restore(site, backup);
+  });
+}
+
 TEST(FailsafeCase, UnderCopiesNobodyDetachesFromALeaderThatHasPromises) {
   const SeedRun run = [](std::uint64_t seed) {
     CalmFailsafeSite site(seed, 2);

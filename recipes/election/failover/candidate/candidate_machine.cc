@@ -109,7 +109,10 @@ void CandidateMachine::shorten_outage(Instant now) {
   bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
                     role_.reason() != Reason::demotion_fails;
   if (CONCLAVE_PLANTED(revokes_predecessor_undemoted)) is_demoted = true;
-  if (is_demoted) session_.end_sessions_of_predecessors(now, *snapshot);
+  // The promises to a leader without a key would run out while it waited behind a restored key.
+  if (is_demoted || leads_without_key()) {
+    session_.end_sessions_of_predecessors(now, *snapshot, failsafe_.run());
+  }
   if (CONCLAVE_PLANTED(waits_although_all_report)) return;
   if (now < place_.may_enter_at() &&
       has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {

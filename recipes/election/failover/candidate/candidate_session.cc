@@ -62,30 +62,35 @@ void CandidateSession::end_former_sessions(Instant now) {
   }
 }
 
-void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot) {
+void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot,
+                                                    std::int64_t own_run) {
   const CandidateConfig& config = context_.config;
   if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   if (!is_connected()) return;
+  const auto is_own = [own_run](const Entry* entry) {
+    if (CONCLAVE_PLANTED(waits_for_restored_lease)) return false;
+    return own_run != 0 && entry->failsafe.run == own_run;
+  };
   std::vector<const Entry*> earlier = snapshot.running();
   // Skip processes that could have run a child command, because only the lease's expiry proves that
   // the child has ended. A process that supports --pause never runs such a command.
   std::erase_if(earlier, [&](const Entry* entry) {
     return entry->candidate != context_.candidate || entry->lease == link_.lease ||
-           !entry->settings.may_pause;
+           (!entry->settings.may_pause && !is_own(entry));
   });
   if (earlier.empty()) return cold_start_.forget();
   const bool has_roster_ended =
       config.failsafe && context_.is_due_else_wake(now, cold_start_.observe(now, snapshot));
   // The end of the roster is news that need not wait for the next regular check.
   const bool is_news = !std::exchange(had_roster_ended_, has_roster_ended) && has_roster_ended;
-  if (!has_roster_ended && !config.is_gone) return;
+  if (!has_roster_ended && !config.is_gone && std::ranges::none_of(earlier, is_own)) return;
   if (!is_news && !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
   revoke_predecessor_at_ = now + kPauseAfterRefusal;
   for (const Entry* entry : earlier) {
     const bool has_ended_with_roster = has_roster_ended &&
                                        entry->failsafe.address == config.failsafe->address &&
                                        snapshot.roster.value().lists_process(entry->peer());
-    if (has_ended_with_roster ||
+    if (is_own(entry) || has_ended_with_roster ||
         (config.is_gone && config.is_gone(entry->runs_on, entry->process.pid))) {
       context_.revoke(now, entry->lease);
     }

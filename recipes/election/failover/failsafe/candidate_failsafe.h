@@ -35,6 +35,7 @@ class CandidateFailsafe {
   // Whether the leader's key has expired, but it still leads because all peers promised not to.
   bool leads_without_key() const { return leads_without_key_ && is_leading(); }
   Clearance clearance(Instant now) const;
+  std::int64_t run() const { return self_.run; }
   void add_to(Entry& entry) const;
 
  private:
