@@ -1,6 +1,6 @@
 # The guardian's tests fork, so no test of this program may leave a thread behind.
 conclave_test(runner_test SOURCES candidacy_end_test.cc deadline_test.cc guardian_test.cc hook_machine_test.cc
-  hook_file_test.cc hook_report_test.cc
+  election_group_test.cc hook_file_test.cc hook_report_test.cc
   message_test.cc state_directory_test.cc rollout_host_test.cc rollout_run_test.cc run_end_test.cc
   pin_keeper_test.cc service_health_test.cc supervisor_test.cc
   LINKS conclave_runner)

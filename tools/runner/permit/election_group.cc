@@ -17,6 +17,8 @@ bool is_dependable(const election::Entry& entry, const election::Memory& memory)
   using election::Reason;
   const bool is_fit = entry.reason == Reason::none || entry.reason == Reason::never_leads ||
                       entry.reason == Reason::paused;
+  // In a pause, no hook refills a server that has restarted without its data.
+  if (memory.pause && entry.has_lost_data()) return false;
   return is_fit && !entry.follow_runs() && !entry.follow_fails() &&
          !entry.notes.cannot_reach_leader && entry.notes.check_error.empty() &&
          has_followed_last_term(memory, entry);
