@@ -48,6 +48,7 @@ case "$what" in
     ;;
   test | chaos)
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
+    peers+=(promtool:bin/promtool) # since Debian 13, it is not in the package prometheus
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(git curl strace python3 procps util-linux iproute2 openssl clang-format mold)

@@ -239,9 +239,9 @@ TEST_F(AbsenceTest, PermitsOutliveEachMember) {
   EXPECT_TRUE(began("third"));
 }
 
-// Replaces /etc/hosts in a mount namespace, which needs root.
+// Replaces /etc/hosts in a mount namespace.
 TEST_F(AbsenceTest, AStoreThatComesBackAtAnotherAddressIsFoundByItsName) {
-  if (status_of(start({"/usr/bin/unshare", "-m", "true"})) != 0) {
+  if (status_of(start({"/usr/bin/unshare", "-rm", "true"})) != 0) {
     GTEST_SKIP() << "no mount namespace can be made here";
   }
   const std::string port = ":" + std::to_string(test::free_port());
@@ -256,7 +256,7 @@ TEST_F(AbsenceTest, AStoreThatComesBackAtAnotherAddressIsFoundByItsName) {
   Process& before = serve_at("127.0.0.1");
   ASSERT_TRUE(wait_until([&] { return succeeds("127.0.0.1" + port, {"put", "k", "v"}); }));
   const std::string ready = file("ready");
-  Process& lock = start({"/usr/bin/unshare", "-m", "sh", "-c",
+  Process& lock = start({"/usr/bin/unshare", "-rm", "sh", "-c",
                          "mount --bind " + file("hosts") +
                              " /etc/hosts && exec " CONCLAVE_COMMAND " --endpoints the-store.test" +
                              port + " lock job -- sh -c 'touch " + ready + "; sleep 15; exit 7'"});
