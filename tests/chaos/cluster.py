@@ -59,7 +59,8 @@ class Cluster:
 
     def install(self, host: Host, name: str) -> None:
         shutil.copy(self.workstation.folder / f"root/conclave-ca/{name}.bundle", host.folder / "root")
-        host.do(f"conclave setup install {name}.bundle" + " --force" * (host.is_behind_nat and host in self.members))
+        host.do(f"conclave setup install {name}.bundle --command-timeout 60s --dial-timeout 10s"
+                + " --force" * (host.is_behind_nat and host in self.members))
 
     def add_server(self, host: Host) -> None:
         host.do("id conclave || useradd --system --no-log-init conclave\ninstall -d -o conclave /var/lib/conclave")

@@ -66,8 +66,15 @@ Result<void> find_missing_units(MachineFacts& machine, bool needs_server) {
                    shipped.parent_path().string()};
 }
 
+ClientOptions with_timeouts(ClientOptions client, const InstallOptions& options) {
+  client.dial_timeout = std::max(client.dial_timeout, options.dial_timeout);
+  client.request_timeout = std::max(client.request_timeout, options.request_timeout);
+  return client;
+}
+
 // Only the server can tell whether its files have anything in them.
-MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind) {
+MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind,
+                                  const InstallOptions& options) {
   using enum MachineFacts::Store;
   std::error_code error;
   const bool has_files = !std::filesystem::is_empty(machine.data_directory(), error) &&
@@ -81,7 +88,8 @@ MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind
   if (!urls || urls->front().is_tls() || (!has_files && kind != Bundle::Kind::client))
     return if_silent;
   if (!is_open(urls->front())) return if_silent;
-  Result<Client> client = Client::connect({.endpoints = {urls->front().text()}});
+  Result<Client> client =
+      Client::connect(with_timeouts({.endpoints = {urls->front().text()}}, options));
   if (!client) return unknown;
   const auto read = client->get({.key = "health"});
   if (!read) return read.error().code == Errc::permission_denied ? used : unknown;
@@ -160,7 +168,7 @@ Result<void> install(const InstallOptions& options) {
     return machine.error().code == Errc::invalid_argument ? machine.error()
                                                           : refused(machine.error());
   const bool is_member = bundle->kind == Bundle::Kind::member;
-  machine->store = examine_store(*machine, bundle->kind);
+  machine->store = examine_store(*machine, bundle->kind, options);
   machine->is_server_running =
       is_member && machine->has_systemctl && is_open(bundle->site.find(bundle->name)->peer_url());
   const Result<std::vector<Change>> changes = plan_install(*bundle, *machine, options.is_forced);
@@ -171,7 +179,8 @@ Result<void> install(const InstallOptions& options) {
   tell(false, "The bundle has a private key, so delete " + path + " when you are done.");
   if (!is_member) {
     const char* const stem = bundle->kind == Bundle::Kind::client ? "client" : kAdministratorName;
-    return try_client(*bundle, options_of(bundle->site, machine->directory(), stem));
+    return try_client(*bundle,
+                      with_timeouts(options_of(bundle->site, machine->directory(), stem), options));
   }
   if (machine->has_systemctl) return try_member(*bundle, machine->now);
   if (is_needed)

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <filesystem>
 #include <string>
 
@@ -13,6 +14,10 @@ struct InstallOptions {
   std::filesystem::path root = "/";
   bool is_forced = false;
   bool is_dry_run = false;
+  // These can only lengthen a client's default timeouts. Shorter ones in a machine's settings must
+  // not make an installation fail.
+  std::chrono::milliseconds dial_timeout{};
+  std::chrono::milliseconds request_timeout{};
 };
 
 // `conclave setup install`: gathers the facts for install_plan.h, carries the plan out, and tries

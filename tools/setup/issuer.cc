@@ -333,6 +333,7 @@ Result<Client> Issuer::connect() {
                               ? given_
                               : options_of(site, directory, kAdministratorName);
   options.endpoints = site.endpoints();
+  options.dial_timeout = std::max(options.dial_timeout, given_.dial_timeout);
   options.request_timeout = given_.request_timeout;
   std::error_code absent;
   const std::filesystem::path own = directory / "root.pem";

@@ -1,18 +1,12 @@
 #include "conclave/setup/member_answers.h"
 
 #include <algorithm>
-#include <chrono>
 #include <map>
 
 #include "conclave/base/text/display.h"
 #include "conclave/client/api_call.h"
 
 namespace conclave::setup {
-namespace {
-
-constexpr auto kReportTimeout = std::chrono::seconds(2);
-
-}  // namespace
 
 bool MemberAnswer::is_behind(const tls::RevocationList& revocations) const {
   return report && !report->is_proxy &&
@@ -69,8 +63,9 @@ Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
       const auto [place, is_new] = statuses.try_emplace(url);
       std::optional<etcdserverpb::StatusResponse>& status = place->second;
       if (is_new) {
-        const auto reply =
-            client::call_at<api::StatusCall>(client, url, {}, {.timeout = kReportTimeout});
+        // This is mostly the time to connect. A member that is down must not hold the others up.
+        const auto reply = client::call_at<api::StatusCall>(
+            client, url, {}, {.timeout = client.options().dial_timeout});
         if (reply) status = *reply;
       }
       if (!status || status->header().member_id() != member.id) continue;

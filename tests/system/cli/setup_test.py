@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import os
 import pathlib
+import signal
 import socket
 import ssl
 import subprocess
@@ -43,7 +44,7 @@ class SetupRig(Rig):
             # A member accepts the first change of accounts only once it has met all the others.
             self.until("all members", lambda: all(is_ready(port + 2) for port in self.ports.values()))
         self.run_line(f"conclave setup client app --for 'lock deploy' --command-timeout 60s {flags}")
-        self.assertIn("accepts app", self.install("app", flags="--force"))
+        self.assertIn("accepts app", self.install("app", flags="--force --command-timeout 60s"))
         self.assertEqual(self.run_line("conclave lock deploy -- conclave get deploy/x", machine="app"), "")
         self.assertIn("permission denied", self.run_line("conclave lock other -- true", 1, "app"))
 
@@ -196,6 +197,16 @@ class Setup(SetupRig):
         self.assertIn("conclave setup revoke app", self.run_line("conclave setup client app --for 'lock deploy'"))
         self.members["a"].kill()
         self.assertIn("is not started yet", self.install("app", status=122))
+
+    def test_install_waits_for_as_long_as_it_is_told(self) -> None:
+        self.make_site()
+        self.assertIn("accepts app", self.install("app", flags="--command-timeout 0 --dial-timeout 0"))
+        self.members["a"].send_signal(signal.SIGSTOP)
+        patient = self.start(BIN / "conclave", "setup", "install", "conclave-ca/app.bundle", "--root=app", "--command-timeout=120s")
+        # The default timeout is 5 s.
+        self.assertRaises(subprocess.TimeoutExpired, patient.wait, 7)
+        self.members["a"].send_signal(signal.SIGCONT)
+        self.assertEqual(patient.wait(), 0, self.recent())
 
     def test_any_setting_turns_the_file_off(self) -> None:
         self.make_site()

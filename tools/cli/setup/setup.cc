@@ -2,6 +2,7 @@
 #include <optional>
 #include <span>
 
+#include "conclave/cli/args/shared_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/setup/install.h"
@@ -78,7 +79,9 @@ int run_install(const Arguments& arguments) {
   const Result<void> done = setup::install({.bundle_path = arguments.operands.front(),
                                             .root = arguments.get(kRootFlag),
                                             .is_forced = arguments.get(kSetupForceFlag),
-                                            .is_dry_run = arguments.get(kDryRunFlag)});
+                                            .is_dry_run = arguments.get(kDryRunFlag),
+                                            .dial_timeout = arguments.get(kDialTimeoutFlag),
+                                            .request_timeout = arguments.get(kCommandTimeoutFlag)});
   return done ? 0 : fail(done.error());
 }
 
