@@ -34,7 +34,9 @@ bool is_blocked(const Executor& executor) {
 Error no_reply_error(const Executor& executor, bool has_begun, bool is_write) {
   const Errc code = has_begun && is_write ? Errc::unknown_outcome : Errc::timed_out;
   if (!is_blocked(executor)) return {code, "the cluster has not answered in time"};
-  return {code, "the call has timed out, because a callback is blocking the client's loop thread",
+  return {code,
+          "the call has timed out, because a callback is blocking the client's loop thread, or "
+          "because this machine has stalled",
           ErrorReason::loop_blocked};
 }
 

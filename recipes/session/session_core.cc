@@ -73,7 +73,9 @@ std::optional<Error> SessionCore::why_lost() const {
   const std::lock_guard lock(mutex_);
   // Without a reason, the clock shows a loss that no task has noticed yet.
   if (!loss_ && is_blocked(executor())) {
-    loss_ = {Errc::session_lost, "a callback has blocked the thread that renews the session",
+    loss_ = {Errc::session_lost,
+             "a callback has blocked the thread that renews the session, or this machine has "
+             "stalled",
              ErrorReason::loop_blocked};
   }
   return loss_.value_or(overdue_renewal_error());
