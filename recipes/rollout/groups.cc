@@ -16,6 +16,10 @@ bool leads_here(const Group::Member& member) {
   return member.is_own && member.leads;
 }
 
+bool keeps_lost_data_here(const Group::Member& member) {
+  return member.is_own && member.keeps_lost_data;
+}
+
 bool could_lead_elsewhere(const Group::Member& member) {
   return !member.is_own && member.may_lead;
 }
@@ -37,9 +41,17 @@ bool is_permit_of_other_member(const Holder& permit, const Group& group) {
 
 std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                 const std::vector<Holder>& permits) {
+  const std::string refuses = group.text() + " cannot spare this host ";
+  const std::string resume =
+      "; end that with conclave elect " + shell_word(group.election) + " --resume";
+  // A pause refills no server, so a restart could destroy the last copy. That also holds for a
+  // member that counts as down, whose service may still be running.
+  if (group.is_paused && std::ranges::any_of(group.members, keeps_lost_data_here)) {
+    return RolloutRefusal{RolloutReason::group_busy,
+                          refuses + "while another server lacks its data in a pause" + resume};
+  }
   const auto would_go_down = [](const Group::Member& one) { return one.is_own && !one.is_down; };
   if (std::ranges::none_of(group.members, would_go_down)) return std::nullopt;
-  const std::string refuses = group.text() + " cannot spare this host ";
   const auto other = std::ranges::find_if(
       permits, [&](const Holder& permit) { return is_permit_of_other_member(permit, group); });
   std::optional<RolloutRefusal> busy;
@@ -50,9 +62,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   // The end of a pause lets a leader hand over, which helps only if another machine can lead.
   if (group.is_paused && group.has_positions && std::ranges::any_of(group.members, leads_here) &&
       std::ranges::any_of(group.members, could_lead_elsewhere)) {
-    return RolloutRefusal{RolloutReason::group_busy,
-                          refuses + "during its pause; end that with conclave elect " +
-                              shell_word(group.election) + " --resume"};
+    return RolloutRefusal{RolloutReason::group_busy, refuses + "during its pause" + resume};
   }
   // Waiting for the members' health cannot help a group that is too small anyway.
   if (group.cannot_spare_host()) return busy;

@@ -25,6 +25,7 @@ struct Group {
     bool may_lead = true;
     bool leads = false;
     bool is_drained = false;  // A rollout marked it as out of service, so it cannot take over.
+    bool keeps_lost_data = false;  // It has data that another running member has lost.
   };
   std::string election{};  // The election's name, or empty if the group is the cluster.
   std::vector<Member> members{};

@@ -1,6 +1,6 @@
 #include "conclave/runner/permit/election_group.h"
 
-#include <cstdint>
+#include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -8,24 +8,91 @@
 namespace conclave::runner {
 namespace {
 
-// The only candidate of a paused election, whose service has had the position 1000.
-rollout::Group::Member paused_member_at(std::int64_t position) {
-  const election::Keys keys("cache");
-  election::Entry entry{.process = {.label = "a:6379", .host = "a"},
-                        .settings = {.rank_changes = true},
-                        .candidate = "a",
-                        .position = position,
-                        .highest_position = 1000};
-  entry.set_reason(election::Reason::paused);
-  const election::Memory memory{.serial = 1, .pause = election::Pause{.since_ms = 1}};
-  const std::vector<KeyValue> kvs{{.key = keys.entry(1, 1), .value = entry.encode(), .lease = 1},
-                                  {.key = keys.memory, .value = memory.put(keys.memory).value}};
-  return election_group("cache", kvs, {}).members.at(0);
+// Three servers with the same data. The host that asks for a permit runs the first one.
+class PausedCache : public testing::Test {
+ protected:
+  PausedCache() {
+    for (const std::string host : {"a", "b", "c"}) {
+      servers_.push_back({.process = {.label = host + ":6379", .host = host},
+                          .settings = {.rank_changes = true},
+                          .candidate = host,
+                          .position = 1000,
+                          .provenance = {.history = "first"}});
+      servers_.back().set_reason(election::Reason::paused);
+    }
+  }
+
+  std::string refusal() const {
+    const election::Keys keys("cache");
+    std::vector<KeyValue> kvs{{.key = keys.memory, .value = memory_.put(keys.memory).value}};
+    LeaseId lease = 0;
+    for (const election::Entry& server : servers_) {
+      ++lease;
+      kvs.push_back({.key = keys.entry(lease, 1), .value = server.encode(), .lease = lease});
+    }
+    rollout::Snapshot snapshot;
+    snapshot.plan.emplace();
+    const auto found = group_obstacle(
+        rollout::Keys("up"), snapshot, {.groups = {election_group("cache", kvs, {{"a"}})}}, 2000);
+    return found ? found->text : "";
+  }
+  bool waits_for_resume() const { return refusal().ends_with("conclave elect cache --resume"); }
+
+  std::vector<election::Entry> servers_;
+  election::Memory memory_{.serial = 1, .pause = election::Pause{.since_ms = 1}};
+};
+
+TEST_F(PausedCache, AServerThatOnlyLagsHoldsNobodyUp) {
+  servers_[1].position = 900;
+  EXPECT_EQ(refusal(), "");
 }
 
-TEST(ElectionGroup, AServerThatHasLostDataInAPauseCannotStandInForAnother) {
-  EXPECT_TRUE(paused_member_at(1000).is_healthy);
-  EXPECT_FALSE(paused_member_at(0).is_healthy);
+TEST_F(PausedCache, AHostWaitsWhileAnotherServerHasLostItsData) {
+  servers_[1].position = 900;
+  servers_[1].highest_position = 1000;
+  EXPECT_TRUE(waits_for_resume()) << refusal();
+}
+
+TEST_F(PausedCache, AServerThatWasEmptyBeforeThePauseCountsToo) {
+  servers_[1].position = 0;
+  EXPECT_TRUE(waits_for_resume()) << refusal();
+  memory_.pause.reset();
+  EXPECT_EQ(refusal(), "");
+}
+
+TEST_F(PausedCache, AnUnhealthyServerMayStillHaveTheLastCopy) {
+  servers_[0].set_reason(election::Reason::unhealthy);
+  EXPECT_EQ(refusal(), "");
+  servers_[1].position = servers_[2].position = 0;
+  EXPECT_TRUE(waits_for_resume()) << refusal();
+}
+
+TEST_F(PausedCache, TheLastCopyIsKeptEvenIfNobodyElseCanLead) {
+  servers_.pop_back();
+  servers_[1].settings.never_leads = true;
+  EXPECT_EQ(refusal(), "");
+  servers_[1].position = 0;
+  EXPECT_TRUE(waits_for_resume()) << refusal();
+}
+
+TEST_F(PausedCache, TheEmptyServerItselfMayBeUpgraded) {
+  servers_[0].position = 0;
+  EXPECT_EQ(refusal(), "");
+}
+
+TEST_F(PausedCache, WithoutAHistoryOnlyAFallenNumberCounts) {
+  for (election::Entry& server : servers_) server.provenance = {};
+  servers_[1].position = 0;
+  EXPECT_EQ(refusal(), "");
+  servers_[1].highest_position = 1000;
+  EXPECT_NE(refusal().find("until b:6379@b is healthy"), std::string::npos);
+}
+
+TEST_F(PausedCache, AnUnreadablePositionCountsOnlyIfThereEverWasOne) {
+  servers_[1].reading.is_missing = true;
+  EXPECT_NE(refusal().find("until b:6379@b is healthy"), std::string::npos);
+  servers_[1].position.reset();
+  EXPECT_EQ(refusal(), "");
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "conclave/base/text/display.h"
+#include "conclave/election/failover/rules/data_loss.h"
 #include "conclave/election/failover/rules/succession.h"
 #include "conclave/registry/host_match.h"
 
@@ -17,8 +18,10 @@ bool is_dependable(const election::Entry& entry, const election::Memory& memory)
   using election::Reason;
   const bool is_fit = entry.reason == Reason::none || entry.reason == Reason::never_leads ||
                       entry.reason == Reason::paused;
-  // In a pause, no hook refills a server that has restarted without its data.
-  if (memory.pause && entry.has_lost_data()) return false;
+  // In a pause, no hook refills a server that has restarted without its data. A priority that has
+  // fallen looks the same, and waiting is the safe choice.
+  const bool may_lack_data = entry.has_lost_data() || (entry.position && entry.reading.is_missing);
+  if (memory.pause && may_lack_data) return false;
   return is_fit && !entry.follow_runs() && !entry.follow_fails() &&
          !entry.notes.cannot_reach_leader && entry.notes.check_error.empty() &&
          has_followed_last_term(memory, entry);
@@ -75,6 +78,9 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
         !member->leads && (!running.contains(key) || entry->reason == election::Reason::unhealthy);
     member->is_healthy = running.contains(key) && is_dependable(*entry, snapshot.memory);
     member->is_drained = !member->leads && snapshot.drain_of(*entry) != nullptr;
+    member->keeps_lost_data = std::ranges::any_of(running, [keeper = entry](const auto& other) {
+      return lacks_data_of(*other.second, *keeper);
+    });
     member->may_lead = !entry->settings.never_leads;
     group.has_positions = group.has_positions || (entry->settings.rank_changes && entry->position);
     group.needed = std::max(group.needed, entry->copies);

@@ -89,6 +89,11 @@ const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records
   return entry.position == 0 ? best_ahead_of(records, entry, has_data) : nullptr;
 }
 
+bool lacks_data_of(const Entry& entry, const Entry& keeper) {
+  return (entry.position == 0 || entry.has_lost_data()) && has_data(keeper) &&
+         keeper.position > entry.position;
+}
+
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader) {
   if (CONCLAVE_PLANTED(resumes_emptied_leader) && !leader.has_max_lag) return false;

@@ -25,6 +25,10 @@ bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
 const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records,
                                      const Entry& entry);
 
+// Whether the service of `entry` is empty or has lost data, while the service of `keeper` has more.
+// Only a keeper that names its history counts.
+bool lacks_data_of(const Entry& entry, const Entry& keeper);
+
 // Describes a leader at the moment when an operator resumes failover. Its service has stayed
 // promoted throughout the pause.
 struct PausedLeader {
