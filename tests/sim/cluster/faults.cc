@@ -214,6 +214,7 @@ bool Faults::may_lose_volume(const SimNode& node) const {
   const raft::ConfigState& config = cluster_.ledger().witness().membership().config();
   std::size_t lost = 1;
   bool has_history = false;
+  bool awaits_pre_votes = false;
   for (SimNode* each : cluster_.nodes()) {
     const auto told = each->describe();
     if (each->is_damaged()) {
@@ -223,8 +224,12 @@ bool Faults::may_lose_volume(const SimNode& node) const {
     }
     const replica::Phase phase = told && told->standing ? told->standing->phase : replica::Phase{};
     has_history |= phase != replica::Phase::empty && phase != replica::Phase::founding;
+    awaits_pre_votes |= each != &node && each->is_running() &&
+                        each->replica()->raft().role() == raft::Role::pre_candidate;
   }
-  if (!has_history) return true;
+  // Once a majority has founded, a pre-vote that is still under way can begin the history.
+  const bool has_majority = (lost - 1) * 2 < config.voters.size();
+  if (!has_history && !(has_majority && awaits_pre_votes)) return true;
   return lost * 2 < config.voters.size() && (lost == 1 || keeper_.is_quiet());
 }
 
