@@ -96,6 +96,7 @@ class Start {
   Result<void> make_replica();
   std::vector<std::string> urls_for_repair() const;
   Result<void> repair(const Error& damage);
+  Result<void> recover_again_if_refused();
   Result<void> find_others();
   Error lacks(const std::string& what) const;
   Error removed() const;
@@ -130,6 +131,7 @@ Result<OpenedMember> Start::run() {
     opened = repair(Error(opened.error()));
   }
   if (!opened) return opened.error();
+  if (Result<void> accepted = recover_again_if_refused(); !accepted) return accepted.error();
   if (Result<void> found = find_others(); !found) return found.error();
   warn_if_alone(options_, member_.identity, member_.replica->state().membership());
   return std::move(member_);
@@ -530,6 +532,29 @@ Result<void> Start::repair(const Error& damage) {
   member_.repairs = true;
   member_.others = std::move(cluster->membership);
   return open_all();
+}
+
+// See replica::incarnation_to_take_over().
+Result<void> Start::recover_again_if_refused() {
+  if (!options_.is_state_auto || !member_.repairs || !is_known_ || is_forced_) return {};
+  Identity& self = member_.identity;
+  const replica::Member* stored = member_.replica->state().membership().find(self.member_id);
+  if (stored != nullptr && stored->data_incarnation == self.data_incarnation) return {};
+  const std::vector<std::string> urls = urls_for_repair();
+  if (urls.empty()) return {};
+  const Result<ClusterDescription> cluster = ask_(urls);
+  if (!cluster) return cluster.error();
+  const auto recorded = incarnation_to_take_over(*cluster, self.member_id, self.data_incarnation);
+  if (!recorded || cluster->cluster_id != self.cluster_id) return {};
+  // The survey asks all peers, and waits while any of them has another process as this member.
+  if (survey_) {
+    const Result<replica::EmptyStart> start = survey_();
+    if (!start) return start.error();
+    if (start->self.data_incarnation != *recorded) return {};
+  }
+  self.data_incarnation = *recorded;
+  member_.replica.reset();
+  return repair({Errc::corrupt, "the cluster knows this member by an earlier data directory"});
 }
 
 // A member that waits for its first snapshot knows the others only from their description.

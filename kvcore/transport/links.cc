@@ -188,9 +188,7 @@ void Links::Parts::set_peers(const std::vector<Peer>& wanted) {
   }
   remove_peers(
       [&others](const PeerLinks& peer) { return others.contains(peer.id()) || !peer.is_listed(); });
-  for (const auto& [id, peer] : peers) {
-    if (!others.contains(id)) peer->close_refused();
-  }
+  for (const auto& [id, peer] : peers) peer->close_refused();
   for (const auto& [id, urls] : others) find_or_add(id)->advertise(urls);
 }
 

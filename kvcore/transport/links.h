@@ -94,7 +94,7 @@ class Links {
   // Sets the peers to have links with; this member itself is ignored. Links with peers that are no
   // longer in the list close; the others stay, even if a peer has new URLs: these are dialled when
   // a link breaks, in turn with the address where the peer was last reached, until one of them
-  // answers. Malformed URLs are ignored.
+  // answers. Malformed URLs are ignored. Incoming links close if Events::refuse() rejects them.
   void set_peers(std::vector<Peer> peers);
 
   // Sends a packet; never blocks. The packet is dropped, and Events::unreachable() called, if there

@@ -159,6 +159,14 @@ EmptyStart decide_empty_start(const EmptyMember& member, const std::vector<Liste
   return member.is_state_auto ? decide_for_auto(member, peers) : decide_for_new(member, peers);
 }
 
+std::optional<std::uint64_t> incarnation_to_take_over(const ClusterDescription& cluster,
+                                                      raft::NodeId member,
+                                                      std::uint64_t data_incarnation) {
+  const Member* listed = cluster.membership.find(member);
+  if (listed == nullptr || cluster.membership.accepts(member, data_incarnation)) return {};
+  return listed->data_incarnation;
+}
+
 const Member* find_by_peer_urls(const Membership& membership,
                                 const std::vector<std::string>& urls) {
   const std::vector<Member> members = membership.all();

@@ -72,6 +72,15 @@ struct EmptyStart {
 // and the simulation both ask this.
 EmptyStart decide_empty_start(const EmptyMember& member, const std::vector<ListedPeer>& peers);
 
+// A member can lose its volume while the entry with its first incarnation is still uncommitted. It
+// then recovers with a new incarnation, and the others refuse it once they apply that entry.
+// For a member under `auto` that has no vote yet, this returns the incarnation with which to begin
+// the recovery again. It returns nothing if `cluster` accepts the member as it is, or does not list
+// it. Ask decide_empty_start() before you use the result, since another process may be using it.
+std::optional<std::uint64_t> incarnation_to_take_over(const ClusterDescription& cluster,
+                                                      raft::NodeId member,
+                                                      std::uint64_t data_incarnation);
+
 // The member that has these peer URLs; null if there is none.
 const Member* find_by_peer_urls(const Membership& membership, const std::vector<std::string>& urls);
 

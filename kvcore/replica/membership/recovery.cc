@@ -29,6 +29,9 @@ void Recovery::proceed(Instant now) {
   if (!core_.raft.voteless()) return;
   propose_entry(now);
   if (!core_.has_leader()) return;
+  // Only a member without a vote can begin again; see incarnation_to_take_over().
+  const Member& self = core_.options.self;
+  if (!core_.state.membership().accepts(self.id, self.data_incarnation)) return;
   const raft::Log& log = core_.raft.log();
   const bool has_caught_up = log.applied() > 0 && log.applied() == log.committed();
   if (own_entry_applied_ || (CONCLAVE_PLANTED(vote_back_too_early) && has_caught_up)) {

@@ -42,6 +42,25 @@ TEST(LostVolume, EachMemberInTurnComesBackWithEverything) {
   }
 }
 
+// Some of these losses come while the entry with the member's incarnation is uncommitted.
+TEST(LostVolume, TheFirstLeaderComesBackHoweverEarlyItLosesItsVolume) {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    Stage stage(seed, plan_with_lost_volumes());
+    Cluster& cluster = stage.cluster();
+    const auto knows_leader = [](const SimNode* node) {
+      return node->is_running() && !node->leads() && node->replica()->is_ready();
+    };
+    const Instant end = cluster.world().now() + 30s;
+    while (std::ranges::none_of(cluster.nodes(), knows_leader)) {
+      ASSERT_TRUE(cluster.world().step(end));
+    }
+    if (!std::ranges::all_of(cluster.nodes(), &SimNode::is_well)) continue;
+    restart_without_volume(*cluster.leader());
+    EXPECT_TRUE(has_all_back(stage)) << "seed " << seed;
+    EXPECT_EQ(stage.violations(), "");
+  }
+}
+
 // The only other member that has a write is down, while one that lacks it is up.
 TEST(LostVolume, TheMemberElectsNobodyWhoLacksAWrite) {
   Stage stage(1, plan_with_lost_volumes());

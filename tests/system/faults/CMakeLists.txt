@@ -48,6 +48,6 @@ target_link_libraries(cluster_locks_test PRIVATE conclave_api_grpc)
 
 # Its cases have no rounds, so a long run would add nothing.
 conclave_test(cluster_empty_test
-  SOURCES cluster_empty_test.cc LINKS conclave_faults_support LABELS processes TIMEOUT 300)
+  SOURCES cluster_empty_test.cc LINKS conclave_faults_support conclave_node LABELS processes TIMEOUT 300)
 target_compile_definitions(cluster_empty_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(cluster_empty_test conclaved)

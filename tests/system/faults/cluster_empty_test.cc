@@ -10,6 +10,9 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/node/data_directory.h"
+#include "conclave/node/identity.h"
+
 #include "tests/support/http_connection.h"
 #include "tests/support/peer_network.h"
 #include "tests/system/faults/cluster_rounds.h"
@@ -114,6 +117,19 @@ TEST_F(EmptyMembers, AMemberKilledAtAnyMomentOfFoundingOrRecoveryGoesOn) {
     lose_volume(0);
     start(0);
   }
+  EXPECT_TRUE(has_the_data(0));
+}
+
+// The test makes the directory that a loss just after the member's first start can leave.
+TEST_F(EmptyMembers, AMemberThatRecoversWithAnUnknownIncarnationBeginsAgain) {
+  ASSERT_NO_FATAL_FAILURE(found_three());
+  cluster_.kill(0);
+  const server::DataDirectory directory(cluster_.data_dir(0));
+  server::Identity identity = *server::decode_identity(directory.read_member()->value_or(""), "");
+  ++identity.data_incarnation;
+  ASSERT_TRUE(directory.write_member(encode(identity)) && directory.put_aside());
+  ASSERT_TRUE(wait_until([&] { return client_of(1).put("later", "yes").has_value(); }));
+  start(0);
   EXPECT_TRUE(has_the_data(0));
 }
 

@@ -487,5 +487,31 @@ TEST_F(LostPartsTest, ForcingKeepsWhatIsLeft) {
   }
 }
 
+TEST_F(LostPartsTest, ARecoveryBeginsAgainIfTheClusterHasRecordedAnEarlierDirectory) {
+  ClusterDescription cluster = cluster_of("joined");
+  NodeOptions options = copy_of("joined");
+  options.is_state_auto = true;
+  Identity identity = opened(options)->identity;
+  const std::uint64_t recorded = identity.data_incarnation++;
+  ASSERT_EQ(cluster.membership.find(identity.member_id)->data_incarnation, recorded);
+  const DataDirectory directory(options.data_dir);
+  ASSERT_TRUE(directory.write_member(encode(identity)));
+  const auto incarnation = [&] { return opened(options, &cluster)->identity.data_incarnation; };
+  EXPECT_NE(incarnation(), recorded) << "the member has a vote";
+
+  ASSERT_TRUE(directory.mark_repairing());
+  options.is_state_auto = false;
+  EXPECT_NE(incarnation(), recorded) << "the state is not auto";
+  options.is_state_auto = true;
+  ++cluster.cluster_id;
+  EXPECT_NE(incarnation(), recorded) << "another cluster answers";
+  --cluster.cluster_id;
+
+  EXPECT_EQ(incarnation(), recorded);
+  EXPECT_TRUE(opened(options, &cluster)->replica->raft().voteless());
+  EXPECT_TRUE(fs::exists(at("damaged-1/store/data.mdb")));
+  EXPECT_FALSE(fs::exists(at("damaged-2")));
+}
+
 }  // namespace
 }  // namespace conclave::server

@@ -1,6 +1,7 @@
 #include "conclave/transport/links.h"
 
 #include <algorithm>
+#include <atomic>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -189,6 +190,17 @@ TEST_F(LinksTest, LinksToAndFromAPeerThatIsRemovedClose) {
   a_.reach(b_);
   EXPECT_EQ(a_.events.look([&] { return a_.events.gone_counts[2]; }), 0);
   EXPECT_EQ(b_.events.look([&] { return b_.events.gone_counts[1]; }), 0);
+}
+
+TEST_F(LinksTest, AListedPeerLearnsThatItIsNoLongerAccepted) {
+  const auto refuses = std::make_shared<std::atomic<bool>>(false);
+  a_.events.refusing = [refuses](const Identity&, MemberId) {
+    return *refuses ? std::optional(LinkRefusal{"not you"}) : std::nullopt;
+  };
+  start();
+  *refuses = true;
+  a_.links->set_peers({b_.as_peer()});
+  EXPECT_TRUE(b_.events.wait_for([&] { return !b_.events.refusals.empty(); }));
 }
 
 TEST_F(LinksTest, TheSamePeersAgainChangeNothing) {

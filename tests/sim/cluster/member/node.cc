@@ -227,6 +227,9 @@ void SimNode::receive(raft::NodeId from, std::uint64_t data_incarnation, const s
   if (links_broken_) return site_.network.report_loss(from, id());
   std::optional<replica::PeerContent> content = replica::decode_peer_content(bytes);
   if (!content) return site_.trace.violation("a message of node ", from, " cannot be read");
+  if (!replica_->state().membership().accepts(from, data_incarnation)) {
+    site_.find(from)->recover_again_if_refused_by(*this);
+  }
   post([this, from, data_incarnation,
         content = std::make_shared<replica::PeerContent>(*std::move(content))] {
     if (drain_ && drain_->served) return;

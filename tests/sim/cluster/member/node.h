@@ -261,6 +261,7 @@ class SimNode {
   // node_empty.cc
   replica::EmptyMember as_empty_member() const;
   void ask_peers();
+  void recover_again_if_refused_by(const SimNode& peer);
   void begin_on_new_volume(const replica::EmptyStart& decision);
 
   // node_disks.cc: the log and store threads

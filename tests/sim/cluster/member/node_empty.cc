@@ -74,6 +74,19 @@ void SimNode::ask_peers() {
   });
 }
 
+// A member exits when it is refused, and asks that peer at its next start.
+void SimNode::recover_again_if_refused_by(const SimNode& peer) {
+  if (!site_.plan.has(Fault::lost_volume) || !repairing_ || !is_running()) return;
+  const std::optional<replica::ClusterDescription> answer = peer.describe();
+  if (!answer) return;
+  const auto recorded = incarnation_to_take_over(*answer, id(), data_incarnation_);
+  if (!recorded) return;
+  kill();
+  data_incarnation_ = *recorded;
+  set_aside();
+  start();
+}
+
 void SimNode::begin_on_new_volume(const replica::EmptyStart& decision) {
   const bool recovers = decision.kind == replica::EmptyStart::Kind::recover;
   site_.trace.note("node ", id(), recovers ? " recovers on an empty volume" : " founds");
