@@ -145,12 +145,27 @@ class RolloutSimulation final : public Simulation {
     }
   }
 
-  // The operator uses only `retry` and `forgive`, as the manual says.
+  // A host can lose power between its admission and the saving of its permit. After that boot it
+  // needs no reboot, so it does not ask again.
+  bool has_unsaved_overdue_permit(RolloutComputer& computer) const {
+    const auto& holders = reboots_->checker.known().holders;
+    const auto holder = holders.find(computer.options.request.id);
+    if (holder == holders.end() || !holder->second.overdue || computer.needs_reboot) return false;
+    const auto saved = runner::RolloutHostMachine::load(computer.disk, computer.options).value();
+    return !saved ||
+           rollout::SavedPermit::decode(saved->permit).value().holder.token != holder->second.token;
+  }
+
+  // The operator uses only `retry` and `forgive`, unless a host does not know of its permit.
   void help_reboots() {
     const RolloutChecker& checker = reboots_->checker;
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string id = host(i) + kDomain;
       if (has_failed(checker, id)) order({.kind = Order::retry, .host = id}, checker.keys());
+      RolloutComputer& computer = computers_.at(static_cast<std::size_t>(fleet_ + i));
+      if (ending && has_unsaved_overdue_permit(computer)) {
+        order({.kind = Order::release, .host = id}, checker.keys());
+      }
     }
     if (checker.known().stored_failures.find("stop=") != std::string::npos) {
       order({.kind = Order::forgive}, checker.keys());
