@@ -207,6 +207,18 @@ TEST_F(NewIdsOfAFailedMachine, ASuccessorInheritsTheDrain) {
   planted_bugs.successor_escapes_drain = false;
 }
 
+TEST_F(NewIdsOfAFailedMachine, ARetryPassesTheDrainOnFromAnInstanceThatWasNotAwaited) {
+  put(failed_.plan_key(), "round=1\n");
+  put("+svc/web/1/override", rollout::with_drain({}, failed_));
+  announce("web/1", "starting");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  announce("web/2");
+  ASSERT_TRUE(begin(Goal::drain));
+  EXPECT_TRUE(begin(Goal::put_back));
+  EXPECT_EQ(overrides(), (Names{"web/1", "web/2"}));
+}
+
 TEST_F(NewIdsOfAFailedMachine, TheDrainOfADeletedRolloutIsNotInherited) {
   EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
 }

@@ -124,10 +124,12 @@ void DrainSurvey::add_namesakes() {
 // begun. Otherwise it has to outlast the upgrade, unless it replaces a drained one that is not up.
 void DrainSurvey::mark_newcomers(bool has_begun) {
   std::map<std::string, int> vacancies;  // by service
+  std::set<std::string> services_with_loss;
   for (const auto& [key, drained] : own_drains_) {
     const bool is_there = std::ranges::count(targets_, key, &DrainTarget::key) > 0;
     // After a reboot, an agent announces the former entries again until it finds them dead.
     const bool is_up = is_there && !idle_keys_.contains(key);
+    if (!is_up) services_with_loss.insert(drained.instance.service);
     if (!is_up && !drained.is_late) ++vacancies[drained.instance.service];
     if (is_up && drained.is_late) --vacancies[drained.instance.service];
   }
@@ -138,6 +140,8 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
     target.is_late = drained != own_drains_.end()
                          ? drained->second.is_late
                          : has_begun || is_idle || vacancies[target.instance.service]-- > 0;
+    target.may_be_successor =
+        drained == own_drains_.end() && services_with_loss.contains(target.instance.service);
     target.is_optional = target.is_optional || (target.is_late && has_own_drain());
   }
 }
@@ -200,7 +204,7 @@ bool DrainSurvey::is_outdated(const OtherDrain& other) const {
 }
 
 std::vector<OtherDrain> DrainSurvey::drains_to_inherit(const DrainTarget& target) const {
-  if (!target.is_late && !target.is_undrained) return {};
+  if (!target.is_late && !target.is_undrained && !target.may_be_successor) return {};
   std::vector<OtherDrain> drains = other_drains_;
   std::erase_if(drains, [&](const OtherDrain& other) {
     return other.service != target.instance.service || other.key == target.key ||

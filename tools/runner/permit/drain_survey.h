@@ -26,6 +26,8 @@ struct DrainTarget {
   std::vector<rollout::Drain> earlier_drains{};  // of this machine, by other runs
   // There is no drain to end. The instance matters only because it may replace one that has gone.
   bool is_undrained = false;
+  // It has no drain of this run yet, while a drained instance of its service is not up any more.
+  bool may_be_successor = false;
 
   std::string text() const;  // "web/web-3", "the candidate of db"
 };
