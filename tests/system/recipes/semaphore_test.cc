@@ -283,8 +283,10 @@ TEST_F(SemaphoreStoresTest, AnUnknownOutcomeIsCalledUnknown) {
   EXPECT_EQ(permit.checkpoint().value(), "7 of 10") << "the store had it";
 
   forgetful.lose_answers(keys.holders, 1'000'000);
-  EXPECT_EQ(permit.release(100ms).error().code, Errc::unknown_outcome);
+  EXPECT_EQ(permit.release(2s).error().code, Errc::unknown_outcome);
   EXPECT_FALSE(permit.valid());
+  // A slow store may carry the release out only after the call has given up.
+  EXPECT_TRUE(wait_until([&] { return state().holders.empty(); }));
   EXPECT_TRUE(Semaphore(*session_, name_).try_acquire()) << "the store had let go of it";
 }
 

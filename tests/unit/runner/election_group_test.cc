@@ -32,8 +32,8 @@ class PausedCache : public testing::Test {
     }
     rollout::Snapshot snapshot;
     snapshot.plan.emplace();
-    const auto found = group_obstacle(
-        rollout::Keys("up"), snapshot, {.groups = {election_group("cache", kvs, {{"a"}})}}, 2000);
+    const auto found = group_obstacle(rollout::Keys("up"), snapshot,
+                                      {.groups = {election_group("cache", kvs, {{"a"}})}}, 2000);
     return found ? found->text : "";
   }
   bool waits_for_resume() const { return refusal().ends_with("conclave elect cache --resume"); }
