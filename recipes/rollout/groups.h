@@ -24,7 +24,7 @@ struct Group {
     bool is_healthy = false;
     bool may_lead = true;
     bool leads = false;
-    bool is_drained = false;  // A rollout marked it as out of service, so it cannot take over.
+    bool is_drained = false;       // A rollout marked it as out of service, so it cannot take over.
     bool keeps_lost_data = false;  // It has data that another running member has lost.
   };
   std::string election{};  // The election's name, or empty if the group is the cluster.
