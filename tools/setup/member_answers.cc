@@ -52,6 +52,8 @@ Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
   if (!listed) return listed.error();
   std::map<std::string, std::optional<etcdserverpb::StatusResponse>> statuses;
   std::vector<MemberAnswer> answers;
+  // Connecting takes most of a report's time, so a longer dial timeout gives a member more time.
+  const auto timeout = std::max(ClientOptions().dial_timeout, client.options().dial_timeout);
   for (const ListedMember& member : *listed) {
     if (!except.empty() && member.name == except) continue;
     MemberAnswer& answer = answers.emplace_back(
@@ -63,9 +65,7 @@ Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
       const auto [place, is_new] = statuses.try_emplace(url);
       std::optional<etcdserverpb::StatusResponse>& status = place->second;
       if (is_new) {
-        // This is mostly the time to connect. A member that is down must not hold the others up.
-        const auto reply = client::call_at<api::StatusCall>(
-            client, url, {}, {.timeout = client.options().dial_timeout});
+        const auto reply = client::call_at<api::StatusCall>(client, url, {}, {.timeout = timeout});
         if (reply) status = *reply;
       }
       if (!status || status->header().member_id() != member.id) continue;

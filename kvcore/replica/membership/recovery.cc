@@ -29,7 +29,7 @@ void Recovery::proceed(Instant now) {
   if (!core_.raft.voteless()) return;
   propose_entry(now);
   if (!core_.has_leader()) return;
-  // Only a member without a vote can begin again; see incarnation_to_take_over().
+  // A member that the cluster refuses must stay without a vote, so that it can recover again.
   const Member& self = core_.options.self;
   if (!core_.state.membership().accepts(self.id, self.data_incarnation)) return;
   const raft::Log& log = core_.raft.log();
