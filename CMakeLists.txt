@@ -3,7 +3,7 @@ if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   # Only a default, which has to be set before project() sets -O3. CONCLAVE_CHECK stays on in every build.
   set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG" CACHE STRING "Flags used by the CXX compiler during RELEASE builds.")
 endif()
-project(conclave VERSION 0.6.0 LANGUAGES CXX)
+project(conclave VERSION 0.7.0 LANGUAGES CXX)
 
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"
@@ -15,7 +15,8 @@ option(CONCLAVE_SHARED "build the client and the recipes as shared libraries" OF
 if(PROJECT_IS_TOP_LEVEL AND BUILD_SHARED_LIBS)
   set(CONCLAVE_SHARED ON)
 endif()
-set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock election semaphore registry rollout once shards)
+set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock plain_election semaphore registry failover rollout once
+    shards)
 if(PROJECT_IS_TOP_LEVEL)
   option(BUILD_TESTING "tests, benchmarks and demos, all of which need the server" ON)
   include(ConclaveSettings)
@@ -39,10 +40,15 @@ conclave_add_rooms(
   recipes/election
   recipes/semaphore
   recipes/registry
+  recipes/failover
   recipes/rollout
   recipes/once
   recipes/shards
 )
+# Conclave::election has offered both parts in every release.
+add_library(conclave_election INTERFACE)
+add_library(Conclave::election ALIAS conclave_election)
+target_link_libraries(conclave_election INTERFACE conclave_failover conclave_plain_election)
 # Users link a recipe alone, and get the client with it. Here the recipes do without, so that their tests need no gRPC.
 if(PROJECT_IS_TOP_LEVEL)
   target_link_libraries(conclave_session INTERFACE $<INSTALL_INTERFACE:Conclave::client>)

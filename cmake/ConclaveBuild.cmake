@@ -26,7 +26,7 @@ function(conclave_add_rooms)
 endfunction()
 
 # conclave_room(NAME SOURCES a.cc … [DEPENDS room …] [LIBRARIES target …] [PUBLIC_HEADERS a.h …])
-# PUBLIC_HEADERS are what an install gives to users, as <conclave/NAME/a.h>.
+# PUBLIC_HEADERS are what an install gives to users, as <conclave/FOLDER/a.h>.
 function(conclave_room name)
   cmake_parse_arguments(ROOM "" "" "SOURCES;DEPENDS;LIBRARIES;PUBLIC_HEADERS" ${ARGN})
   conclave_batch(sources conclave_${name} ${ROOM_SOURCES})
@@ -48,7 +48,8 @@ function(conclave_room name)
   endforeach()
   target_link_libraries(conclave_${name} PUBLIC ${ROOM_LIBRARIES} Threads::Threads)
   if(PROJECT_IS_TOP_LEVEL)
-    install(FILES ${ROOM_PUBLIC_HEADERS} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/conclave/${name} COMPONENT library)
+    get_filename_component(folder ${CMAKE_CURRENT_SOURCE_DIR} NAME)
+    install(FILES ${ROOM_PUBLIC_HEADERS} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/conclave/${folder} COMPONENT library)
   endif()
 endfunction()
 

@@ -12,7 +12,7 @@ function(conclave_install_rooms part)
 endfunction()
 
 set(client_rooms ${CONCLAVE_CLIENT_ROOMS})
-conclave_install_rooms(Client ${client_rooms})
+conclave_install_rooms(Client ${client_rooms} election)
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
                          etcd_snapshot node server embedded)

@@ -9,7 +9,7 @@
 
 #include "conclave/bench/workload.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/entries.h"
 
 #include "tests/support/http_connection.h"
 

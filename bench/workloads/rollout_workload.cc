@@ -11,8 +11,8 @@
 #include "conclave/bench/workload.h"
 #include "conclave/client/client.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/acquire_machine.h"
-#include "conclave/rollout/rollout_keeper.h"
+#include "conclave/rollout/permit/acquire_machine.h"
+#include "conclave/rollout/permit/rollout_keeper.h"
 
 namespace conclave::bench {
 namespace {

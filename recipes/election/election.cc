@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/election/campaign.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/turn.h"
 
@@ -16,6 +17,26 @@ Result<void> Leadership::proclaim(std::string value) {
   const Result<TxnResult> done = txn.then(std::move(put)).commit();
   if (!done) return done.error();
   return {};
+}
+
+Result<void> Leadership::resign(Timeout timeout) {
+  if (!campaign_) return give_back(timeout);
+  const Result<bool> handed_over = campaign_->end(timeout.length());
+  const Result<void> given_back = give_back(handed_over ? timeout : Timeout());
+  if (!handed_over) return handed_over.error();
+  return *handed_over ? Result<void>{} : given_back;
+}
+
+std::stop_token Leadership::asked_to_resign() const {
+  return campaign_ ? campaign_->asked() : std::stop_token{};
+}
+
+Result<void> Leadership::hand_over(const std::string& successor) {
+  if (!campaign_) {
+    return Error{Errc::invalid_argument, "only a term from Election::stand() can be handed over"};
+  }
+  if (Result<void> asked = campaign_->ask_for(key(), successor); !asked) return asked;
+  return resign();
 }
 
 Election::Election(Session& session, std::string name)

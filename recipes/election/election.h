@@ -89,8 +89,9 @@ struct HandOver {
 
 // The options of Election::hand_over() and Election::step_down().
 struct HandOverOptions {
-  // Overrides `max_lag` and `copies` (candidate.h). The successor leads even if it is out of sync
-  // or behind, so the data that it lacks is lost. From then on, lag is measured from its position.
+  // Overrides `max_lag` and `copies` (failover/candidate.h). The successor leads even if it is out
+  // of sync or behind, so the data that it lacks is lost. From then on, lag is measured from its
+  // position.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -176,7 +177,7 @@ struct CandidateStatus {
   bool waits_for_better = false;
   // The candidate is healthy, but may not lead because its data may be too old.
   bool held_by_max_lag = false;
-  // `hindrance` as one word for programs, such as "unhealthy"; recipes/election/KEYS.md lists the
+  // `hindrance` as one word for programs, such as "unhealthy"; recipes/failover/KEYS.md lists the
   // words. This field is set even if the cluster does not remember the candidate.
   std::string reason{};
 
@@ -186,7 +187,7 @@ struct CandidateStatus {
   std::string hook_error{};   // why the last hook that changes the service's role has failed
   bool cannot_reach_leader = false;
   std::string waiting{};    // why the first candidate in the queue does not lead yet; for display
-  std::int64_t copies = 0;  // see CandidateOptions::copies (candidate.h)
+  std::int64_t copies = 0;  // see CandidateOptions::copies (failover/candidate.h)
   bool has_lost_data = false;  // the position has fallen; reported only with `copies` or in a pause
   // `position`, `priority` and `lag` are only the last known values, because the candidate is not
   // running or cannot read its position.
@@ -279,6 +280,9 @@ class Observer {
 // our leaders and we theirs. Use a name for a lock or for an election, not for both, and keep no
 // data below it, as lock/mutex.h says.
 //
+// Linking: Conclave::plain_election has the campaigns, run(), leader(), list() and observe(). The
+// other methods belong to failover, and need Conclave::election, which links both.
+//
 // Threads: every method from any thread. Lifetime: the Session's Client should outlive it.
 //
 //   Election election(session, "master");
@@ -307,7 +311,7 @@ class Election {
   // be asked to resign. Candidates from campaign(), etcdctl and Go keep their places, and are never
   // overtaken. The user needs the rights to "+elect/<name>/". Without them stand() acts like
   // campaign(), or returns permission_denied if `priority` or `preempt` is set. To campaign again
-  // after each term, use Candidate (candidate.h).
+  // after each term, use Candidate (failover/candidate.h).
   Result<Leadership> stand(std::string value, const StandOptions& options = {});
 
   // Campaigns, calls `while_leading` on this thread with the leadership and a token that fires when

@@ -1,9 +1,13 @@
 # Abseil comes with gRPC, so the recipe needs no package of its own.
 conclave_room(rollout
-  SOURCES acquire_machine.cc capacity.cc change.cc drains.cc entries.cc obstacles.cc orders.cc plan.cc
-          plan_change.cc rollout.cc rollout_keeper.cc rollout_state.cc snapshot.cc summary.cc
-          time_zones.cc waiting.cc windows.cc kept_services.cc groups.cc host_reports.cc
-          location.cc service_groups.cc name_finder.cc
+  SOURCES plan.cc rollout.cc rollout_state.cc summary.cc
+          location/location.cc location/name_finder.cc
+          orders/orders.cc orders/plan_change.cc
+          permit/acquire_machine.cc permit/rollout_keeper.cc permit/waiting.cc
+          plan/time_zones.cc plan/windows.cc
+          rules/capacity.cc rules/groups.cc rules/obstacles.cc rules/service_groups.cc
+          status/kept_services.cc
+          stored/change.cc stored/drains.cc stored/entries.cc stored/host_reports.cc stored/snapshot.cc
   DEPENDS base store machine session semaphore registry
   LIBRARIES absl::time
   PUBLIC_HEADERS plan.h rollout.h rollout_state.h)

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/plan/windows.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave {

@@ -10,13 +10,13 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/capacity.h"
-#include "conclave/rollout/change.h"
-#include "conclave/rollout/host_reports.h"
-#include "conclave/rollout/obstacles.h"
-#include "conclave/rollout/orders.h"
+#include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/planted_bugs.h"
-#include "conclave/rollout/status.h"
+#include "conclave/rollout/rules/capacity.h"
+#include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/status/status.h"
+#include "conclave/rollout/stored/change.h"
+#include "conclave/rollout/stored/host_reports.h"
 #include "conclave/session/key_roots.h"
 
 namespace conclave {

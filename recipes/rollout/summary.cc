@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
-#include "conclave/rollout/host_reports.h"
-#include "conclave/rollout/status.h"
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/plan/windows.h"
+#include "conclave/rollout/status/status.h"
+#include "conclave/rollout/stored/host_reports.h"
 
 namespace conclave {
 namespace {

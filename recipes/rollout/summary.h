@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "conclave/rollout/entries.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/rollout/stored/entries.h"
 #include "conclave/session/summary.h"
 
 namespace conclave {

@@ -33,7 +33,7 @@ cli_folder(sources setup setup.cc setup_restore.cc)
 
 conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc
-  DEPENDS base api client session lock election once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
+  DEPENDS base api client session lock failover once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
           pipe console setup
   LIBRARIES Boost::program_options OpenSSL::Crypto PkgConfig::UTF8PROC)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")

@@ -14,6 +14,6 @@ conclave_room(runner
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
           supervisor/unreachable_notice.cc supervisor/wait_machine.cc
-  DEPENDS base api store client machine session lock election once semaphore rollout registry tls
+  DEPENDS base api store client machine session lock failover once semaphore rollout registry tls
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_lightly(conclave_runner)

@@ -11,7 +11,7 @@ add_library(conclave_sim STATIC ${sources})
 target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(conclave_sim PRIVATE conclave_warnings
                       PUBLIC conclave_replica conclave_test_support conclave_test_linearizability
-                             conclave_client conclave_session conclave_election conclave_registry
+                             conclave_client conclave_session conclave_plain_election conclave_registry
                              conclave_semaphore conclave_shards)
 
 conclave_program(sim SOURCES main.cc LINKS conclave_sim)

@@ -1,6 +1,6 @@
 # One program for both: with every switch off, these sources do what the shipped ones do.
-file(GLOB machines CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/election/failover/*/*.cc
-  ${CMAKE_SOURCE_DIR}/recipes/election/failover/leftovers.cc)
+file(GLOB machines CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/failover/*/*.cc
+  ${CMAKE_SOURCE_DIR}/recipes/failover/leftovers.cc)
 list(FILTER machines EXCLUDE REGEX "/host/[^/]*$")
 conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "conclave/election/failover/candidate/candidate_core.h"
+#include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/runner/hooks/candidacy.h"
 
 #include "tests/sim/election/election_checker.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "conclave/election/election.h"
-#include "conclave/election/failover/candidate/candidate_machine.h"
+#include "conclave/failover/candidate/candidate_machine.h"
 
 #include "tests/sim/recipes/simulation.h"
 #include "tests/sim/recipes/store_trace.h"

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
-#include "conclave/election/failover/commands/hand_over.h"
-#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/failover/commands/hand_over.h"
+#include "conclave/failover/planted_bugs.h"
 #include "conclave/machine/operation.h"
 #include "conclave/runner/planted_bugs.h"
 

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/failover/planted_bugs.h"
-#include "conclave/election/failover/rules/holders.h"
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/holders.h"
 
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"

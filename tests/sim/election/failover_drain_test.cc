@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/failover/planted_bugs.h"
-#include "conclave/election/failover/rules/drain.h"
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/drain.h"
 
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"

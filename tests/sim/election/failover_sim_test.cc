@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/failover/planted_bugs.h"
-#include "conclave/election/failover/rules/succession.h"
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/succession.h"
 #include "conclave/runner/planted_bugs.h"
 
 #include "tests/sim/election/failover_simulation.h"

@@ -10,9 +10,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/failover/commands/go_alone.h"
-#include "conclave/election/failover/commands/hand_over.h"
-#include "conclave/election/failover/commands/pause.h"
+#include "conclave/failover/commands/go_alone.h"
+#include "conclave/failover/commands/hand_over.h"
+#include "conclave/failover/commands/pause.h"
 #include "conclave/machine/operation.h"
 
 #include "tests/sim/election/failover_checker.h"

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/failover/planted_bugs.h"
 
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"

@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/election/failover/commands/hand_over.h"
-#include "conclave/election/failover/commands/pause.h"
-#include "conclave/election/failover/planted_bugs.h"
+#include "conclave/failover/commands/hand_over.h"
+#include "conclave/failover/commands/pause.h"
+#include "conclave/failover/planted_bugs.h"
 
 #include "tests/sim/election/failsafe_site.h"
 #include "tests/sim/recipes/recipe_process.h"

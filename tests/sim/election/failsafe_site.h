@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/failover/candidate/candidate_core.h"
+#include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/machine/operation.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/hook_machine.h"

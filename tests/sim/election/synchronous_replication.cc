@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "conclave/election/failover/rules/holders.h"
+#include "conclave/failover/rules/holders.h"
 
 namespace conclave::sim {
 namespace {

@@ -4,15 +4,15 @@ set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(rollout_sim_test
   SOURCES new_instance_ids_test.cc rare_orders_test.cc rollout_checker.cc rollout_process.cc
           rollout_sim_test.cc rollout_simulation.cc
-          ${rollout}/acquire_machine.cc ${rollout}/change.cc ${rollout}/entries.cc
-          ${rollout}/drains.cc ${rollout}/waiting.cc ${rollout}/capacity.cc ${rollout}/snapshot.cc
-          ${rollout}/kept_services.cc ${rollout}/groups.cc ${rollout}/host_reports.cc
-          ${rollout}/rollout_keeper.cc ${rollout}/obstacles.cc ${rollout}/orders.cc
-          ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/time_zones.cc ${rollout}/windows.cc
-          ${rollout}/location.cc ${rollout}/service_groups.cc ${runner}/permit/election_group.cc
+          ${rollout}/permit/acquire_machine.cc ${rollout}/stored/change.cc ${rollout}/stored/entries.cc
+          ${rollout}/stored/drains.cc ${rollout}/permit/waiting.cc ${rollout}/rules/capacity.cc ${rollout}/stored/snapshot.cc
+          ${rollout}/status/kept_services.cc ${rollout}/rules/groups.cc ${rollout}/stored/host_reports.cc
+          ${rollout}/permit/rollout_keeper.cc ${rollout}/rules/obstacles.cc ${rollout}/orders/orders.cc
+          ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/plan/time_zones.cc ${rollout}/plan/windows.cc
+          ${rollout}/location/location.cc ${rollout}/rules/service_groups.cc ${runner}/permit/election_group.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
-  LINKS recipe_process conclave_election conclave_registry conclave_semaphore absl::time
+  LINKS recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)
 target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)

@@ -10,12 +10,12 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/acquire_machine.h"
-#include "conclave/rollout/change.h"
-#include "conclave/rollout/obstacles.h"
-#include "conclave/rollout/orders.h"
+#include "conclave/rollout/orders/orders.h"
+#include "conclave/rollout/permit/acquire_machine.h"
 #include "conclave/rollout/planted_bugs.h"
-#include "conclave/rollout/status.h"
+#include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/status/status.h"
+#include "conclave/rollout/stored/change.h"
 
 #include "tests/support/simulated/model_store.h"
 

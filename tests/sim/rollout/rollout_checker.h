@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/rollout/drains.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/drains.h"
+#include "conclave/rollout/stored/entries.h"
 
 #include "tests/sim/recipes/simulation.h"
 #include "tests/sim/rollout/calendars.h"

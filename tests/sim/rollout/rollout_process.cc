@@ -8,8 +8,8 @@
 #include <sys/wait.h>
 
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/acquire_machine.h"
-#include "conclave/rollout/drains.h"
+#include "conclave/rollout/permit/acquire_machine.h"
+#include "conclave/rollout/stored/drains.h"
 
 namespace conclave::sim {
 

@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "conclave/rollout/groups.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/permit/rollout_host.h"
 
 #include "tests/sim/recipes/model_disk.h"

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/change.h"
-#include "conclave/rollout/obstacles.h"
-#include "conclave/rollout/orders.h"
+#include "conclave/rollout/orders/orders.h"
+#include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/stored/change.h"
 
 #include "tests/sim/recipes/store_faults.h"
 #include "tests/sim/rollout/direct_commit.h"

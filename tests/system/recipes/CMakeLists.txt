@@ -1,7 +1,7 @@
 # The recipes against the etcd that Debian packages and against our own server, beside etcdctl.
 conclave_test(recipes_etcd_test
   SOURCES recipes_etcd_test.cc
-  LINKS conclave_client conclave_lock conclave_election
+  LINKS conclave_client conclave_lock conclave_plain_election
   LABELS etcd
   TIMEOUT 300)
 target_compile_definitions(recipes_etcd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
@@ -15,7 +15,7 @@ set_tests_properties(recipes_conclaved_members_test PROPERTIES TIMEOUT 900 LABEL
 # The recipes on three members whose leader is killed.
 conclave_test(recipes_cluster_test
   SOURCES recipes_cluster_test.cc
-  LINKS conclave_client conclave_lock conclave_election
+  LINKS conclave_client conclave_lock conclave_plain_election
   LABELS etcd
   TIMEOUT 300)
 target_compile_definitions(recipes_cluster_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")

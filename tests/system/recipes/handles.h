@@ -9,7 +9,7 @@
 
 #include "conclave/client/client.h"
 #include "conclave/client/raw.h"
-#include "conclave/election/candidate.h"
+#include "conclave/failover/candidate.h"
 #include "conclave/lock/multi_mutex.h"
 #include "conclave/lock/shared_mutex.h"
 #include "conclave/once/once.h"

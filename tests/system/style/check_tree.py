@@ -51,6 +51,10 @@ ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)",
                 for folder in rooms.split() if not folder.startswith("demos/")]
 
 
+# The released target `election` links both the plain election and failover.
+FOLDER_OF_TARGET = {"plain_election": "election", "election": "failover"}
+
+
 def permissions():
     """Room name -> names it may include, itself and indirect ones among them."""
     direct = {}
@@ -64,7 +68,7 @@ def permissions():
             named |= set(depends.split())
         for links in re.findall(r"LINKS\s+([^)]*)\)", lists.read_text()):
             named |= set(re.findall(r"conclave_(\w+)", links))
-        direct[room] = named
+        direct[room] = {FOLDER_OF_TARGET.get(name, name) for name in named}
     allowed = {}
     for room in direct:
         seen, waiting = {room}, [room]

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/entries.h"
 
 namespace os_upgrade {
 namespace {

@@ -1,4 +1,4 @@
-#include "conclave/rollout/location.h"
+#include "conclave/rollout/location/location.h"
 
 #include <string>
 #include <vector>
@@ -6,9 +6,9 @@
 #include <gtest/gtest.h>
 
 #include "conclave/registry/own_origin.h"
-#include "conclave/rollout/capacity.h"
-#include "conclave/rollout/groups.h"
-#include "conclave/rollout/service_groups.h"
+#include "conclave/rollout/rules/capacity.h"
+#include "conclave/rollout/rules/groups.h"
+#include "conclave/rollout/rules/service_groups.h"
 
 namespace conclave::rollout {
 namespace {

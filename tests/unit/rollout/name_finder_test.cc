@@ -1,4 +1,4 @@
-#include "conclave/rollout/name_finder.h"
+#include "conclave/rollout/location/name_finder.h"
 
 #include <map>
 #include <string>

@@ -8,12 +8,12 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
-#include "conclave/rollout/entries.h"
-#include "conclave/rollout/host_reports.h"
-#include "conclave/rollout/plan_change.h"
+#include "conclave/rollout/orders/plan_change.h"
+#include "conclave/rollout/plan/time_zones.h"
+#include "conclave/rollout/plan/windows.h"
+#include "conclave/rollout/stored/entries.h"
+#include "conclave/rollout/stored/host_reports.h"
 #include "conclave/rollout/summary.h"
-#include "conclave/rollout/time_zones.h"
-#include "conclave/rollout/windows.h"
 #include "conclave/session/store_calls.h"
 
 #include "tests/support/local_store.h"

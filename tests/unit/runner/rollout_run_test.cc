@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/entries.h"
 
 namespace conclave::runner {
 namespace {

@@ -16,9 +16,9 @@
 #include "conclave/base/text/text.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/machine/actions.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/stored/entries.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::fleetlock {

@@ -7,7 +7,7 @@
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
-#include "conclave/election/summary.h"
+#include "conclave/failover/summary.h"
 #include "conclave/runner/policies/once_text.h"
 
 namespace conclave::cli {

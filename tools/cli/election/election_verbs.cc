@@ -4,7 +4,7 @@
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/election/summary.h"
+#include "conclave/failover/summary.h"
 #include "conclave/registry/summary.h"
 
 namespace conclave::cli {

@@ -4,7 +4,7 @@
 
 #include "conclave/cli/rollout/registry_survey.h"
 #include "conclave/client/client.h"
-#include "conclave/rollout/groups.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/permit/rollout_host.h"
 
 namespace conclave::cli {

@@ -13,7 +13,7 @@
 #include "conclave/client/api_call.h"
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/name_finder.h"
+#include "conclave/rollout/location/name_finder.h"
 #include "conclave/runner/permit/own_address.h"
 #include "conclave/session/store_calls.h"
 

@@ -3,7 +3,7 @@
 #include <stop_token>
 
 #include "conclave/client/client.h"
-#include "conclave/rollout/groups.h"
+#include "conclave/rollout/rules/groups.h"
 
 namespace conclave::cli {
 

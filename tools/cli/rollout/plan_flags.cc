@@ -14,7 +14,7 @@
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/rollout/hosts_file.h"
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/plan/windows.h"
 
 namespace conclave::cli {
 namespace {

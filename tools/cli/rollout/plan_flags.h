@@ -6,7 +6,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
-#include "conclave/rollout/plan_change.h"
+#include "conclave/rollout/orders/plan_change.h"
 
 namespace conclave::cli {
 

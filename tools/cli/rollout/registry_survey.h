@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "conclave/client/client.h"
-#include "conclave/rollout/groups.h"
-#include "conclave/rollout/name_finder.h"
+#include "conclave/rollout/location/name_finder.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/permit/rollout_host.h"
 
 namespace conclave::cli {

@@ -11,9 +11,9 @@
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
-#include "conclave/rollout/windows.h"
 
 namespace conclave::cli {
 namespace {

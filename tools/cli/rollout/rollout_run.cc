@@ -8,7 +8,7 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/host_reports.h"
+#include "conclave/rollout/stored/host_reports.h"
 #include "conclave/rollout/summary.h"
 #include "conclave/runner/permit/rollout_policy.h"
 #include "conclave/session/key_part.h"

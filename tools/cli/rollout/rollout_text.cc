@@ -7,7 +7,7 @@
 
 #include "conclave/cli/format/text.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/plan/windows.h"
 
 namespace conclave::cli {
 namespace {

@@ -11,10 +11,10 @@
 #include "conclave/base/text/display.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/verbs/verb_table.h"
-#include "conclave/election/failover/stored/entries.h"
+#include "conclave/failover/stored/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/other_forms.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/entries.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/summary.h"
 

@@ -8,7 +8,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/entries.h"
 #include "conclave/semaphore/entries.h"
 
 namespace conclave::console {

@@ -9,8 +9,8 @@
 #include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/drains.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/drains.h"
+#include "conclave/rollout/stored/entries.h"
 
 namespace conclave::console {
 namespace {

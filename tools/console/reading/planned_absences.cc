@@ -5,7 +5,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/groups.h"
+#include "conclave/rollout/rules/groups.h"
 
 namespace conclave::console {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "conclave/base/check.h"
-#include "conclave/election/summary.h"
+#include "conclave/failover/summary.h"
 #include "conclave/lock/summary.h"
 #include "conclave/once/summary.h"
 #include "conclave/registry/summary.h"

@@ -10,7 +10,7 @@
 #include "conclave/console/reading/unprotected_hosts.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
-#include "conclave/rollout/kept_services.h"
+#include "conclave/rollout/status/kept_services.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {

@@ -13,7 +13,7 @@
 #include "conclave/client/client.h"
 #include "conclave/console/reading/model.h"
 #include "conclave/console/reading/store_reading.h"
-#include "conclave/election/failover/stored/entries.h"
+#include "conclave/failover/stored/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/wall_clock.h"

@@ -14,7 +14,7 @@
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/kept_services.h"
+#include "conclave/rollout/status/kept_services.h"
 #include "conclave/session/await.h"
 #include "conclave/session/wall_clock.h"
 

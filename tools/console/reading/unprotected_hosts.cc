@@ -4,7 +4,7 @@
 #include <string>
 
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/groups.h"
+#include "conclave/rollout/rules/groups.h"
 
 namespace conclave::console {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "conclave/election/failover/candidate/role.h"
+#include "conclave/failover/candidate/role.h"
 #include "conclave/runner/hooks/service_health.h"
 #include "conclave/runner/run_end.h"
 

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "conclave/election/failover/host/running_mark.h"
+#include "conclave/failover/host/running_mark.h"
 
 namespace conclave::runner {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/election/failover/candidate/role.h"
+#include "conclave/failover/candidate/role.h"
 #include "conclave/runner/health/hook_report.h"
 #include "conclave/runner/hooks/hook_machine.h"
 

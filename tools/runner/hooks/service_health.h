@@ -7,7 +7,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/clock.h"
-#include "conclave/election/failover/candidate/role.h"
+#include "conclave/failover/candidate/role.h"
 #include "conclave/registry/health_count.h"
 
 namespace conclave::runner {

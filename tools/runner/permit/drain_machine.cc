@@ -5,8 +5,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
-#include "conclave/election/failover/rules/drain.h"
-#include "conclave/rollout/groups.h"
+#include "conclave/failover/rules/drain.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 

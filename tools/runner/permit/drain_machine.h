@@ -12,16 +12,16 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
-#include "conclave/rollout/drains.h"
-#include "conclave/rollout/entries.h"
+#include "conclave/rollout/stored/drains.h"
+#include "conclave/rollout/stored/entries.h"
 #include "conclave/runner/permit/drain_survey.h"
 
 namespace conclave::runner {
 
-// Takes a rollout's host out of service, or puts it back; see rollout/drains.h. This is an
+// Takes a rollout's host out of service, or puts it back; see rollout/stored/drains.h. This is an
 // operation; see machine/operation.h.
 //
-// A leader that sees the drain hands over by itself (election/failover/rules/drain.h). The drain
+// A leader that sees the drain hands over by itself (failover/rules/drain.h). The drain
 // time begins when it has, or when it is clear that it will not.
 //
 // Only the instances that were up before the drain have to be up afterwards. One with the metadata

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/election/failover/stored/entries.h"
+#include "conclave/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/runner/permit/election_group.h"
 #include "conclave/runner/planted_bugs.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/drains.h"
-#include "conclave/rollout/location.h"
+#include "conclave/rollout/location/location.h"
+#include "conclave/rollout/stored/drains.h"
 
 namespace conclave::runner {
 

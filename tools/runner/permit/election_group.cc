@@ -4,8 +4,8 @@
 #include <map>
 
 #include "conclave/base/text/display.h"
-#include "conclave/election/failover/rules/data_loss.h"
-#include "conclave/election/failover/rules/succession.h"
+#include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/succession.h"
 #include "conclave/registry/host_match.h"
 
 namespace conclave::runner {

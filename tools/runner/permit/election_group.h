@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "conclave/election/failover/stored/entries.h"
-#include "conclave/rollout/groups.h"
+#include "conclave/failover/stored/entries.h"
+#include "conclave/rollout/rules/groups.h"
 
 namespace conclave::runner {
 

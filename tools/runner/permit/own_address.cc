@@ -12,7 +12,7 @@
 
 #include "conclave/base/os/resolver.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/location.h"
+#include "conclave/rollout/location/location.h"
 #include "conclave/session/queue.h"
 
 namespace conclave::runner {

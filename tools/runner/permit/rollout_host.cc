@@ -6,7 +6,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/windows.h"
+#include "conclave/rollout/plan/windows.h"
 #include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "conclave/base/result.h"
+#include "conclave/rollout/permit/rollout_keeper.h"
 #include "conclave/rollout/rollout.h"
-#include "conclave/rollout/rollout_keeper.h"
 #include "conclave/runner/permit/drain_machine.h"
 #include "conclave/runner/permit/host.h"
 #include "conclave/runner/permit/rollout_run.h"

@@ -5,7 +5,7 @@
 #include <stop_token>
 #include <string>
 
-#include "conclave/rollout/groups.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/permit/rollout_host.h"
 #include "conclave/runner/permit/settling.h"
 

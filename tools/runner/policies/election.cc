@@ -1,4 +1,4 @@
-// Carries messages between the candidate's machine (recipes/election/failover/candidate), which
+// Carries messages between the candidate's machine (recipes/failover/candidate), which
 // decides who leads, and whatever serves a term: the hook guardian (tools/runner/hooks), or else
 // the supervisor.
 
@@ -22,9 +22,9 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
-#include "conclave/election/failover/candidate/candidate_core.h"
-#include "conclave/election/failover/host/running_mark.h"
-#include "conclave/election/failover/stored/entries.h"
+#include "conclave/failover/candidate/candidate_core.h"
+#include "conclave/failover/host/running_mark.h"
+#include "conclave/failover/stored/entries.h"
 #include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"

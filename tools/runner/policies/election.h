@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "conclave/election/election.h"
-#include "conclave/election/failover/candidate/candidate_context.h"
+#include "conclave/failover/candidate/candidate_context.h"
 #include "conclave/runner/health/check_options.h"
 #include "conclave/runner/hooks/guarded_hooks.h"
 #include "conclave/runner/hooks/hook_file.h"

@@ -18,7 +18,7 @@
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/text.h"
-#include "conclave/election/failover/host/machine_identity.h"
+#include "conclave/failover/host/machine_identity.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"

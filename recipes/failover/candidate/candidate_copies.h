@@ -1,0 +1,80 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "conclave/failover/candidate/candidate_context.h"
+#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_position.h"
+#include "conclave/failover/candidate/candidate_role.h"
+
+namespace conclave::election {
+
+// With --copies, tracks whether this candidate has unreplicated writes (rules/alone.h), and carries
+// out --go-alone. The steps are always taken in this order:
+//
+//   1. An operator stores the request.
+//   2. The leader stores that it has unreplicated writes, which holds the replicas back.
+//   3. The leader orders its service to commit alone.
+//   4. When enough replicas have caught up and can acknowledge, the leader deletes the request.
+//   5. The leader orders its service to wait for replicas again.
+//   6. The leader reads its position. When enough replicas have reached it, step 2 is undone.
+//
+// If the service reports too few copies without an order, only steps 2 and 6 happen.
+class CandidateCopies {
+ public:
+  CandidateCopies(CandidateContext& context, const CandidateMemory& memory,
+                  CandidatePosition& position, const CandidateRole& role)
+      : context_(context), memory_(memory), position_(position), role_(role) {}
+
+  // Call this after every input, before add_to().
+  void advance(Instant now);
+  // Sends the order that is due, if any. `is_entry_stored` says that the store has what add_to()
+  // has added most recently.
+  void send_order(Instant now, bool is_entry_stored);
+  void on_answer(Instant now, bool succeeded);
+  void on_promoted();
+  // The service has replaced its data with another leader's, and has its usual setting again.
+  void on_followed() { facts_ = {}; }
+
+  void add_to(Entry& entry) const;
+
+ private:
+  // A position of this leader that its replicas have to reach.
+  struct Goal {
+    std::uint64_t serial = 0;  // of the query that reads `position`
+    Instant since{};
+    Rank position{};
+  };
+
+  bool leads() const;
+  void load();
+  void note_request(Instant now, const Snapshot& snapshot);
+  bool expects_departure(Instant now, const Snapshot& snapshot);
+  bool is_goal_reached(Instant now, const Snapshot& snapshot);
+  void delete_request(Instant now, const Snapshot& snapshot);
+
+  CandidateContext& context_;
+  const CandidateMemory& memory_;
+  CandidatePosition& position_;
+  const CandidateRole& role_;
+
+  Entry::Alone facts_;
+  bool has_loaded_ = false;     // we have looked for the facts that an earlier process stored
+  bool counts_copies_ = false;  // the service has reported its number of copies at some time
+  std::int64_t request_ = 0;    // the revision of the request to go on alone, or 0 if none applies
+  // While the service works on an order: the value of `request_` when that order was sent.
+  std::optional<std::int64_t> ordered_for_;
+  Instant order_at_{};
+  Instant delete_at_{};
+  std::optional<Goal> goal_;
+  // The status keys of the replicas that have been running since the request was made, each with
+  // the time since which that replica has been failing, if it is.
+  std::map<std::string, std::optional<Instant>> staying_;
+  Instant expects_departure_until_{};
+  std::string wait_text_;  // what keeps the request in force, other than a replica that is behind
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,582 @@
+#include "conclave/failover/candidate/candidate_machine.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "conclave/base/check.h"
+#include "conclave/failover/planted_bugs.h"
+
+namespace conclave::election {
+
+namespace {
+
+// How long an exiting candidate waits for its demotion and its final position to be stored.
+constexpr Duration kRecordingTimeout = std::chrono::seconds(1);
+// The exit waits this long instead if max_lag is set, as the next election needs the position.
+constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
+
+// The first candidate in the queue logs and publishes why it waits only after this long.
+constexpr Duration kLoggedWaitMin = std::chrono::seconds(1);
+// The waits that are part of every failover are logged only if nobody has led for this long.
+constexpr Duration kLoggedVacancyMin = std::chrono::seconds(3);
+
+TermEnd term_end_of(StopReason reason, bool is_preempted) {
+  switch (reason) {
+    case StopReason::hand_over:
+      return is_preempted ? TermEnd::preempted : TermEnd::hand_over;
+    case StopReason::quit:
+      return TermEnd::quit;
+    case StopReason::unhealthy:
+      return TermEnd::unhealthy;
+    case StopReason::promotion_failed:
+      return TermEnd::promotion_failed;
+    case StopReason::out_of_time:
+      return TermEnd::cut_off;
+    case StopReason::lost:
+      break;
+  }
+  return TermEnd::lost;
+}
+
+}  // namespace
+
+using PlaceState = CandidatePlace::State;
+using RoleState = CandidateRole::State;
+
+CandidateMachine::CandidateMachine(CandidateConfig config) : context_(std::move(config)) {
+  if (context_.config.name.empty()) {
+    context_.end(Error{Errc::invalid_argument, "a name must not be empty"});
+  }
+}
+
+// The order of the steps in this function matters.
+void CandidateMachine::advance(Moment moment) {
+  if (finished_) return;
+  const Instant now = moment.now;
+  context_.timer = Instant::max();
+  role_.advance(now);
+  end_at_deadline(now);
+  if (!context_.ending) session_.open_if_due(now);
+  update_from_snapshot(moment);
+
+  // Check for paused failover before any demotion, because a paused leader must stay promoted even
+  // if its service is unhealthy or its session is lost.
+  pause_.advance(moment, is_active());
+  note_replay(now);
+  if (const std::optional<StopReason> reason = reason_to_stop(moment)) role_.demote(now, *reason);
+  prepare_hand_over(now);
+  note_stop();
+  place_.set_leads_without_key(leads_without_key());
+  // Revoke a lost session's lease only after the demotion, because our key on that lease stops
+  // others from leading. In failsafe mode, do not wait if the others have promised not to lead.
+  bool may_revoke = role_.has_stopped() || failsafe_.needs_no_lease();
+  if (CONCLAVE_PLANTED(revokes_undemoted)) may_revoke = true;
+  if (may_revoke) session_.end_former_sessions(now);
+  shorten_outage(now);
+
+  // Call want() before verdict(), because want() may discard an outdated snapshot.
+  context_.reader.want(now, interest());
+  const Verdict present = verdict(now);
+  if (present.kind == Verdict::Kind::stay_out && present.until > now) {
+    context_.wake_at(present.until);
+  }
+  note_wait(now, present);
+  log_long_vacancy(now, present);
+  if (place_.advance(moment, present, may_campaign())) {
+    CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
+    failsafe_.on_promotion();
+    failsafe_.set_position({});
+    role_.promote(place_.key(), place_.fence());
+  }
+
+  // The step above may have promoted this candidate, which then must not follow anybody.
+  update_from_snapshot(moment);
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot != nullptr && is_active()) follow_or_detach(now, *snapshot);
+
+  // The writes come last, so that they describe the outcome of all steps above.
+  write_to_store(now);
+  finish_if_due(moment);
+}
+
+// Shortens the wait for a new leader after an outage or a restart. This revokes the leases of our
+// dead processes, and rejoins the queue early if no former leader can still be active.
+void CandidateMachine::shorten_outage(Instant now) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!context_.config.is_remembered || snapshot == nullptr || !memory_.is_current()) return;
+  bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
+                    role_.reason() != Reason::demotion_fails;
+  if (CONCLAVE_PLANTED(revokes_predecessor_undemoted)) is_demoted = true;
+  // The promises to a leader without a key would run out while it waited behind a restored key.
+  if (is_demoted || leads_without_key()) {
+    session_.end_sessions_of_predecessors(now, *snapshot, failsafe_.run());
+  }
+  if (CONCLAVE_PLANTED(waits_although_all_report)) return;
+  if (now < place_.may_enter_at() &&
+      has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
+    place_.end_requeue_delay();
+  }
+}
+
+void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
+  const CandidateConfig& config = context_.config;
+  const Memory& view = memory_.view();
+  const Place* leader = role_.leader_to_follow(snapshot, view, place_.key());
+  role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
+                                                                                 : nullptr);
+
+  // With --copies, a leader needs replicas to acknowledge its writes. Stop replicating once its
+  // term ends, so that a leader that merely hangs cannot complete any more writes.
+  if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
+  if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
+  const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
+  const bool awaits_demotion = memory_.owes_demotion() && config.service.cleans_up;
+  if (is_handed_over || awaits_demotion || position_.entry().follower.is_detached) return;
+  // Keep replicating while failsafe mode might let the last leader go on leading without its key.
+  if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
+  role_.detach(view.terms.back().fence);
+}
+
+void CandidateMachine::write_to_store(Instant now) {
+  const Entry own = entry();
+  PublishedRole role = published_role();
+  for (std::int64_t i = 1; own.alone.has_unreplicated_writes && i < own.copies; ++i) {
+    const Entry stand_in = stand_in_for(own, i);
+    role.stand_ins[context_.keys.records + stand_in.candidate] = stand_in.encode();
+  }
+  if (CONCLAVE_PLANTED(stores_no_stand_ins)) role.stand_ins.clear();
+  session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), role,
+                   place_.key_in_queue());
+  memory_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
+  copies_.send_order(now, session_.is_written() && !memory_.owes_new_serial());
+  memory_.write_if_due(now);
+  role_.finish_withdrawal(now, session_.is_withdrawn());
+  place_.answer_request(now);
+  place_.yield_to_drain(now);
+  place_.preempt(now, role_.preemption());
+  context_.reader.move_actions(context_.actions);
+}
+
+void CandidateMachine::finish_if_due(Moment moment) {
+  const bool is_out = place_.state() == PlaceState::out;
+  if (!context_.ending || !is_out || !role_.has_stopped() || !may_finish(moment)) return;
+  finished_ = true;
+  context_.actions.emplace_back(
+      Finished{.error = context_.error,
+               .last_term = place_.last_term(),
+               .demotion_due = role_.state() == RoleState::demotion_failed,
+               .entry_key = session_.entry_key()});
+}
+
+void CandidateMachine::update_from_snapshot(Moment moment) {
+  memory_.update(moment);
+  failsafe_.advance(moment);
+  if (const Snapshot* snapshot = context_.reader.snapshot()) {
+    is_vacant_ = snapshot->acting_leader() == nullptr;
+    is_drained_ = role_.entry().is_drained;
+    vacant_since_ = is_vacant_ ? std::optional(vacant_since_.value_or(moment.now)) : std::nullopt;
+  }
+  position_.advance(moment.now, {.queue_key = place_.key_in_queue(),
+                                 .catches_up = place_.state() == PlaceState::catching_up,
+                                 .may_enter_at = place_.may_enter_at(),
+                                 .deadline = place_.deadline()});
+  copies_.advance(moment.now);
+  note_objection(moment.now);
+}
+
+Verdict CandidateMachine::verdict(Instant now) const {
+  Entry own = position_.entry();
+  own.key = session_.entry_key();
+  return decide(
+      {.snapshot = memory_.is_current() ? context_.reader.snapshot() : nullptr,
+       .memory = memory_.view(),
+       .records = memory_.records(),
+       .own = own,
+       .stage = place_.stage(),
+       .queue_key = place_.key_in_queue(),
+       .own_term = memory_.own_term(),
+       .is_kept_by_pause = !pause_.kept_key().empty(),
+       .is_asked_to_pass = place_.is_asked_to_pass(),
+       .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
+       .is_reading_overdue = position_.is_reading_overdue(),
+       .position_moves = position_.has_moved(),
+       .position_at_promotion = position_.position_at_promotion(),
+       .clearance = failsafe_.clearance(now),
+       .last_objection = objection_,
+       .now = now,
+       .vacant_since = vacant_since_.value_or(now),
+       .has_turn_since = place_.has_turn_since(),
+       .recovered_at = position_.recovered_at(),
+       .answered_at = position_.answered_at(),
+       .ttl = context_.config.ttl});
+}
+
+void CandidateMachine::note_objection(Instant now) {
+  if (context_.reader.snapshot() == nullptr || role_.reason() != Reason::none) return;
+  std::optional<Verdict> objection = verdict(now);
+  if (objection->kind != Verdict::Kind::stay_out) objection.reset();
+  // With --copies, every failover first waits for replication to stop; see log_long_vacancy().
+  if (objection && objection != objection_ && objection->reason != Reason::detaching &&
+      role_.state() == RoleState::idle && (is_vacant_ || objection->reason == Reason::no_service)) {
+    context_.actions.emplace_back(Remark{"not campaigning: " + objection->sentence()});
+  }
+  objection_ = std::move(objection);
+}
+
+void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
+  const bool waits = verdict.kind == Verdict::Kind::wait && verdict.reason != Reason::not_first &&
+                     context_.is_due_else_wake(now, place_.has_turn_since() + kLoggedWaitMin);
+  const std::string before = std::exchange(wait_text_, waits ? verdict.sentence() : "");
+  if (waits && wait_text_ != before) {
+    context_.actions.emplace_back(Remark{"not leading yet: " + wait_text_});
+  }
+}
+
+// Logs the two waits that note_objection() and note_wait() leave out, when they last. The first key
+// in the queue may belong to a dead process, which logs nothing until its lease expires.
+void CandidateMachine::log_long_vacancy(Instant now, const Verdict& verdict) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot == nullptr || context_.config.copies == 0) return;
+  std::string text;
+  if (verdict.reason == Reason::detaching) {
+    text = "not campaigning: " + verdict.sentence();
+  } else if (verdict.reason == Reason::not_first && place_.state() == PlaceState::waiting &&
+             !snapshot->queue.empty() && !snapshot->is_head(place_.key())) {
+    text = "not leading yet: " + snapshot->queue.front().label() +
+           " is first in the queue, until it leads, gives way or loses its lease";
+  }
+  const bool lasts = !text.empty() && vacant_since_ &&
+                     context_.is_due_else_wake(now, *vacant_since_ + kLoggedVacancyMin);
+  if (lasts && text != vacancy_text_) context_.actions.emplace_back(Remark{text});
+  vacancy_text_ = lasts ? text : "";
+}
+
+// If the history of terms is stored, a new session must read it before the candidate campaigns.
+bool CandidateMachine::may_campaign() const {
+  return is_active() &&
+         (place_.resumes() || !context_.config.is_remembered || memory_.is_current());
+}
+
+Entry CandidateMachine::entry() const {
+  Entry entry = position_.entry();
+  const PlaceState state = place_.state();
+  failsafe_.add_to(entry);
+  entry.wait_text = wait_text_;
+  copies_.add_to(entry);
+  entry.awaits_successor = state == PlaceState::catching_up;
+  entry.pause.kept_key = pause_.kept_key();
+  entry.pause.is_restored = !entry.pause.kept_key.empty() && position_.is_restored();
+  entry.pause.is_confirmed = !entry.pause.kept_key.empty() && role_.has_stopped() &&
+                             !role_.is_pausing() && !role_.has_guard_order();
+  if (state != PlaceState::out && context_.keys.entry_of(place_.key()) != session_.entry_key()) {
+    entry.pause.kept_key = place_.key();
+  }
+  const bool has_term =
+      state == PlaceState::holding || place_.resumes() || !entry.pause.kept_key.empty();
+  if (entry.reason == Reason::none && !has_term && objection_) {
+    entry.set_reason(objection_->reason, objection_->other);
+  }
+  return entry;
+}
+
+void CandidateMachine::note_replay(Instant now) {
+  if (context_.reader.snapshot() == nullptr) return;
+  if (role_.state() != RoleState::leading || !place_.is_asked()) return replay_wait_.reset();
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  if (replay_wait_ && replay_wait_->request() != snapshot.request_revision) replay_wait_.reset();
+  if (!awaits_replay(snapshot)) return;
+  if (!replay_wait_) replay_wait_.emplace(now, snapshot.request_revision);
+  replay_wait_->observe(now, *snapshot.holder_of(snapshot.pending_request()->to),
+                        context_.config.service.has_prepare_hook && !awaits_preparation());
+}
+
+// Call this only while a hand-over is requested.
+bool CandidateMachine::awaits_successors_replay() const {
+  return replay_wait_ && !replay_wait_->is_over() && awaits_replay(*context_.reader.snapshot());
+}
+
+// The service keeps leading while it prepares a hand-over, and while the successor replays its
+// data. So a refusal causes no interruption.
+void CandidateMachine::prepare_hand_over(Instant now) {
+  if (role_.state() != RoleState::leading || !place_.is_asked()) return;
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  if (awaits_successors_replay() &&
+      context_.is_due_else_wake(now, replay_wait_.value().deadline())) {
+    return place_.refuse_request(std::string(kSlowReplayRefusal));
+  }
+  if (!awaits_preparation()) return;
+  if (role_.preparation().has_failed(snapshot.request_revision)) {
+    return place_.refuse_request(role_.notes().refusal);
+  }
+  role_.prepare(snapshot.request_revision, snapshot.find(snapshot.pending_request()->to)->kv.value);
+}
+
+// Call this only while a hand-over is requested.
+bool CandidateMachine::awaits_preparation() const {
+  const Snapshot& snapshot = *context_.reader.snapshot();
+  if (CONCLAVE_PLANTED(hands_over_unprepared)) return false;
+  return context_.config.service.has_prepare_hook && !snapshot.pending_request()->force &&
+         !role_.preparation().has_succeeded(snapshot.request_revision);
+}
+
+void CandidateMachine::note_stop() {
+  if (role_.state() < RoleState::withdrawing || role_.is_cleaning_up()) return;
+  const Snapshot* snapshot = context_.reader.snapshot();
+  const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
+  memory_.on_stopping(
+      term_end_of(role_.stop_reason(), request != nullptr && !request->by_operator));
+}
+
+// Delays the exit until the demotion is stored, so that the next process does not demote again.
+bool CandidateMachine::may_finish(Moment moment) {
+  const CandidateConfig& config = context_.config;
+  if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
+  const bool owes_position = config.rank_changes &&
+                             memory_.view().vacant_after() == memory_.own_term() &&
+                             (position_.is_outdated() || !session_.is_written() ||
+                              !has_fresh_position(memory_.view(), position_.entry()));
+  if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
+  if (!finishing_since_) finishing_since_ = moment.now;
+  const Duration patience =
+      owes_position && config.max_lag ? kFinalReadingTimeout : kRecordingTimeout;
+  return context_.is_due_else_wake(moment.now, finishing_since_.value() + patience);
+}
+
+void CandidateMachine::end_at_deadline(Instant now) {
+  // In the queue, leave the deadline to TurnMachine, which reports a more precise error.
+  if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, place_.deadline()))
+    return;
+  const std::string& warning = context_.last_warning;
+  context_.end(
+      session_.is_connected()
+          ? Error{Errc::timed_out, "the wait for " + context_.config.name + " timed out"}
+          : Error{Errc::unavailable, warning.empty() ? "no answer from the cluster" : warning});
+}
+
+// Returns the most urgent reason to demote the service, or nullopt if there is no reason.
+std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
+  if (role_.state() == RoleState::idle) return std::nullopt;
+  const bool holds = place_.state() == PlaceState::holding || leads_without_key();
+  // After a failed demotion we give up our queue key on purpose, so do not report the key as lost.
+  if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
+  if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
+  // After the store is wiped, we can be elected before the election's history is written back. Step
+  // down if that history shows that an operator had paused failover while another candidate led.
+  const Term* paused = memory_.view().awaited_term();
+  if (context_.config.is_remembered && paused != nullptr && paused->id != memory_.own_term()) {
+    return StopReason::lost;
+  }
+  const Term* own = memory_.view().find(memory_.own_term());
+  if (own != nullptr && own->is_disputed) return StopReason::lost;
+  if (context_.is_out_of_time(failsafe_.with_promises(moment))) return StopReason::out_of_time;
+  bool is_unhealthy = !role_.is_healthy();
+  if (CONCLAVE_PLANTED(unhealthy_leader_stays)) is_unhealthy = false;
+  if (is_unhealthy) return StopReason::unhealthy;
+  if (context_.ending) return StopReason::quit;
+  if (role_.state() == RoleState::leading && !leads_without_key() && place_.is_asked() &&
+      !awaits_preparation() && !awaits_successors_replay()) {
+    return StopReason::hand_over;
+  }
+  return std::nullopt;
+}
+
+SnapshotReader::Interest CandidateMachine::interest() const {
+  using Interest = SnapshotReader::Interest;
+  const CandidateConfig& config = context_.config;
+  // A follower keeps watching without a session, because a slow or full store may grant no lease.
+  if (!session_.is_connected() && !(context_.was_queued && config.follows())) return Interest::none;
+  if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
+  if (replay_wait_ || (objection_ && objection_->reason == Reason::no_service)) {
+    return Interest::entries;
+  }
+  // A follower watches the status of all candidates, to compare its position with the leader's.
+  if (config.rank_changes && config.has_follow_hook()) return Interest::entries;
+  // A rollout wants this leader's host out of service. Watch the other candidates, to hand over
+  // once one can take over.
+  if (is_drained_ && config.stays() && place_.has_turn()) return Interest::entries;
+  if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
+  if (config.follows() || config.is_remembered || memory_.view().pause) return Interest::queue;
+  // Read the election once, so that a mistyped command says at once why it does not campaign. Wait
+  // until our status is written, which shows that we have the rights to the election's keys.
+  if (config.has_no_service && !memory_.has_read() && session_.is_written())
+    return Interest::signals;
+  return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
+}
+
+PublishedRole CandidateMachine::published_role() const {
+  bool leads = role_.state() == RoleState::leading;
+  if (CONCLAVE_PLANTED(announces_unpromoted) && role_.state() == RoleState::promoting) leads = true;
+  if (leads && place_.state() == PlaceState::holding) {
+    return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
+  }
+  // On --resume the leader is promoted again. It stays in the registry, so clients see no gap.
+  if (place_.takes_back() && role_.state() <= RoleState::promoting) {
+    return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
+  }
+  // A restarted follower cannot run its --on-follower hook while failover is paused. List it in the
+  // registry anyway if its previous process had followed the current leader.
+  const Memory& view = memory_.view();
+  const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
+                                   pause_.kept_key().empty() &&
+                                   has_followed_last_term(view, position_.entry());
+  const bool serves =
+      (role_.is_following() || has_followed_before) && role_.may_lead() && is_active();
+  if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};
+  return {};
+}
+
+void CandidateMachine::set_healthy(Moment moment, bool healthy) {
+  role_.set_healthy(healthy);
+  advance(moment);
+}
+
+void CandidateMachine::set_rank(Moment moment, Rank rank, std::uint64_t serial,
+                                Provenance provenance) {
+  position_.convert_old_numbering(rank, provenance);
+  role_.set_rank(rank);
+  position_.on_position(moment.now, rank, serial, std::move(provenance));
+  failsafe_.set_position(position_.position());
+  advance(moment);
+}
+
+void CandidateMachine::set_notes(Moment moment, ServiceNotes notes) {
+  role_.set_notes(std::move(notes));
+  advance(moment);
+}
+
+void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
+  if (report == Report::work_ended) return quit(moment);
+  if (report == Report::followed || report == Report::following_failed) {
+    const std::optional<Order>& order = role_.following().order();
+    if (order && followed != Fence{} && followed != order->fence) return;
+    if (order)
+      position_.on_following(term_id(order->key, order->fence), report == Report::followed);
+    if (order && report == Report::followed && role_.state() == RoleState::idle)
+      copies_.on_followed();
+  }
+  if (report == Report::copies_set || report == Report::setting_copies_failed) {
+    copies_.on_answer(moment.now, report == Report::copies_set);
+  }
+  const RoleState before = role_.state();
+  const bool is_of_term = before != RoleState::idle && !role_.is_cleaning_up();
+  const bool ran_hook = role_.runs_hook();
+  role_.on_report(moment.now, report);
+  if (report == Report::detached) role_.on_detached(followed);
+  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) position_.on_hook_ended();
+  if (report == Report::promoted && is_of_term) {
+    memory_.on_promoted();
+    position_.on_promoted();
+    copies_.on_promoted();
+  }
+  if (report == Report::promoted) place_.on_promoted();
+  if (report == Report::demoted) memory_.on_demoted();
+  if (report == Report::demotion_given_up) memory_.waive_demotion();
+  if (report == Report::demotion_failed && is_of_term) place_.on_demotion_failed();
+  if (report == Report::demoted && is_of_term) {
+    place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);
+  }
+  advance(moment);
+}
+
+void CandidateMachine::quit(Moment moment) {
+  std::optional<Error> error;
+  if (role_.state() == RoleState::idle && !place_.last_term()) {
+    error = Error{Errc::cancelled, "the wait for " + context_.config.name + " was cancelled"};
+  }
+  context_.end(std::move(error));
+  place_.on_quit(moment.now);
+  advance(moment);
+}
+
+void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
+  session_.on_opened(moment.now, link);
+  if (link) {
+    place_.on_session_opened(moment.now);
+    memory_.on_session_changed();
+    position_.on_session_opened();
+    vacant_since_.reset();
+  }
+  advance(moment);
+}
+
+void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
+  session_.on_lost(moment.now, reason);
+  place_.on_session_lost();
+  memory_.on_session_changed();
+  advance(moment);
+}
+
+void CandidateMachine::on_turn(Moment moment, const Result<Fence>& turn) {
+  place_.on_turn(moment.now, turn);
+  advance(moment);
+}
+
+void CandidateMachine::on_turn_lost(Moment moment) {
+  place_.on_turn_lost();
+  advance(moment);
+}
+
+void CandidateMachine::on_left(Moment moment, const Result<void>& left) {
+  place_.on_left(left);
+  advance(moment);
+}
+
+void CandidateMachine::on_get(Moment moment, std::uint64_t request,
+                              const Result<GetResult>& answer) {
+  if (const Result<void> read = context_.reader.on_get(moment.now, request, answer); !read) {
+    context_.on_refused(read.error());
+    place_.on_read_refused(moment.now);
+  }
+  if (const Snapshot* snapshot = context_.reader.snapshot()) session_.on_snapshot(*snapshot);
+  advance(moment);
+}
+
+void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
+                              const Result<TxnResult>& answer) {
+  // Each part ignores the answers to the other parts' requests.
+  session_.on_txn(moment.now, request, answer);
+  place_.on_txn(moment.now, request, answer);
+  memory_.on_txn(moment.now, request, answer);
+  pause_.on_txn(moment.now, request, answer);
+  advance(moment);
+}
+
+void CandidateMachine::on_grant(Moment moment, const Result<Grant>& answer) {
+  pause_.on_grant(moment.now, answer);
+  advance(moment);
+}
+
+void CandidateMachine::on_datagram(Moment moment, std::string_view bytes) {
+  if (finished_) return;
+  failsafe_.on_datagram(moment, bytes);
+  advance(moment);
+}
+
+void CandidateMachine::on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice) {
+  if (watch == CandidateSession::kAnnouncementWatch) {
+    session_.on_announcement_watch(notice);
+  } else {
+    const Result<void> taken = context_.reader.on_watch(moment.now, watch, notice);
+    if (!taken) context_.on_refused(taken.error());
+    if (notice.kind == WatchNotice::Kind::compacted) session_.on_history_lost(notice.error);
+  }
+  advance(moment);
+}
+
+void CandidateMachine::on_timer(Moment moment) {
+  context_.reader.on_timer(moment.now);
+  advance(moment);
+}
+
+std::vector<CandidateAction> CandidateMachine::take_actions() {
+  return std::exchange(context_.actions, {});
+}
+
+Instant CandidateMachine::timer() const {
+  if (finished_) return Instant::max();
+  return std::min(context_.timer, context_.reader.timer());
+}
+
+}  // namespace conclave::election

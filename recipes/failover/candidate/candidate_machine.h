@@ -1,0 +1,110 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "conclave/failover/candidate/candidate_context.h"
+#include "conclave/failover/candidate/candidate_copies.h"
+#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_pause.h"
+#include "conclave/failover/candidate/candidate_place.h"
+#include "conclave/failover/candidate/candidate_position.h"
+#include "conclave/failover/candidate/candidate_role.h"
+#include "conclave/failover/candidate/candidate_session.h"
+#include "conclave/failover/failsafe/candidate_failsafe.h"
+#include "conclave/failover/rules/replay.h"
+#include "conclave/failover/rules/verdict.h"
+
+namespace conclave::election {
+
+// The state machine of a candidate. It has eight parts, which ../README.md lists. Each input goes
+// to the part that it concerns. advance() then calls decide() (rules/verdict.h), and lets every
+// part do the work that has become due.
+class CandidateMachine {
+ public:
+  using Moment = session::Moment;
+  using Link = CandidateSession::Link;
+
+  explicit CandidateMachine(CandidateConfig config);
+  CandidateMachine(const CandidateMachine&) = delete;  // the parts refer to each other
+  CandidateMachine& operator=(const CandidateMachine&) = delete;
+
+  void set_healthy(Moment moment, bool healthy);
+  void set_rank(Moment moment, Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
+  void set_notes(Moment moment, ServiceNotes notes);
+  void on_report(Moment moment, Report report, Fence followed = {});
+  void quit(Moment moment);
+
+  void on_opened(Moment moment, const Result<Link>& link);
+  void on_session_lost(Moment moment, const Error& reason);
+  void on_waiting() { place_.on_waiting(); }
+  void on_turn(Moment moment, const Result<Fence>& turn);
+  void on_turn_lost(Moment moment);
+  void on_left(Moment moment, const Result<void>& left);
+
+  void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& answer);
+  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
+  void on_grant(Moment moment, const Result<Grant>& answer);
+  void on_datagram(Moment moment, std::string_view bytes);
+  // A failed revocation needs no handling, because the lease expires anyway.
+  void on_revoke(Moment, const Result<void>&) {}
+  // The first call starts the state machine.
+  void on_timer(Moment moment);
+
+  std::vector<CandidateAction> take_actions();
+  Instant timer() const;
+
+ private:
+  void advance(Moment moment);
+  void update_from_snapshot(Moment moment);
+  bool leads_without_key() const {
+    return failsafe_.leads_without_key() && pause_.kept_key().empty();
+  }
+  Verdict verdict(Instant now) const;
+  void note_objection(Instant now);
+  void note_wait(Instant now, const Verdict& verdict);
+  void log_long_vacancy(Instant now, const Verdict& verdict);
+  void shorten_outage(Instant now);
+  void follow_or_detach(Instant now, const Snapshot& snapshot);
+  bool may_campaign() const;
+  void write_to_store(Instant now);
+  void finish_if_due(Moment moment);
+  Entry entry() const;
+  void note_replay(Instant now);
+  bool awaits_successors_replay() const;
+  void prepare_hand_over(Instant now);
+  bool awaits_preparation() const;
+  void note_stop();
+  bool may_finish(Moment moment);
+  void end_at_deadline(Instant now);
+  std::optional<StopReason> reason_to_stop(Moment moment);
+  SnapshotReader::Interest interest() const;
+  // False if the candidate is exiting, or must close its session because the store was restored.
+  bool is_active() const { return !context_.ending && !session_.is_rolled_back(); }
+  PublishedRole published_role() const;
+
+  CandidateContext context_;
+  CandidateSession session_{context_};
+  CandidateRole role_{context_};
+  CandidateMemory memory_{context_};
+  CandidatePosition position_{context_, memory_, role_};
+  CandidatePlace place_{context_, session_, memory_, position_, role_};
+  CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
+  CandidateFailsafe failsafe_{context_, memory_, role_, place_};
+  CandidateCopies copies_{context_, memory_, position_, role_};
+  // Why this candidate must stay out of the queue, as of the latest snapshot. It is not updated
+  // while the service itself cannot lead, for example because it is unhealthy.
+  std::optional<Verdict> objection_;
+  bool is_vacant_ = true;     // the latest snapshot had no promoted leader
+  bool is_drained_ = false;   // a rollout wants this candidate's host out of service
+  std::string wait_text_;     // why we are first in the queue but do not lead yet
+  std::string vacancy_text_;  // what log_long_vacancy() has logged, while that still holds
+  std::optional<Instant> vacant_since_;
+  std::optional<Instant> finishing_since_;
+  std::optional<ReplayWait> replay_wait_;
+  bool finished_ = false;
+};
+
+}  // namespace conclave::election

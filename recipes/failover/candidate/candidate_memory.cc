@@ -1,0 +1,278 @@
+#include "conclave/failover/candidate/candidate_memory.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/data_loss.h"
+
+namespace conclave::election {
+namespace {
+
+// A follower waits this long before it writes Keys::memory, to avoid conflicts with the leader.
+constexpr Duration kFollowersWriteAfter = std::chrono::milliseconds(500);
+// These limits keep a transaction below the 128 operations that a store allows by default.
+constexpr std::size_t kRecordsMax = 50;
+constexpr std::size_t kOperationsMax = 100;
+
+}  // namespace
+
+void CandidateMemory::update(session::Moment moment) {
+  if (demotion_ != Demotion::done || demoted_ms_ == 0) {
+    demoted_ms_ = demotion_ == Demotion::done ? moment.wall_clock_ms : 0;
+  }
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return;
+  version_ = snapshot->version();
+  has_changed_ = false;
+  Memory view = snapshot->memory;
+  went_back_ = context_.config.is_remembered && view.merge(view_);
+  if (const Rank& max_lag = context_.config.max_lag) {
+    find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
+  }
+  // A short earlier term may be stored late, after the current term has begun. Move the current
+  // term to the end of the history, to restore the order. With max_lag, do so only if the current
+  // leader is already promoted. If it is not yet promoted, it must campaign again, because it was
+  // elected without knowing about the earlier term.
+  const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
+  bool is_head_latest = head != nullptr && !head->has_ended() &&
+                        snapshot->memory.find(head->id) == nullptr &&
+                        (head->promoted || !context_.config.max_lag);
+  if (CONCLAVE_PLANTED(late_term_comes_last)) is_head_latest = false;
+  if (is_head_latest) view.make_latest(*head);
+  std::map<std::string, Entry> records = snapshot->records;
+  if (went_back_) {
+    for (auto& [candidate, record] : records_) records[candidate] = std::move(record);
+    if (const Term* term = view.paused_term();
+        view.pause && term != nullptr && !term->has_ended()) {
+      const Place* kept = snapshot->find(view.pause->key);
+      if (kept == nullptr || kept->kv.lease != view.pause->lease) view.pause->lease = 0;
+    }
+  }
+  records_ = std::move(records);
+  view_ = snapshot->observe(std::move(view), moment.wall_clock_ms);
+  add_reported_position();
+  inherit_term(moment.wall_clock_ms);
+  if (Term* own = view_.find(own_term_)) {
+    // Do not overwrite a specific reason for the term's end with "lost". Other candidates would
+    // write the specific reason back, and the writes would alternate for ever.
+    const bool is_vague = term_end_ == TermEnd::none || term_end_ == TermEnd::lost;
+    if (!is_inherited_ && (!is_vague || !own->has_ended())) own->set_why_ended(term_end_);
+    if (own->has_ended() && demotion_ == Demotion::done && !is_term_of_clone(*snapshot)) {
+      own->demoted = true;
+      // After an outage, the term's end is noticed late, so date it no later than the demotion.
+      own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
+    }
+    // If the history shows that an earlier process has finished the demotion, do not repeat it.
+    if (own->demoted && is_inherited_) waive_demotion();
+  }
+  view_.trim();
+  is_stored_ = view_.is_stored_as(snapshot->memory);
+  if (is_stored_) differs_since_.reset();
+}
+
+void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
+  if (CONCLAVE_PLANTED(trusts_stored_position)) return;
+  if (std::exchange(reported_term_, term) != term) reported_position_.reset();
+  reported_position_ = std::max(reported_position_, Rank(position));
+  has_changed_ = true;
+}
+
+void CandidateMemory::add_reported_position() {
+  // Once an operator pauses failover, forget the position that the leader sent over UDP. The
+  // service might renumber its positions during the pause, and the old one would look too high.
+  if (view_.pause) reported_term_ = 0;
+  auto term = std::ranges::find(view_.terms, reported_term_, &Term::id);
+  for (; term != view_.terms.end() && term->has_ended(); ++term) {
+    term->position = std::max(term->position, reported_position_);
+    if (term->why_ended() != TermEnd::re_elected) break;
+  }
+}
+
+// Whether the term that we attributed to our previous process was really led from a clone of this
+// host. A clone has the same candidate id, but listens on a different failsafe address.
+bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
+  if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
+  const std::optional<Roster>& roster = snapshot.roster;
+  const std::optional<FailsafeConfig>& failsafe = context_.config.failsafe;
+  return is_inherited_ && failsafe && roster && roster->leader.candidate == context_.candidate &&
+         roster->leader.address != failsafe->address;
+}
+
+void CandidateMemory::on_session_changed() {
+  version_.reset();
+  request_ = 0;
+  if (rewrite_ == Rewrite::sent) rewrite_ = Rewrite::due;
+}
+
+void CandidateMemory::note_unreplicated_writes(bool has_some, bool is_entry_stored) {
+  if (CONCLAVE_PLANTED(restore_hides_unreplicated_writes)) return;
+  if (!has_some) {
+    rewrite_ = Rewrite::not_needed;
+  } else if (is_entry_stored && rewrite_ == Rewrite::not_needed) {
+    rewrite_ = Rewrite::due;
+  }
+}
+
+void CandidateMemory::inherit_term(std::int64_t now_ms) {
+  const bool is_first_read = !first_read_ms_;
+  if (is_first_read) first_read_ms_ = now_ms;
+  if (!context_.config.is_remembered || (own_term_ != 0 && !is_inherited_)) return;
+  const Term* last = view_.last_of(context_.candidate);
+  if (last == nullptr || last->demoted || last->id == own_term_) return;
+  if (!is_first_read) {
+    // A term can first appear in a later read, when others write the history back to a wiped store.
+    // It belongs to an earlier process only if it began before our first read.
+    if (last->began_ms >= first_read_ms_) return;
+    demotion_ = Demotion::not_owed;
+  }
+  own_term_ = last->id;
+  is_inherited_ = true;
+  if (CONCLAVE_PLANTED(forgets_predecessors_term)) return;
+  if (demotion_ != Demotion::done) demotion_ = Demotion::owed;
+}
+
+void CandidateMemory::begin_term(session::Moment moment, const std::string& key, Fence fence,
+                                 Rank position, bool is_forced) {
+  const CandidateConfig& config = context_.config;
+  if (!config.is_remembered) return;
+  const TermId id = term_id(key, fence);
+  if (id == own_term_ && !is_inherited_ && demotion_ == Demotion::not_owed) return;
+  own_term_ = id;
+  term_end_ = TermEnd::none;
+  is_inherited_ = false;
+  demotion_ = Demotion::not_owed;
+  has_changed_ = true;
+  if (view_.find(id) != nullptr) return;
+  Term& term = view_.terms.emplace_back();
+  term.id = id;
+  term.candidate = context_.candidate;
+  term.leader = config.value.substr(0, kLabelBytesMax);
+  term.host = config.process.host;
+  term.fence = fence;
+  term.began_ms = moment.wall_clock_ms;
+  term.position = position;
+  if (!is_forced) term.chosen_at = position;
+}
+
+void CandidateMemory::on_promoted() {
+  if (Term* own = view_.find(own_term_)) own->promoted = has_changed_ = true;
+}
+
+void CandidateMemory::on_re_elected() {
+  if (Term* own = view_.find(own_term_)) own->set_why_ended(TermEnd::re_elected);
+}
+
+void CandidateMemory::on_stopping(TermEnd end) {
+  if (own_term_ == 0 || term_end_ != TermEnd::none) return;
+  term_end_ = end;
+  has_changed_ = true;
+}
+
+void CandidateMemory::on_demoted() {
+  demotion_ = Demotion::done;
+  has_changed_ = true;
+}
+
+void CandidateMemory::waive_demotion() {
+  if (owes_demotion()) demotion_ = Demotion::not_owed;
+}
+
+bool CandidateMemory::is_demoted() const {
+  const Term* own = view_.find(own_term_);
+  return own == nullptr || own->demoted || demotion_ == Demotion::done;
+}
+
+bool CandidateMemory::has_unrecorded_demotion() const {
+  const Term* own = view_.find(own_term_);
+  return own != nullptr && demotion_ == Demotion::done && (!own->demoted || !is_stored());
+}
+
+void CandidateMemory::write_if_due(Instant now) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (!context_.config.is_remembered || snapshot == nullptr || version_ != snapshot->version())
+    return;
+  const bool rewrites = rewrite_ == Rewrite::due;
+  if ((is_stored_ && !rewrites) || request_ != 0) return;
+  if (!differs_since_) differs_since_ = now;
+  const auto recent = view_.terms.end() - std::min<std::ptrdiff_t>(2, std::ssize(view_.terms));
+  const bool is_own = std::ranges::count(recent, view_.terms.end(), own_term_, &Term::id) != 0;
+  if (!is_own && !went_back_ && !rewrites &&
+      !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
+    return;
+  // If our last write has left the history key unchanged, back off before writing again.
+  if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
+    return;
+  written_over_ = snapshot->memory_revision;
+  Txn txn;
+  txn.compares = {modified_at(context_.keys.memory, written_over_)};
+  txn.success.emplace_back(view_.put(context_.keys.memory));
+  went_back_ ? add_repairs(now, *snapshot, txn) : add_pruning(*snapshot, txn);
+  request_ = context_.send(now, std::move(txn));
+  if (rewrites) rewrite_ = Rewrite::sent;
+}
+
+void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
+  // A backup taken while failover was paused brings back the old leader's key on a ten-year lease.
+  // Delete that key, or it would block the election.
+  const std::optional<Pause>& restored = snapshot.memory.pause;
+  if (restored && restored->lease != 0 && (!view_.pause || view_.pause->lease != restored->lease)) {
+    txn.success.emplace_back(Delete{.key = restored->key});
+    context_.revoke(now, restored->lease);
+  }
+  for (const auto& [candidate, record] : records_) {
+    if (txn.success.size() == kOperationsMax) break;
+    // Write back each candidate's status if the store has lost it or has an older version. Include
+    // candidates that seem to be running, because a restored backup can show dead ones as alive.
+    const auto stored = snapshot.records.find(candidate);
+    const bool is_as_new =
+        stored != snapshot.records.end() && stored->second.seen == record.seen &&
+        (stored->second.alone.has_unreplicated_writes || !record.alone.has_unreplicated_writes);
+    if (is_as_new) continue;
+    txn.success.emplace_back(
+        Put{.key = context_.keys.records + candidate, .value = record.encode()});
+  }
+}
+
+// Deletes the stored status of each candidate that stopped before the oldest term in the history.
+// If more than kRecordsMax candidates are stopped, the oldest statuses are deleted too. The last
+// leader's status is always kept.
+void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
+  const Term* last = view_.last_promoted();
+  std::vector<const Entry*> absent;
+  for (const auto& [candidate, record] : records_) {
+    bool is_last_leader = last != nullptr && last->candidate == candidate;
+    if (CONCLAVE_PLANTED(prunes_last_leader)) is_last_leader = false;
+    if (!is_last_leader && snapshot.entry_of(candidate) == nullptr) absent.push_back(&record);
+  }
+  std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
+  for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
+    // With --copies, a stopped candidate's service might still acknowledge writes. So its status is
+    // not deleted merely for being old. An operator can delete the status with --forget.
+    const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
+                        view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
+    bool is_surplus = i >= kRecordsMax;
+    if (CONCLAVE_PLANTED(keeps_all_records)) is_surplus = false;
+    if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
+  }
+}
+
+void CandidateMemory::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (request != request_) return;
+  request_ = 0;
+  if (rewrite_ == Rewrite::sent) {
+    rewrite_ = answer && answer->succeeded ? Rewrite::done : Rewrite::due;
+  }
+  if (answer) backoff_.reset();
+  retry_at_ = now + (answer ? kPauseAfterRefusal : backoff_.next());
+  if (answer || machine::is_transient(answer.error().code)) return;
+  // Warn about a full store only if max_lag is set, because only then does a promotion have to wait
+  // until the history is written.
+  if (context_.config.max_lag || !machine::is_store_full(answer.error())) {
+    context_.warn(answer.error());
+  }
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,502 @@
+#include "conclave/failover/candidate/candidate_position.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/histories.h"
+#include "conclave/failover/rules/holders.h"
+#include "conclave/failover/rules/succession.h"
+#include "conclave/failover/rules/verdict.h"
+
+namespace conclave::election {
+namespace {
+
+// While a hand-over waits for the successor to catch up, the position is read this often.
+constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
+// A candidate with a deadline stops waiting for better candidates this long before the deadline.
+constexpr Duration kCampaignTime = std::chrono::seconds(1);
+constexpr int kReadingsInStepMin = 5;
+// A service has hung if an answer to a position query comes this much later than usual.
+constexpr Duration kHangMin = std::chrono::seconds(3);
+
+}  // namespace
+
+CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
+                                     const CandidateRole& role)
+    : context_(context), memory_(memory), role_(role) {
+  const CandidateConfig& config = context.config;
+  facts_.candidate = context.candidate;
+  facts_.settings.must_follow = config.has_follow_hook();
+  facts_.settings.may_pause = config.service.may_pause;
+  facts_.settings.never_leads = config.never_leads;
+  facts_.max_lag = config.max_lag;
+  facts_.copies = config.copies;
+  if (config.copies != 0) facts_.upstreams = {std::string(kAnyUpstream)};
+  facts_.supports.pacing = config.rank_changes;
+  facts_.runs_on = config.runs_on;
+  facts_.reading.is_missing = config.rank_changes || !config.rank;
+  if (!facts_.reading.is_missing) facts_.position = config.rank;
+}
+
+const Term* CandidatePosition::last_term_if_own() const {
+  const Term* last = memory_.view().last_promoted();
+  return last != nullptr && last->candidate == context_.candidate ? last : nullptr;
+}
+
+void CandidatePosition::convert_old_numbering(Rank& position, Provenance& provenance) {
+  if (!position) return;
+  const Term* own = last_term_if_own();
+  const bool converts = own != nullptr && !is_just_promoted_ &&
+                        has_old_numbering(*own, facts_, position, provenance.history);
+  latest_ = {position, provenance.history, converts};
+  if (!converts) return;
+  // The service may also have writes of the term, but nothing shows how many.
+  const Renumbering& renumbering = renumbering_of(*own, facts_);
+  latest_.history = renumbering.old_history;
+  position = renumbering.first_position;
+  provenance.history = history_of(*own, facts_);
+  provenance.former_histories.clear();
+}
+
+void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial,
+                                    Provenance provenance) {
+  const Duration interval = answered_at_ == Instant{} ? Duration{} : now - answered_at_;
+  if (interval > std::exchange(answer_interval_, interval) + kHangMin) is_well_ = false;
+  answered_at_ = now;
+  note_pace(position);
+  if (position && !facts_.reading.is_missing && position != facts_.position) has_moved_ = true;
+  if (position && position != facts_.position && facts_.led.position && !is_outdated() &&
+      role_.state() == CandidateRole::State::leading) {
+    const Trend after_fall = trend_ >= Trend::has_fallen ? Trend::erratic : Trend::has_fallen;
+    trend_ = std::max(trend_, position < facts_.position ? after_fall : Trend::grows);
+  }
+  facts_.reading.is_missing = !position;
+  if (position) {
+    facts_.position = position;
+    replay_.on_reading(now, *position, provenance.replay_lag);
+    if (provenance.history != facts_.provenance.history &&
+        std::ranges::count(provenance.former_histories, facts_.provenance.history) == 0) {
+      facts_.followed_history.clear();
+    }
+    facts_.provenance = std::move(provenance);
+  }
+  if (has_loaded_) note_highest();
+  is_lag_checked_ = false;
+  answered_serial_ = std::max(answered_serial_, serial);
+  if (serial >= needed_serial_) facts_.reading.after_term = to_read_after_;
+  if (is_outdated()) return;
+  if (position && !is_just_promoted_) before_promotion_ = latest_;
+  if (std::exchange(has_just_followed_, false) && position) {
+    note_followed_history(memory_.view().last_promoted());
+  }
+}
+
+// A follow hook that has succeeded, and has changed the service's history, has given the service
+// the leader's history. That holds even under a name that the leader has not reported yet.
+void CandidatePosition::note_followed_history(const Term* last) {
+  if (CONCLAVE_PLANTED(ignores_followed_history)) return;
+  if (last == nullptr || last->id != facts_.synced || history_before_following_.empty()) return;
+  if (facts_.provenance.history != history_before_following_ && is_of_other_history(*last, facts_))
+    facts_.followed_history = last->new_history;
+}
+
+void CandidatePosition::note_pace(Rank position) {
+  const Rank leaders = std::exchange(leaders_at_reading_, memory_.view().leader_position());
+  const bool is_in_step = leaders && position >= leaders && position > facts_.position;
+  readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
+}
+
+// Whether this follower keeps up with the leader, and so may publish its position less often. This
+// is false whenever the position could decide who leads.
+bool CandidatePosition::keeps_up() const {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (readings_in_step_ < kReadingsInStepMin || !facts_.settings.must_follow || snapshot == nullptr)
+    return false;
+  const Place* leader = snapshot->acting_leader();
+  if (leader == nullptr || leader->term() != facts_.synced) return false;
+  if (role_.state() != CandidateRole::State::idle || role_.reason() != Reason::none) return false;
+  if (replay_.lag_if_slow() != 0) return false;
+  if (is_outdated() || memory_.view().pause || snapshot->pending_request() != nullptr) return false;
+  return std::ranges::all_of(snapshot->running(), [](const Entry* each) {
+    return each->supports.pacing && !each->settings.preempts;
+  });
+}
+
+void CandidatePosition::on_following(TermId term, bool succeeded) {
+  has_follow_failed_ = !succeeded;
+  if (CONCLAVE_PLANTED(failed_follower_is_in_sync)) succeeded = true;
+  has_just_followed_ = succeeded;
+  if (succeeded) {
+    facts_.synced = term;
+    facts_.led.final_term = 0;
+    highest_.reset();
+    if (!facts_.upstreams.empty()) facts_.upstreams = {facts_.upstreams.back()};
+  } else if (facts_.synced != term) {
+    facts_.failed = term;
+  }
+}
+
+void CandidatePosition::on_promoted() {
+  is_just_promoted_ = true;
+  position_at_promotion_ = facts_.position;
+  facts_.followed_history.clear();
+  facts_.led.final_term = 0;
+  highest_.reset();
+  if (facts_.copies != 0) facts_.upstreams = {context_.candidate};
+}
+
+// With --copies, an election must know which services might have the last leader's writes. So each
+// candidate publishes a list of the leaders that its service might be replicating. The service is
+// told to follow a new leader only once a snapshot shows that leader both in office and on the
+// list. Earlier leaders stay on the list until the --on-follower hook has succeeded.
+bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
+  if (facts_.copies == 0) return true;
+  const Term* term = memory_.view().find(leader.term());
+  const bool is_known = term != nullptr && !term->candidate.empty();
+  const std::string upstream = is_known ? term->candidate : std::string(kAnyUpstream);
+  if (CONCLAVE_PLANTED(forgets_former_upstream)) facts_.upstreams.clear();
+  std::erase(facts_.upstreams, upstream);
+  facts_.upstreams.push_back(upstream);
+  const auto record = snapshot.records.find(context_.candidate);
+  // If we already follow this leader, continue even if somebody has deleted our stored status.
+  const std::optional<Order>& order = role_.following().order();
+  if (CONCLAVE_PLANTED(follows_unrecorded)) return true;
+  return (order && order->key == leader.kv.key) ||
+         (record != snapshot.records.end() && !record->second.follower.is_detached &&
+          std::ranges::count(record->second.upstreams, upstream) != 0);
+}
+
+Entry CandidatePosition::entry() const {
+  if (!context_.config.is_remembered) return role_.entry();
+  Entry entry = role_.entry(facts_);
+  entry.reading.is_outdated = is_outdated();
+  entry.follower.keeps_up = keeps_up();
+  entry.provenance.replay_lag = replay_.lag_if_slow();
+  entry.follower.has_replay_lagged = replay_.has_lagged();
+  if (replay_.has_lagged() && replay_.is_prompt() && position()) {
+    entry.follower.replayed_for_request = successor_request_;
+  }
+  if (entry.settings.must_follow && role_.following().is_busy()) {
+    entry.follower.hook =
+        has_follow_failed_ ? Entry::FollowHook::retrying : Entry::FollowHook::running;
+  }
+  if (entry.reading.is_outdated) entry.reading.after_term = 0;
+  if (entry.reading.is_outdated || entry.position < highest_) entry.highest_position = highest_;
+  // A demoted leader replicates nobody, so it need not be told to stop replicating.
+  const bool is_demoted = has_no_upstream() && role_.state() == CandidateRole::State::idle &&
+                          role_.reason() != Reason::demotion_fails && !memory_.owes_demotion();
+  entry.follower.is_detached =
+      memory_.view().vacant_after() != 0 &&
+      (is_demoted || role_.following().link() == Following::Link::detached);
+  return entry;
+}
+
+void CandidatePosition::advance(Instant now, const Placement& placement) {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  if (context_.config.is_remembered && memory_.is_current() && snapshot != nullptr) {
+    note_terms();
+    note_highest();
+    note_lag(now, *snapshot, placement);
+    note_overdue_reading(now);
+    note_recovery(now);
+    // Do not start the wait for a better candidate while failover is paused, as nobody can be
+    // elected.
+    if (!facts_.settings.never_leads &&
+        !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
+      if (awaits_loading(*snapshot, memory_.view(), facts_)) first_ttl_ends_.reset();
+      note_first_ttl(now, placement);
+    }
+  }
+  if (is_outdated() && asked_serial_ < after_hook_serial_) ask_for_position(now);
+}
+
+void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
+                                 const Placement& placement) {
+  const Memory& view = memory_.view();
+  const Signal* request = snapshot.pending_request();
+  const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
+                            request->to == placement.queue_key && view.vacant_after() == 0;
+  const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
+  note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
+  note_replay(now, is_successor ? snapshot.request_revision : 0);
+  if (!context_.config.max_lag) return;
+  // Check whether we lag by more than max_lag, in which case we must leave the queue. Do not mark
+  // the successor in a hand-over as lagging, because the leader will wait for it to catch up.
+  const bool is_final = view.vacant_after() != 0 && has_fresh_position(view, entry());
+  if (is_final || was_read_behind_ || (!is_lag_checked_ && !is_successor))
+    was_read_behind_ = is_behind();
+  is_lag_checked_ = true;
+}
+
+// The leader keeps serving until its successor confirms that little is left to replay. `request` is
+// the revision of the hand-over request that names this candidate, or 0.
+void CandidatePosition::note_replay(Instant now, std::int64_t request) {
+  const bool is_new = std::exchange(successor_request_, request) != request;
+  if (request == 0 || !replay_.has_lagged()) return;
+  if (is_new) replay_.measure_anew();
+  if (is_new || (has_answered(asked_serial_) && context_.is_due_else_wake(now, ask_again_at_))) {
+    ask_for_position(now);
+  }
+}
+
+// A service that hangs during a failover might have missed writes, and without max_lag it could
+// still be elected. So restart the wait for a better candidate when position queries begin to fail,
+// and again when they recover. Each restart happens only once per failover, so the wait ends.
+void CandidatePosition::note_silence() {
+  const TermId ended = memory_.view().vacant_after();
+  if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
+  if (ended == 0) return;
+  if (facts_.reading.is_missing && std::exchange(silent_after_, ended) != ended)
+    first_ttl_ends_.reset();
+  // Treat an unhealthy service as if its position queries had already recovered. That is safe,
+  // because the restarted wait for a better candidate begins only once the health check passes.
+  bool comes_back = silent_after_ == ended && (!facts_.reading.is_missing || !role_.may_lead());
+  if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
+  if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
+}
+
+// Notes when the service has become healthy, or has ended a hang. Only the first recovery during a
+// failover counts, so that a service which keeps failing does not wait for ever.
+void CandidatePosition::note_recovery(Instant now) {
+  const bool is_well = role_.may_lead() && (is_well_ || !facts_.reading.is_missing);
+  if (std::exchange(is_well_, is_well) || !is_well) return;
+  const TermId ended = memory_.view().vacant_after();
+  if (ended == 0 || std::exchange(recovered_after_, ended) != ended) recovered_at_ = now;
+}
+
+// Notices when a failover has waited a whole TTL for a new reading of our position. A position
+// query or a hook can hang even though the health check passes.
+void CandidatePosition::note_overdue_reading(Instant now) {
+  const Memory& view = memory_.view();
+  const bool is_stale = view.vacant_after() != 0 && !has_fresh_position(view, entry());
+  stale_since_ = is_stale ? std::optional(stale_since_.value_or(now)) : std::nullopt;
+  is_reading_overdue_ =
+      stale_since_ && context_.is_due_else_wake(now, *stale_since_ + context_.config.ttl);
+}
+
+void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) {
+  const CandidateConfig& config = context_.config;
+  if (!config.max_lag) note_silence();
+  if (!first_ttl_ends_ && role_.may_lead()) {
+    const Duration left = std::max(placement.deadline, now) - now;
+    first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
+                               placement.deadline - std::min(kCampaignTime, left / 2));
+  }
+  // What has brought our service back may be bringing better ones back too. So a service that is
+  // known to be behind waits for one TTL from its recovery, as it would from its start.
+  const Memory& view = memory_.view();
+  bool waits_anew = view.vacant_after() != 0 &&
+                    (facts_.position < view.leader_position() || !is_in_sync(view, facts_));
+  if (CONCLAVE_PLANTED(recovered_leads_at_once)) waits_anew = false;
+  if (first_ttl_ends_ && waits_anew) {
+    first_ttl_ends_ = std::max(
+        *first_ttl_ends_, std::min(recovered_at_ + config.ttl, placement.deadline - kCampaignTime));
+  }
+  facts_.in_first_ttl = config.rank_changes && !config.first_campaign.only_if_free &&
+                        !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
+}
+
+void CandidatePosition::load(const Entry& record) {
+  facts_.synced = record.synced;
+  facts_.failed = record.failed;
+  facts_.led = record.led;
+  if (!facts_.position) {
+    facts_.position = record.position;
+    facts_.provenance = record.provenance;
+  }
+  if (facts_.provenance.history == record.provenance.history)
+    facts_.followed_history = record.followed_history;
+  // A reading from before the election was known may need a conversion, so it is repeated.
+  const Term* own = last_term_if_own();
+  if (own != nullptr && has_old_numbering(*own, facts_, facts_.position, facts_.provenance.history))
+    on_hook_ended();
+  highest_ = record.highest_position || record.reading.is_outdated ? record.highest_position
+                                                                   : record.position;
+  if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
+}
+
+// Whether to treat a drop in the position as data loss. With max_lag, always. Without max_lag, a
+// number that has dropped twice in our term is probably no replication offset, so the answer is no.
+// Otherwise it is yes if the number has dropped once, or if failover is paused.
+bool CandidatePosition::is_monotonic() const {
+  if (!context_.config.rank_changes) return false;
+  const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
+  return context_.config.max_lag || (may_have_lost && trend_ != Trend::erratic);
+}
+
+void CandidatePosition::note_highest() {
+  if (!is_monotonic()) highest_.reset();
+  if (context_.config.rank_changes) highest_ = std::max(highest_, position());
+}
+
+void CandidatePosition::note_terms() {
+  const Memory& view = memory_.view();
+  const auto record = memory_.records().find(context_.candidate);
+  if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
+  const Term* last = view.last_promoted();
+  // Take the leader that we last followed from our stored status. Do so on every call, because
+  // after the store is wiped, other candidates might write that status back after our first read.
+  if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
+    facts_.synced = last->id;
+  }
+  if (last == nullptr) facts_.synced = kBeforeAnyTerm;
+  if (last != nullptr) facts_.seen = last->id;
+  if (last != nullptr && (std::exchange(leaders_history_, last->new_history) != last->new_history ||
+                          history_before_following_.empty())) {
+    history_before_following_ = facts_.provenance.history;
+  }
+
+  // The rest of this function tracks the position that this candidate reached as leader. It is kept
+  // apart from the current position, which decreases if the service loses data.
+  const bool has_max_lag = context_.config.max_lag.has_value();
+  const Term* own = view.find(memory_.own_term());
+  if (own == nullptr || own->has_ended()) {
+    own = has_max_lag ? last_term_if_own() : nullptr;
+  }
+  if (own == nullptr || own->id != facts_.led.term) trend_ = Trend::constant;
+  if (own == nullptr) return;
+  if (facts_.led.term != own->id) {
+    // After a promotion that has failed, `own` is an earlier term again, and keeps its numbering.
+    const bool is_renumbered = !own->new_history.empty();
+    facts_.led = {.term = own->id,
+                  .position = is_renumbered ? own->position : Rank(),
+                  .is_renumbered = is_renumbered,
+                  .history = own->new_history,
+                  .final_term = facts_.led.final_term,
+                  .renumbering = own->renumbering};
+  }
+  if (!facts_.reading.is_missing && role_.entry().settings.rank_changes && own->promoted)
+    note_led_position(*own);
+}
+
+// A promotion, also on --resume, may restart the numbering of positions. So if the first reading
+// after a promotion is lower than before, count on from that reading. A drop below the position at
+// which we were elected could also be data loss. Such a drop is therefore accepted only if the
+// service reports an id for its replication history.
+void CandidatePosition::note_renumbering(const Term& own, bool names_history) {
+  const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
+  // A converted position hides the drop.
+  const bool counts_anew = facts_.position < before || before_promotion_.is_converted;
+  if (CONCLAVE_PLANTED(keeps_position_over_promotion)) return;
+  if (!counts_anew) return;
+  facts_.led = {.term = own.id,
+                .position = facts_.position,
+                .is_renumbered = true,
+                .final_term = facts_.led.final_term,
+                .renumbering = {.first_position = facts_.position}};
+  if (names_history && before_promotion_.history != facts_.provenance.history) {
+    facts_.led.renumbering.old_history = before_promotion_.history;
+    facts_.led.renumbering.old_position = before_promotion_.position;
+  }
+}
+
+void CandidatePosition::note_led_position(const Term& own) {
+  const bool leads = role_.state() == CandidateRole::State::leading;
+  // A promotion may discard data, so a leader ignores a position that was read before its promotion
+  // finished.
+  if (is_outdated() && leads) return;
+  const std::string& name = facts_.provenance.history;
+  if (std::exchange(is_just_promoted_, false)) {
+    const bool names_history = leads && !name.empty();
+    note_renumbering(own, names_history);
+    if (names_history) position_at_promotion_ = facts_.position;
+  }
+  // A new name belongs to the term's history if the service says so, or if it appears in the term
+  // without a drop of the position.
+  const bool is_known = !facts_.led.history.empty() && !is_of_other_history(own, facts_);
+  if (facts_.led.is_renumbered && !name.empty() &&
+      (is_known || (leads && facts_.position >= facts_.led.position))) {
+    rename_history(facts_.led, name);
+  }
+  bool is_comparable = !is_of_other_history(own, facts_);
+  if (CONCLAVE_PLANTED(mixes_numberings)) is_comparable = true;
+  if (is_comparable) {
+    facts_.led.position =
+        context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
+  }
+  const bool is_final =
+      memory_.has_demoted_own_term() && is_read_after_own_term() && !is_outdated();
+  if (is_final && facts_.copies != 0) facts_.led.final_term = own.id;
+}
+
+void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snapshot,
+                                               const Placement& placement, bool is_awaited) {
+  const Memory& view = memory_.view();
+  const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
+                       view.paused_term()->id == memory_.own_term();
+  TermId ended = placement.catches_up || resumes ? memory_.own_term() : view.vacant_after();
+  // A leader's position is final only after its demotion.
+  if (!role_.has_stopped()) ended = 0;
+  if (std::exchange(to_read_after_, ended) != ended) {
+    facts_.reading.after_term = 0;
+    best_follower_ = resumes ? best_follower_in(snapshot) : std::nullopt;
+    if (ended != 0) needed_serial_ = asked_serial_ + 1;
+  }
+  if (!context_.config.rank_changes) {
+    facts_.reading.after_term = ended;
+    return;
+  }
+  // While a demoted leader waits for us to catch up with its data, read our position repeatedly.
+  const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
+  const bool repeats = is_awaited || (placement.catches_up && facts_.reading.is_missing);
+  if (asked_serial_ < needed_serial_ || has_begun ||
+      (repeats && answered_serial_ >= asked_serial_ &&
+       context_.is_due_else_wake(now, ask_again_at_))) {
+    ask_for_position(now);
+  }
+}
+
+Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
+  Rank best;
+  for (const auto& [candidate, record] : snapshot.records) {
+    const Entry* entry = snapshot.entry_of(candidate);
+    if (candidate != context_.candidate && entry != nullptr && entry->is_fit() &&
+        !entry->settings.never_leads && is_in_sync(memory_.view(), *entry)) {
+      best = std::max(best, entry->current_rank());
+    }
+  }
+  return best;
+}
+
+std::uint64_t CandidatePosition::ask_for_position(Instant now) {
+  ask_again_at_ = now + kCatchUpInterval;
+  context_.actions.emplace_back(ReadPosition{++asked_serial_});
+  return asked_serial_;
+}
+
+bool CandidatePosition::is_outdated() const {
+  const CandidateConfig& config = context_.config;
+  if (CONCLAVE_PLANTED(trusts_position_before_hook)) return false;
+  return config.is_remembered && config.rank_changes &&
+         (role_.runs_hook() || answered_serial_ < after_hook_serial_);
+}
+
+Rank CandidatePosition::final_position() const {
+  const bool is_read = facts_.reading.after_term == memory_.own_term() && position();
+  return is_read ? facts_.led.position : std::nullopt;
+}
+
+bool CandidatePosition::is_behind() const {
+  return exceeds_max_lag(memory_.view(), facts_.position, context_.config.max_lag);
+}
+
+bool CandidatePosition::is_restored() const {
+  return !facts_.reading.is_missing && is_only_writer(memory_.records(), memory_.view(), facts_) &&
+         lacks_data();
+}
+
+bool CandidatePosition::lacks_data() const {
+  if (is_behind()) return true;
+  if (!final_position() || !is_monotonic()) return false;
+  return paused_leader_lacks_data(memory_.view(), memory_.records(),
+                                  {.entry = entry(),
+                                   .position = position(),
+                                   .best_follower = best_follower_,
+                                   .has_max_lag = context_.config.max_lag.has_value(),
+                                   .position_moves = trend_ != Trend::constant});
+}
+
+}  // namespace conclave::election

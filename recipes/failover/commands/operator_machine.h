@@ -1,0 +1,194 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/failover/stored/snapshot_reader.h"
+#include "conclave/machine/operation.h"
+
+namespace conclave::election {
+
+// The base class of an operator's commands (machine/operation.h). It watches the election, sends
+// one request at a time, and lets the derived class choose each step from the newest snapshot.
+template <class Outcome, class... OwnFacts>
+class OperatorMachine {
+ public:
+  using Clocks = machine::Clocks;
+  using Value = Outcome;
+  using Ended = machine::Ended<Value>;
+  using Fact = std::variant<OwnFacts..., Ended>;
+  using Action = std::variant<machine::SendGet, machine::SendTxn, machine::SendRevoke,
+                              machine::StartWatch, machine::StopWatch, OwnFacts..., Ended>;
+
+  virtual ~OperatorMachine() = default;
+
+  void start(Clocks clocks) {
+    if (!has_name_) return end(Error{Errc::invalid_argument, "a name must not be empty"});
+    started_at_ = clocks.now;
+    answer_by_ = clocks.now + kFirstAnswerTimeout;
+    reader_.want(clocks.now, SnapshotReader::Interest::entries);
+    advance(clocks);
+  }
+  void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
+    outage_ = !answer && answer.error().code == Errc::unavailable ? answer.error().message : "";
+    if (const auto read = reader_.on_get(clocks.now, request, answer); !read) {
+      end_with_refusal(read.error());
+    }
+    advance(clocks);
+  }
+  void on_watch(Clocks clocks, machine::WatchId watch, const WatchNotice& notice) {
+    if (const auto heard = reader_.on_watch(clocks.now, watch, notice); !heard) {
+      end_with_refusal(heard.error());
+    }
+    advance(clocks);
+  }
+  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
+    is_sending_ = false;
+    if (std::exchange(is_touching_, false)) return on_touched(clocks, answer);
+    if (!answer) {
+      const Error& error = answer.error();
+      if (!machine::is_transient(error.code)) return end_with_refusal(error);
+      if (error.code != Errc::unavailable) may_be_stored_ = true;
+      send_at_ = clocks.now + kPauseBeforeAskingAgain;
+    } else if (answer->succeeded) {
+      may_be_stored_ = true;
+    }
+    on_written(answer);
+    reader_.refresh(clocks.now);
+    advance(clocks);
+  }
+  // While failover is paused, a special lease keeps the leader's keys, and resuming revokes that
+  // lease. A failure is ignored: the operator might lack permission for the leader's service
+  // discovery key, which is on that lease, and which the next leader overwrites anyway.
+  void on_revoke(Clocks clocks, const Result<void>&) {
+    is_sending_ = false;
+    advance(clocks);
+  }
+  void on_timer(Clocks clocks) {
+    reader_.on_timer(clocks.now);
+    advance(clocks);
+  }
+
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  Instant timer() const {
+    return std::min({answer_by_, deadline_, send_at_, wake_at_, reader_.timer()});
+  }
+
+ protected:
+  OperatorMachine(const std::string& name, Instant deadline)
+      : keys_(name), has_name_(!name.empty()), deadline_(deadline), reader_(name) {}
+
+  // Chooses the next step. Not called while a request is unanswered.
+  virtual void step(Clocks clocks, const Snapshot& snapshot) = 0;
+  // Receives the answer to send(), unless the store has refused with a permanent error.
+  virtual void on_written(const Result<TxnResult>& answer) = 0;
+  // Called when the deadline has passed, or the first read has not been answered in time.
+  virtual void time_out() = 0;
+
+  // Sends `txn`, to be applied only if the stored terms and pause state are still as in `snapshot`.
+  void send(Instant now, const Snapshot& snapshot, Txn txn) {
+    txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
+    open_revision_ = snapshot.memory_revision;
+    send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
+  }
+  void send(Action request) {
+    is_sending_ = true;
+    actions_.push_back(std::move(request));
+  }
+  // A write that got no answer, from this command or from an earlier one, can still be applied for
+  // as long as the memory key keeps its revision. So call this before telling the operator that
+  // something is already as requested. It returns true if no such write can be applied any more.
+  // Otherwise it changes the revision, and step() is called again.
+  bool bar_delayed_writes(Instant now, const Snapshot& snapshot) {
+    const bool is_open =
+        snapshot.memory_revision != 0 && snapshot.memory_revision == open_revision_;
+    return !is_open || !touch_memory(now, snapshot);
+  }
+  // Gives the memory key a new revision without changing its content, and creates the key if it is
+  // missing. Returns false if the store refuses that, as it does for a user who may only read.
+  bool touch_memory(Instant now, const Snapshot& snapshot) {
+    if (is_touch_refused_ || !may_send()) return !is_touch_refused_;
+    const bool exists = snapshot.memory_revision != 0;
+    Txn txn;
+    txn.success.emplace_back(
+        Put{.key = keys_.memory, .ignore_value = exists, .ignore_lease = exists});
+    is_touching_ = true;
+    send(now, snapshot, std::move(txn));
+    return true;
+  }
+  bool is_sending() const { return is_sending_ && !is_touching_; }
+  // False for a short delay after a write has failed.
+  bool may_send() const { return send_at_ == Instant::max(); }
+  std::string why_unanswered() const {
+    return outage_.empty() ? "no answer from the cluster" : outage_;
+  }
+  // Whether the command has run for `length`. If not, this sets the timer for that time.
+  bool has_run_for(Instant now, Duration length) {
+    if (now < started_at_ + length) wake_at_ = started_at_ + length;
+    return now >= started_at_ + length;
+  }
+  void end(Result<Value> result) {
+    if (!std::exchange(has_ended_, true)) actions_.emplace_back(Ended{std::move(result)});
+  }
+
+  const Keys keys_;
+  std::vector<Action> actions_;
+  bool may_be_stored_ = false;  // a write has been applied, or may still be applied
+
+ private:
+  static constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
+  static constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
+
+  void end_with_refusal(const Error& refusal) {
+    end(may_be_stored_ ? machine::refused_after_write(refusal) : refusal);
+  }
+
+  void on_touched(Clocks clocks, const Result<TxnResult>& answer) {
+    if (!answer && machine::is_transient(answer.error().code)) {
+      send_at_ = clocks.now + kPauseBeforeAskingAgain;
+    } else if (!answer) {
+      if (may_be_stored_) return end_with_refusal(answer.error());
+      is_touch_refused_ = true;
+    }
+    reader_.refresh(clocks.now);
+    advance(clocks);
+  }
+
+  void advance(Clocks clocks) {
+    if (has_ended_) return;
+    wake_at_ = Instant::max();
+    if (clocks.now >= send_at_) send_at_ = Instant::max();
+    if (const Snapshot* snapshot = reader_.snapshot(); snapshot != nullptr && !is_sending_) {
+      answer_by_ = Instant::max();
+      if (!open_revision_) open_revision_ = snapshot->memory_revision;
+      step(clocks, *snapshot);
+    }
+    if (clocks.now >= std::min(answer_by_, deadline_)) time_out();
+    if (!has_ended_) reader_.move_actions(actions_);
+  }
+
+  bool has_name_;
+  Instant deadline_;
+  SnapshotReader reader_;
+  Instant started_at_{};
+  Instant answer_by_ = Instant::max();  // the deadline of the first read
+  Instant send_at_ = Instant::max();
+  Instant wake_at_ = Instant::max();
+  std::string outage_;  // why the last read has not reached the cluster
+  // The latest revision of the memory key on which a delayed write may depend.
+  std::optional<std::int64_t> open_revision_;
+  bool is_sending_ = false;
+  bool is_touching_ = false;  // the unanswered request is that of touch_memory()
+  bool is_touch_refused_ = false;
+  bool has_ended_ = false;
+};
+
+}  // namespace conclave::election

@@ -1,0 +1,49 @@
+#include "conclave/failover/failsafe/cold_start.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conclave/failover/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+// Whether the latest status from the address of `listed` comes from another process.
+bool is_replaced(const Snapshot& snapshot, const Peer& listed) {
+  const Entry* newest = nullptr;
+  for (const Entry* entry : snapshot.running()) {
+    if (!entry->peer().is_same_candidate(listed)) continue;
+    if (newest == nullptr || newest->revision < entry->revision) newest = entry;
+  }
+  return newest != nullptr && newest->failsafe.run != listed.run;
+}
+
+bool is_roster_replaced(const Snapshot& snapshot) {
+  if (!snapshot.roster || snapshot.memory.terms.empty()) return false;
+  const Roster& roster = *snapshot.roster;
+  // An address that the leader could not reach may be a private one, which many machines have.
+  if (roster.fault != FailsafeFault::none || roster.peers.empty()) return false;
+  if (roster.term != snapshot.memory.terms.back().id) return false;
+  if (!is_replaced(snapshot, roster.leader)) return false;
+  if (CONCLAVE_PLANTED(one_restart_suffices)) return true;
+  return std::ranges::all_of(roster.peers,
+                             [&](const Peer& peer) { return is_replaced(snapshot, peer); });
+}
+
+}  // namespace
+
+Instant ColdStart::observe(Instant now, const Snapshot& snapshot) {
+  if (!is_roster_replaced(snapshot)) {
+    forget();
+    return Instant::max();
+  }
+  if (std::exchange(roster_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
+    replaced_since_ = now;
+  }
+  if (CONCLAVE_PLANTED(trusts_restarts_at_once)) return now;
+  // A living leader puts new processes on its roster as soon as it sees them. It gets a tenth of
+  // the TTL for that, which is also what it allows for the answer to a renewal.
+  return replaced_since_ + snapshot.roster.value().ttl / 10;
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/failover/stored/entries.h"
+
+namespace conclave::election {
+
+// Rules for a leader that acknowledges writes with fewer copies than --copies says, because an
+// operator has used --go-alone or has changed the service's settings. Such writes are called
+// *unreplicated*. holders.h decides who may lead after that leader.
+
+// Whether a leader's service with these notes waits for fewer than `copies` servers.
+bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies);
+// Whether the candidate may have acknowledged writes, as a leader, that too few others have.
+bool has_unreplicated_writes(const Entry& entry);
+
+// Whether the stored request to go on alone still applies. A request lasts through further terms of
+// the leader that it was made to, and lapses when another candidate is promoted.
+bool is_asked_to_go_alone(const Snapshot& snapshot, const Memory& memory);
+// Returns why the leader cannot go on alone, or "" if it can. The election must have a leader.
+std::string why_not_alone(const Snapshot& snapshot);
+// Returns the name of a candidate that could be promoted although it lacks the unreplicated writes
+// of `leader`, or "" if there is no such candidate.
+std::string candidate_ignoring_copies(const Snapshot& snapshot, const Entry& leader);
+
+// How many healthy replicas follow the present leader, and have reported at least `position`.
+std::int64_t count_replicas_at(const Snapshot& snapshot, const Memory& memory,
+                               std::int64_t position);
+
+}  // namespace conclave::election

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "conclave/failover/stored/entries.h"
+
+namespace conclave::election {
+
+// Pure functions that compare replication positions. They prevent data loss in a hand-over, when
+// paused failover is resumed, and after the store is restored from a backup.
+
+// Whether `position` is more than `max_lag` below the position of the current or last leader.
+bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag);
+
+// Whether the successor has all data of the demoted leader. False for a client such as etcdctl.
+bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
+                   const Rank& final_position);
+
+// If the position of `entry` is 0, returns the other candidate with the highest position above 0,
+// whether or not it is running or in sync. Otherwise returns null. Only a service that names its
+// history counts.
+const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records,
+                                     const Entry& entry);
+
+// Whether the service of `entry` is empty or has lost data, while the service of `keeper` has more.
+// Only a keeper that names its history counts.
+bool lacks_data_of(const Entry& entry, const Entry& keeper);
+
+// Describes a leader at the moment when an operator resumes failover. Its service has stayed
+// promoted throughout the pause.
+struct PausedLeader {
+  Entry entry;
+  Rank position;
+  // The highest replication position among the followers. It was read before `position`.
+  Rank best_follower;
+  bool has_max_lag;
+  bool position_moves;
+};
+// Whether the service that stayed promoted while failover was paused must not go on leading,
+// because it has lost data, or because a follower has writes that it lacks.
+bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
+                              const PausedLeader& leader);
+
+// Whether the leader's service reports that it wrote its data itself, and no follower reports the
+// same. A service that reports this keeps its data across a restart. So if the leader's position
+// has dropped while failover was paused, an operator must have restored a backup on it.
+bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
+                    const Entry& leader);
+
+// Returns why failover must stay paused, or "" if it is safe to resume. After resuming, all
+// replicas copy the candidate with the most data among those that can lead. That is unsafe in two
+// cases: this candidate has lost data that another candidate still has, or an operator has restored
+// a backup on the leader during the pause, and the backup would be overwritten.
+std::string why_data_would_be_lost(const Snapshot& snapshot);
+
+// A wiped or restored store forgets recent leaders, so a stale replica can win. This looks for a
+// leader that, when elected, was more than `max_lag` behind a forgotten leader. It marks the stale
+// leader's term and all later terms as disputed. `merged` holds the terms in `stored` plus the
+// terms that this process remembers.
+void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag);
+
+}  // namespace conclave::election

@@ -1,0 +1,105 @@
+#include "conclave/failover/rules/drain.h"
+
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/replay.h"
+#include "conclave/failover/rules/succession.h"
+
+namespace conclave::election {
+namespace {
+
+using DrainKind = DrainVerdict::Kind;
+
+// The checks are stricter than for a manual hand-over, since no operator is there to see a warning.
+bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
+  if (entry.is_drained || entry.reason != Reason::none) return false;
+  if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;
+  return entry.current_rank() && has_followed_last_term(memory, entry) && !entry.follow_runs() &&
+         (!leader.max_lag || entry.settings.rank_changes);
+}
+
+const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
+                                 const Entry& leader) {
+  const auto merit = [&](const Entry& entry) {
+    return std::pair(!entry.notes.is_last_resort, Ranking::of(memory, ranked_by_replay(entry)));
+  };
+  const Place* best = nullptr;
+  for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
+    const Entry& entry = snapshot.queue[i].entry.value();
+    if (!can_take_over(memory, leader, entry)) continue;
+    if (best == nullptr || merit(entry) > merit(best->entry.value())) best = &snapshot.queue[i];
+  }
+  return best;
+}
+
+// Whether the candidate will become able to take over without an operator's help.
+bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entry& entry) {
+  if (entry.is_drained || entry.settings.never_leads || entry.follow_fails()) return false;
+  if (entry.follow_runs() || entry.in_first_ttl || entry.reason == Reason::behind) return true;
+  if (!entry.is_fit()) return false;
+  const bool is_entering = entry.reason == Reason::none && snapshot.place_of(entry.key) == nullptr;
+  return is_entering || entry.reading.is_outdated || !has_followed_last_term(memory, entry);
+}
+
+std::string why_cancelled(const Signal& request) {
+  if (request.refusal == kSlowReplayRefusal) return request.refusal;
+  if (!request.refusal.empty()) return "before-hand-over has failed: " + request.refusal;
+  if (request.outcome() == RequestOutcome::behind) return "the successor has not caught up in time";
+  return request.outcome() == RequestOutcome::refused ? "the successor has left the queue"
+                                                      : "the demotion has failed";
+}
+
+const Entry* entry_of_head(const Snapshot& snapshot) {
+  return snapshot.head() != nullptr ? snapshot.holder_of(snapshot.head()->kv.key) : nullptr;
+}
+
+}  // namespace
+
+const Drain* drain_of_head(const Snapshot& snapshot) {
+  const Entry* leader = entry_of_head(snapshot);
+  return leader != nullptr ? snapshot.drain_of(*leader) : nullptr;
+}
+
+DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
+  const Drain* drain = drain_of_head(snapshot);
+  if (CONCLAVE_PLANTED(leader_ignores_drain)) return {};
+  if (drain == nullptr) return {};
+  const Entry& leader = *entry_of_head(snapshot);
+  if (memory.pause) return {DrainKind::stay, "the election is paused"};
+  if (!leader.settings.yields_to_drain) {
+    return {DrainKind::stay, "its candidate lacks --stay, or is of an earlier release"};
+  }
+  const std::optional<Signal>& request = snapshot.request;
+  bool is_cancelled =
+      request && request->for_drain == drain->revision && snapshot.pending_request() == nullptr;
+  if (CONCLAVE_PLANTED(drain_retries_hand_over)) is_cancelled = false;
+  if (is_cancelled) {
+    return {DrainKind::failed, "its hand-over is cancelled: " + why_cancelled(request.value())};
+  }
+  if (snapshot.pending_request() != nullptr) return {DrainKind::wait, "a hand-over is under way"};
+  if (!snapshot.ready) return {DrainKind::wait, "its role is changing"};
+  bool is_overruled = snapshot.ready->despite_drain == drain->revision;
+  if (CONCLAVE_PLANTED(drain_overrules_operator)) is_overruled = false;
+  if (is_overruled) return {DrainKind::stay, "an operator has chosen it during the drain"};
+  if (const Place* successor = successor_for_drain(snapshot, memory, leader)) {
+    return {DrainKind::hand_over, "a hand-over is under way", successor};
+  }
+  for (const Entry* entry : snapshot.running()) {
+    if (is_getting_ready(snapshot, memory, *entry)) {
+      return {DrainKind::wait, entry->process.label + " is not ready to take over yet"};
+    }
+  }
+  return {DrainKind::stay, "no other candidate could take over"};
+}
+
+DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
+                             const Memory& memory) {
+  const auto own = snapshot.drains.find(candidate);
+  if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
+  if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, memory);
+  // The candidate does not lead now, but a leader change that is under way could still elect it.
+  const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
+  if (is_open && !memory.pause) return {DrainKind::wait, "a hand-over is under way"};
+  return {};
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <string>
+
+#include "conclave/failover/stored/entries.h"
+
+namespace conclave::election {
+
+// A promotion may make a service count its position from zero again. Positions from before and
+// after that promotion cannot be compared, so the service names the *history* in which its position
+// counts. But a service may also rename a history without changing its data. These pure functions
+// tell the two cases apart.
+
+// The latest name of the history that began in `term`, or "" if the term's promotion began none.
+// `entry` is used if it belongs to the term's leader, which learns a name before the store does.
+const std::string& history_of(const Term& term, const Entry& entry);
+const Renumbering& renumbering_of(const Term& term, const Entry& entry);
+
+// Whether the candidate's data is known to have diverged from the leader's. That is so if the
+// leader began a new history in `term`, and the candidate reports none of that history's names.
+bool is_of_other_history(const Term& term, const Entry& entry);
+
+// Whether the service of the term's `leader` has gone back to the history that it had when it was
+// elected, as after a restart, and has all the data that it had then. `position` and `history` are
+// a new reading, and `leader` has the reading before it.
+bool has_old_numbering(const Term& term, const Entry& leader, const Rank& position,
+                       const std::string& history);
+
+// Makes `name` the latest name of the history that the leader has begun.
+void rename_history(Entry::LedTerm& led, const std::string& name);
+
+}  // namespace conclave::election

@@ -1,0 +1,207 @@
+#include "conclave/failover/rules/holders.h"
+
+#include <algorithm>
+#include <ranges>
+
+#include "conclave/base/check.h"
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/alone.h"
+#include "conclave/failover/rules/histories.h"
+#include "conclave/failover/rules/succession.h"
+
+namespace conclave::election {
+namespace {
+
+bool is_holder_of(const std::set<std::string>& leaders, const Entry& entry) {
+  // A candidate without --copies, or of an earlier release, does not store which leader it
+  // replicates. To be safe, assume that it replicates one of `leaders`.
+  if (leaders.contains(entry.candidate) || entry.upstreams.empty()) return true;
+  return std::ranges::any_of(entry.upstreams, [&](const std::string& upstream) {
+    return upstream == kAnyUpstream || leaders.contains(upstream);
+  });
+}
+
+}  // namespace
+
+Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& records,
+                 std::int64_t copies)
+    : memory_(memory), records_(records), copies_(copies) {
+  CONCLAVE_CHECK(copies > 0, "holders are counted only for a candidate that knows the copies");
+  std::set<TermId> terms;  // `term` and all later terms
+  for (const Term& term : std::views::reverse(memory.terms)) {
+    terms.insert(term.id);
+    if (!term.promoted) {
+      if (CONCLAVE_PLANTED(ignores_unnoticed_promotion)) continue;
+      leaders_.insert(term.candidate);
+      if (count_holders_of({term.candidate}, {}) >= copies) unnoticed_.push_back(&term);
+      continue;
+    }
+    deciding_ = &term;
+    leaders_.insert(term.candidate);
+    promoted_leaders_.insert(term.candidate);
+    terms_of_history_.insert(term.id);
+    // Ignore the terms before a leader chosen with --force: the operator has accepted their loss.
+    const bool was_forced = !term.chosen_at;
+    const bool may_have_acknowledged = term.had_more_holders || may_have_led_alone(term) ||
+                                       count_holders_of(promoted_leaders_, terms) >= copies;
+    if (CONCLAVE_PLANTED(last_term_always_decides)) break;
+    // Also stop at a term in which the service reset its replication offsets. Positions from
+    // earlier terms cannot be compared with positions after the reset.
+    if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
+  }
+  if (deciding_ != nullptr) add_earlier_terms_of_same_leader();
+}
+
+// If the same leader won several terms in a row and lost no data, a replica that synced in any of
+// those terms is still in sync. The replica's service keeps replicating that leader, even if the
+// replica's `elect` process missed the re-election.
+void Holders::add_earlier_terms_of_same_leader() {
+  const Term* later = deciding_;
+  for (const Term& term : std::views::reverse(memory_.terms)) {
+    if (&term >= deciding_ || !term.promoted) continue;
+    if (term.candidate != later->candidate || !later->chosen_at) return;
+    if (later->chosen_at < term.position || !later->new_history.empty()) return;
+    terms_of_history_.insert(term.id);
+    later = &term;
+  }
+}
+
+// Counts the candidates that are in `leaders`, that might be replicating one of `leaders`, or that
+// last synced with the leader of one of `terms`.
+std::int64_t Holders::count_holders_of(const std::set<std::string>& leaders,
+                                       const std::set<TermId>& terms) const {
+  return std::ranges::count_if(records_, [&](const auto& record) {
+    return is_holder_of(leaders, record.second) || terms.contains(record.second.synced);
+  });
+}
+
+bool Holders::includes(const Entry& entry) const {
+  return deciding_ != nullptr && is_holder_of(leaders_, entry);
+}
+
+bool Holders::shares_history(const Entry& entry) const {
+  if (deciding_ != nullptr && is_of_other_history(*memory_.last_promoted(), entry)) return false;
+  return deciding_ == nullptr || !entry.settings.must_follow ||
+         terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
+}
+
+// The position must have been read after the latest term ended. But if the winner of that term was
+// never promoted, a position read after the term before is good enough. This exception does not
+// apply to the winner itself.
+bool Holders::has_reported(const Entry& entry) const {
+  if (!entry.follower.is_detached) return false;
+  for (const Term& term : std::views::reverse(memory_.terms)) {
+    if (term.id == entry.reading.after_term) return true;
+    if (term.promoted || term.candidate == entry.candidate) return false;
+  }
+  return false;
+}
+
+bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
+  if (!has_reported(holder)) return true;
+  const bool is_comparable = shares_history(holder);
+  // If the replica's position cannot be read, assume that the replica has more data than `own`. But
+  // a replica that has never had a position and has not synced with a recent leader is still making
+  // its initial copy, so it has nothing that `own` lacks.
+  if (holder.reading.is_missing) return holder.position || is_comparable;
+  // The winner of a term might have accepted writes, and died before it could record its promotion.
+  // If `holder` replicated that winner and is past the winner's starting position, `holder` might
+  // have those writes. `own` might lack them even if its position is higher.
+  for (const Term* term : unnoticed_) {
+    const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
+    if (!is_party && is_holder_of({term->candidate}, holder) && holder.position > term->chosen_at) {
+      return true;
+    }
+  }
+  // The former leader has every write that it acknowledged, unless it has lost data itself.
+  const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
+  // If the data of `holder` has diverged from the last leader's, positions cannot be compared. Then
+  // assume that `holder` has writes that `own` lacks if `holder` led or followed in the last term
+  // that might have acknowledged a write, unless `own` has all of that term's writes.
+  if (is_of_other_history(*memory_.last_promoted(), holder)) {
+    return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
+  }
+  // A replica that has begun, but not finished, switching to the new leader may have discarded its
+  // old data on purpose. Do not count that as data loss.
+  const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
+                                holder.upstreams.back() == deciding_->candidate;
+  const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
+  if (CONCLAVE_PLANTED(counts_lost_copy)) return is_ahead;
+  return holder.has_lost_data() && !is_being_rebuilt ? !has_all : is_ahead;
+}
+
+std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
+  std::vector<std::string> doubts;
+  if (deciding_ == nullptr) return doubts;
+  // A leader that used another client, such as etcdctl, reports no position, so it may be ahead.
+  if (promoted_leaders_.contains("")) doubts.push_back(deciding_->leader);
+  for (const auto& [candidate, record] : records_) {
+    const Entry& holder = candidate == own.candidate ? own : record;
+    if (includes(holder) && may_have_more(holder, own)) doubts.push_back(holder.process.label);
+  }
+  return doubts;
+}
+
+bool Holders::may_have_led_alone(const Term& term) const {
+  const auto record = records_.find(term.candidate);
+  if (record == records_.end() || CONCLAVE_PLANTED(ignores_unreplicated_writes)) return false;
+  const Entry& leader = record->second;
+  if (term.promoted) return has_unreplicated_writes(leader);
+  // The winner of this term might have been promoted, and have died before it could record that.
+  const bool was_never_promoted =
+      term.why_ended() == TermEnd::withdrawn || term.why_ended() == TermEnd::promotion_failed;
+  const bool has_written_nothing = has_reported(leader) && leader.position <= term.chosen_at;
+  return !was_never_promoted && !has_written_nothing && commits_with_too_few(leader.notes, copies_);
+}
+
+const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
+  for (const Term& term : std::views::reverse(memory_.terms)) {
+    if (may_have_led_alone(term)) {
+      if (term.candidate == own.candidate) return own.has_lost_data() ? &own : nullptr;
+      const Entry& leader = records_.at(term.candidate);
+      const bool is_final = has_reported(leader) && !leader.reading.is_missing &&
+                            !leader.has_lost_data() && term.promoted;
+      if (!is_final || own.position < leader.position) return &leader;
+    }
+    // Whoever led or followed in this term has all that earlier terms have acknowledged.
+    const bool took_part = term.candidate == own.candidate || term.id == own.synced;
+    if (&term == deciding_ || (term.promoted && took_part)) break;
+  }
+  return nullptr;
+}
+
+bool Holders::is_current(const Entry* running) const {
+  return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
+         !running->has_lost_data() && shares_history(*running);
+}
+
+bool Holders::has_successor(const Snapshot& snapshot) const {
+  const Term* last = memory_.last_promoted();
+  if (last == nullptr || may_have_led_alone(*last)) return false;
+  // Counts the candidates whose position would be unknown after the leader failed, starting with
+  // the leader itself. If there are `copies_` of them, they alone might have an acknowledged write.
+  std::int64_t silent = 1;
+  bool can_lead = false;
+  for (const auto& [candidate, record] : records_) {
+    if (candidate == last->candidate || !includes(record)) continue;
+    const Entry* running = snapshot.entry_of(candidate);
+    if (is_current(running)) {
+      can_lead = can_lead || running->is_fit();
+    } else if (running == nullptr || running->copies == 0 || shares_history(record)) {
+      ++silent;
+    }
+  }
+  return can_lead && silent < copies_;
+}
+
+std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& absent) const {
+  // If `absent` has missed recent terms, its data may have diverged, so its position is ignored.
+  const bool is_comparable = shares_history(absent);
+  return std::ranges::count_if(records_, [&](const auto& record) {
+    const Entry* running = snapshot.entry_of(record.first);
+    return is_current(running) &&
+           (!is_comparable || likely_position(memory_, *running) >= absent.position);
+  });
+}
+
+}  // namespace conclave::election

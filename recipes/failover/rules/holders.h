@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/failover/stored/entries.h"
+
+namespace conclave::election {
+
+// Stored in place of a leader's id when it is unknown which leader a service is replicating.
+inline constexpr std::string_view kAnyUpstream = "?";
+
+// Works out which candidates may have acknowledged writes, for a service that acknowledges a write
+// only when `copies` candidates have it. This class does no I/O.
+//
+// The *holders* of a term are its leader, and every candidate that has recorded that it replicates
+// this leader. Each acknowledged write is on `copies` holders. So a candidate has all those writes
+// if fewer than `copies` holders may have a write that it lacks.
+//
+// A term with fewer than `copies` holders has acknowledged nothing, unless its leader has
+// unreplicated writes. The *deciding* term is the last term that may have acknowledged a write. The
+// holders of later terms count as its holders too.
+class Holders {
+ public:
+  // `memory` and `records` must outlive this object.
+  Holders(const Memory& memory, const std::map<std::string, Entry>& records, std::int64_t copies);
+
+  // The last term that may have acknowledged a write. Null if no leader has been promoted yet.
+  const Term* deciding_term() const { return deciding_; }
+  bool includes(const Entry& entry) const;
+  // Whether the candidate has led, or synced with a leader, in or after the last term that may have
+  // acknowledged a write. Only then can its replication position be compared with the others'.
+  bool shares_history(const Entry& entry) const;
+  // Whether the candidate has stopped replicating the old leader, and has tried to read its
+  // replication position since the old leader's term ended.
+  bool has_reported(const Entry& entry) const;
+  // Returns the names (for display) of the candidates that may have an acknowledged write that
+  // `own` lacks.
+  std::vector<std::string> possibly_ahead_of(const Entry& own) const;
+
+  // Returns a former leader that may have unreplicated writes (alone.h) that `own` lacks, or null.
+  // No number of other reports can make up for that leader's. It is `own` if `own` has lost them.
+  const Entry* lone_leader_ahead_of(const Entry& own) const;
+
+  // Whether another candidate could take over if the current leader failed now.
+  bool has_successor(const Snapshot& snapshot) const;
+  // How many running candidates have all the data of the stopped candidate `absent`. Call this only
+  // while the election has a leader.
+  std::int64_t count_replacements(const Snapshot& snapshot, const Entry& absent) const;
+
+ private:
+  void add_earlier_terms_of_same_leader();
+  std::int64_t count_holders_of(const std::set<std::string>& leaders,
+                                const std::set<TermId>& terms) const;
+  bool may_have_more(const Entry& holder, const Entry& own) const;
+  bool may_have_led_alone(const Term& term) const;
+  bool is_current(const Entry* running) const;
+
+  const Memory& memory_;
+  const std::map<std::string, Entry>& records_;
+  std::int64_t copies_;
+  const Term* deciding_ = nullptr;
+  std::set<std::string> leaders_;           // the leaders of `deciding_` and of all later terms
+  std::set<std::string> promoted_leaders_;  // those of `leaders_` whose promotion is recorded
+  std::set<TermId> terms_of_history_;
+  // Recent terms whose winner is not recorded as promoted, but had enough replicas to acknowledge
+  // writes. The winner might have been promoted, and have died before it could record that.
+  std::vector<const Term*> unnoticed_;
+};
+
+}  // namespace conclave::election

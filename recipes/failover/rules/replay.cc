@@ -1,0 +1,79 @@
+#include "conclave/failover/rules/replay.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "conclave/failover/planted_bugs.h"
+
+namespace conclave::election {
+namespace {
+
+constexpr Duration kReplayDelayMax = std::chrono::seconds(1);
+// A leader judges its successor's replay over this time, and accepts a backlog of this length.
+constexpr Duration kSampleInterval = std::chrono::seconds(3);
+
+// `lag` must not be negative. The result cannot overflow.
+std::int64_t applied_position(std::int64_t position, std::int64_t lag) {
+  return std::max(position, std::numeric_limits<std::int64_t>::min() + lag) - lag;
+}
+
+}  // namespace
+
+void ReplayPace::on_reading(Instant now, std::int64_t position, std::int64_t lag) {
+  lag_ = std::max<std::int64_t>(lag, 0);
+  if (lag_ == 0) {
+    backlog_.reset();
+    state_ = State::prompt;
+    return;
+  }
+  has_lagged_ = true;
+  if (CONCLAVE_PLANTED(stores_every_replay_lag)) backlog_ = Backlog{position, {}};
+  // The position falls when a service discards data, which then never has to be applied.
+  if (!backlog_ || position < backlog_->position) {
+    backlog_ = Backlog{position, now};
+  } else if (applied_position(position, lag_) >= backlog_->position) {
+    if (!backlog_->is_overdue) state_ = State::prompt;
+    backlog_ = Backlog{position, now};
+  } else if (now >= backlog_->since + kReplayDelayMax) {
+    backlog_->is_overdue = true;
+    state_ = State::slow;
+  }
+}
+
+void ReplayPace::measure_anew() {
+  backlog_.reset();
+  if (state_ == State::prompt) state_ = State::unknown;
+}
+
+Entry ranked_by_replay(Entry entry) {
+  if (CONCLAVE_PLANTED(ignores_replay_lag)) return entry;
+  if (entry.rank) entry.rank = applied_position(*entry.rank, entry.provenance.replay_lag);
+  return entry;
+}
+
+bool awaits_replay(const Snapshot& snapshot) {
+  if (CONCLAVE_PLANTED(hands_over_before_replay)) return false;
+  const Signal& request = *snapshot.pending_request();
+  const Entry* successor = snapshot.holder_of(request.to);
+  return !request.force && successor != nullptr && successor->follower.has_replay_lagged &&
+         successor->follower.replayed_for_request != snapshot.request_revision;
+}
+
+void ReplayWait::observe(Instant now, const Entry& successor, bool is_prepared) {
+  if (CONCLAVE_PLANTED(refuses_short_replay)) return;
+  const std::int64_t lag = successor.provenance.replay_lag;
+  if (lag <= 0 || !successor.position || successor.reading.is_missing) return sample_.reset();
+  if (sample_ && now < sample_->at + kSampleInterval) return;
+  const Sample sample{now, applied_position(*successor.position, lag), lag};
+  const std::optional<Sample> before = std::exchange(sample_, sample);
+  if (!before) return;
+  const std::int64_t progress = lag_of(before->applied, sample.applied);
+  // A lag that has just halved is about to vanish, which is worth the wait.
+  if (lag <= progress && lag > before->lag / 2) is_over_ = true;
+  // A replay that stands still, as when a query holds it up, shows nothing about its speed. Only
+  // the service's hook can tell whether such a backlog is small.
+  if (progress == 0 && is_prepared) is_over_ = true;
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,213 @@
+#include "conclave/failover/rules/succession.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/bystander.h"
+#include "conclave/failover/rules/histories.h"
+#include "conclave/failover/rules/replay.h"
+
+namespace conclave::election {
+namespace {
+
+// By default, a store allows at most 128 operations in a transaction.
+constexpr std::ptrdiff_t kDisplacedAtOnceMax = 100;
+
+bool is_native(const Place& place) {
+  if (CONCLAVE_PLANTED(displaces_foreigners)) return true;
+  return place.entry.has_value();
+}
+
+Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& successor) {
+  const KeyValue& head = snapshot.queue.front().kv;
+  Txn txn;
+  txn.compares = {created_at(head.key, head.create_revision),
+                  created_at(successor.kv.key, successor.kv.create_revision),
+                  modified_at(keys.request, snapshot.request_revision)};
+  return txn;
+}
+
+}  // namespace
+
+const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
+  for (const Place& place : snapshot.queue) {
+    const bool is_last = place.kv.key == key;
+    // Only the keys ahead of the successor are deleted, so the successor itself may be any client.
+    if (is_last && &place != snapshot.head()) break;
+    if (!is_native(place)) return &place;
+    if (is_last) break;
+  }
+  return nullptr;
+}
+
+bool has_followed_last_term(const Memory& memory, const Entry& entry) {
+  const Term* last = memory.last_promoted();
+  if (last != nullptr && is_of_other_history(*last, entry)) return false;
+  if (!entry.settings.must_follow || last == nullptr || entry.synced == last->id) return true;
+  // If the leader was re-elected without a demotion, having synced in its earlier term is enough.
+  for (const Term* term = last; term != memory.terms.data(); --term) {
+    if (term[-1].why_ended() != TermEnd::re_elected || term[-1].candidate != last->candidate) break;
+    if (entry.synced == term[-1].id) return true;
+  }
+  // The last leader counts as in sync. A term stored by an old release has no candidate id, so its
+  // leader is recognized by value and host.
+  return last->candidate.empty()
+             ? last->leader == entry.process.label && last->host == entry.process.host
+             : last->candidate == entry.candidate;
+}
+
+bool is_in_sync(const Memory& memory, const Entry& entry) {
+  if (CONCLAVE_PLANTED(everybody_is_in_sync)) return true;
+  if (has_followed_last_term(memory, entry)) return true;
+  const Term* last = memory.last_promoted();
+  if (last->has_ended() || entry.failed == last->id) return false;
+  if (entry.synced == last->id) return true;
+  const Term* before = memory.last_promoted(1);
+  return entry.synced == (before != nullptr ? before->id : kBeforeAnyTerm) &&
+         (before == nullptr || before->candidate != entry.candidate);
+}
+
+Rank likely_position(const Memory& memory, const Entry& entry) {
+  if (!entry.follower.keeps_up || !has_followed_last_term(memory, entry)) return entry.position;
+  return std::max(entry.position, memory.leader_position());
+}
+
+Ranking Ranking::of(const Memory& memory, const Entry& entry) {
+  bool is_drained = entry.is_drained;
+  if (CONCLAVE_PLANTED(ranks_ignore_drain)) is_drained = false;
+  Rank rank = entry.current_rank();
+  if (rank && entry.follower.keeps_up && memory.vacant_after() == 0)
+    rank = likely_position(memory, entry);
+  // If a rollout is taking the candidate's host out of service, a fixed priority drops to the
+  // lowest. A replication position is kept, because that candidate may have the most data.
+  if (is_drained && rank && !entry.settings.rank_changes)
+    rank = std::numeric_limits<std::int64_t>::min();
+  Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,
+                  !entry.follow_runs(), -entry.provenance.replay_lag};
+  if (CONCLAVE_PLANTED(ignores_replay_lag)) ranking.negated_replay_lag = 0;
+  if (CONCLAVE_PLANTED(ignores_running_follow_hook)) ranking.is_idle = true;
+  return ranking;
+}
+
+const Place* better_than(const Snapshot& snapshot, const Memory& memory,
+                         std::optional<Ranking> ranking) {
+  if (CONCLAVE_PLANTED(ignores_priority)) return nullptr;
+  const Place* best = nullptr;
+  for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
+    const std::optional<Entry>& entry = snapshot.queue[i].entry;
+    if (!entry || entry->reason != Reason::none || Ranking::of(memory, *entry) <= ranking) continue;
+    if (is_bystander(snapshot, *entry)) continue;
+    best = &snapshot.queue[i];
+    ranking = Ranking::of(memory, *entry);
+  }
+  return best;
+}
+
+const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory) {
+  Snapshot in_service = snapshot;
+  std::erase_if(in_service.queue, [&snapshot](const Place& place) {
+    if (!place.entry || snapshot.is_head(place.kv.key)) return false;
+    if (is_bystander(snapshot, *place.entry)) return true;
+    if (CONCLAVE_PLANTED(ranks_ignore_drain)) return false;
+    return place.entry->is_drained;
+  });
+  for (Place& place : in_service.queue) {
+    if (place.entry) place.entry = ranked_by_replay(*place.entry);
+  }
+  Snapshot preferred = in_service;
+  std::erase_if(preferred.queue, [&](const Place& place) {
+    return place.entry && !snapshot.is_head(place.kv.key) &&
+           (place.entry->notes.is_last_resort || !is_in_sync(memory, *place.entry));
+  });
+  const Place* best = better_than(preferred, memory, kAnyRanking);
+  if (best == nullptr) best = better_than(in_service, memory, kAnyRanking);
+  if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
+  if (best == nullptr && in_service.queue.size() > 1) best = &in_service.queue[1];
+  return best != nullptr ? snapshot.find(best->kv.key) : nullptr;
+}
+
+Txn request_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
+                Signal request) {
+  request.key = snapshot.queue.front().kv.key;
+  request.to = successor.kv.key;
+  Txn txn = while_unchanged(keys, snapshot, successor);
+  txn.success.emplace_back(Put{.key = keys.request, .value = request.encode()});
+  return txn;
+}
+
+Txn giving_txn(const Keys& keys, const Snapshot& snapshot, const Place& successor,
+               std::optional<Signal> signal) {
+  Txn txn = while_unchanged(keys, snapshot, successor);
+  const std::ptrdiff_t between = &successor - snapshot.queue.data() - 1;
+  for (std::ptrdiff_t i = 1; i <= std::min(between, kDisplacedAtOnceMax); ++i) {
+    txn.success.emplace_back(Delete{.key = snapshot.queue[static_cast<std::size_t>(i)].kv.key});
+  }
+  if (between > kDisplacedAtOnceMax) return txn;
+  txn.success.emplace_back(Delete{.key = snapshot.queue.front().kv.key});
+  if (signal) {
+    txn.success.emplace_back(Delete{.key = keys.request});
+    signal->to = successor.kv.key;
+    txn.success.emplace_back(Put{.key = keys.given, .value = signal->given().encode()});
+  }
+  return txn;
+}
+
+std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot,
+                                           const std::string& key) {
+  ask_at_ = Instant::max();
+  const Place* own = snapshot.find(key);
+  const Place* leader = snapshot.acting_leader();
+  bool is_outdated = own != nullptr && own->entry && own->entry->reading.is_outdated;
+  if (CONCLAVE_PLANTED(preempts_out_of_sync)) is_outdated = false;
+  if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
+      !snapshot.ready || leader->entry->reading.is_outdated || own->entry->is_drained ||
+      own->entry->provenance.replay_lag != 0 || is_outdated) {
+    higher_since_.reset();
+    return std::nullopt;
+  }
+  if (std::exchange(leader_, leader->kv.key) != leader->kv.key) {
+    lower_since_.reset();
+    higher_since_.reset();
+    was_stable_ = false;
+  }
+  if (own->entry->rank <= leader->entry->rank) {
+    if (!lower_since_) lower_since_ = now;
+    higher_since_.reset();
+    return std::nullopt;
+  }
+  if (lower_since_ && now - *lower_since_ >= kStablePeriod) was_stable_ = true;
+  lower_since_.reset();
+  if (!higher_since_) higher_since_ = now;
+
+  if (barred_ || obstacle_before(snapshot, key) != nullptr) return std::nullopt;
+  bool is_operators_choice = snapshot.ready->by_operator;
+  if (CONCLAVE_PLANTED(preempts_operators_choice)) is_operators_choice = false;
+  if (is_operators_choice) return std::nullopt;
+  if (snapshot.request && snapshot.request->outcome() != RequestOutcome::refused)
+    return std::nullopt;
+  const bool changing = own->entry->settings.rank_changes || leader->entry->settings.rank_changes;
+  const std::int64_t round = (was_stable_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
+  bool is_exhausted = round > kRoundsMax;
+  if (CONCLAVE_PLANTED(preempts_without_end)) is_exhausted = false;
+  if (is_exhausted) return std::nullopt;
+  const Instant due =
+      higher_since_.value() + std::max(penalty_, changing ? patience_ : Duration(0));
+  if (now >= due) return Signal{.round = round};
+  ask_at_ = due;
+  return std::nullopt;
+}
+
+void Preemption::on_promoted(Instant now) {
+  barred_ = false;
+  promoted_at_ = now;
+}
+
+void Preemption::on_term_lost(Instant now) {
+  if (promoted_at_ && now - *promoted_at_ >= kStablePeriod) penalties_.reset();
+  promoted_at_.reset();
+  penalty_ = penalties_.next();
+}
+
+}  // namespace conclave::election

@@ -1,0 +1,68 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "conclave/rollout/location/location.h"
+
+// Finds the DNS aliases and the forwarded addresses under which a machine's instances are
+// registered. MACHINES.md has the rules. Does no I/O, apart from what LocalFacts::resolve does.
+namespace conclave::rollout {
+
+// What a host can see on its own machine.
+struct LocalFacts {
+  KnownMachine machine{};  // Its `shared_names` are those that an earlier run has found.
+  // The addresses of its default bridges. They are not among machine.hosts.
+  std::vector<std::string> bridges{};
+  std::set<std::uint16_t> ports{};  // The ports on which it accepts connections from outside.
+  // Returns a host, followed by the addresses that it stands for.
+  std::function<std::vector<std::string>(const std::string&)> resolve{};
+};
+
+struct FoundNames {
+  KnownMachine machine{};               // LocalFacts::machine, with the names that were found.
+  std::vector<std::string> aliases{};   // The names that were added to machine.hosts.
+  std::vector<KeyValue> instances{};    // The machine's instances, in the order of take().
+  std::vector<std::string> warnings{};  // What was assumed, and what remains uncertain.
+};
+
+// Returns a host's name without its domain, in canonical form.
+std::string first_label(const std::string& host);
+
+class NameFinder {
+ public:
+  explicit NameFinder(LocalFacts facts);
+
+  // Takes each key of the registry.
+  void take(const KeyValue& kv);
+  // Looks up only the names that this machine has registered, or that begin with its host name.
+  FoundNames finish() &&;
+
+ private:
+  // An instance that may be on this machine.
+  struct Entry {
+    KeyValue kv;
+    Instance instance;
+    Location location;
+    std::uint16_t port = 0;
+  };
+
+  bool is_from_here(const Location& location) const;
+  bool has_own_host_name(const std::string& host) const;
+  bool is_local(const std::string& host) const;
+  void add_shared_name(const std::string& host);
+  void add_alias(const std::string& host);
+  void learn_alias(const std::string& name);
+  void learn_forwarded_address(const std::vector<const Entry*>& foreign);
+  void learn_bridge(const std::string& bridge);
+
+  LocalFacts facts_;
+  FoundNames found_;
+  std::vector<Entry> entries_{};
+  std::set<std::string> claimed_{};  // The addresses that other machines have on their interfaces.
+};
+
+}  // namespace conclave::rollout

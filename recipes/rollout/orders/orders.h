@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+
+#include "conclave/rollout/stored/entries.h"
+
+namespace conclave::rollout {
+
+// Turns an operator's command (RolloutOrder) into a transaction. Does no I/O.
+
+Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
+
+Txn order_request(const Keys& keys, const RolloutOrder& order);
+
+// Returns the plan with its list of hosts. The snapshot must have the plan and the whole list.
+RolloutPlan terms_of(const Snapshot& snapshot);
+
+// Returns the command's transaction, which is empty if there is nothing to do. The caller must
+// first record all overdue hosts as failed; see unsettled_holder(). Errors: not_found, refused.
+Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
+                      std::int64_t now_ms);
+
+// Returns a transaction that deletes the rollout, even if its plan is unreadable. Its only put
+// comes last, and tells hosts that the plans with ids up to `round` were deleted on purpose.
+Txn forced_erase_txn(const Keys& keys, std::int64_t round);
+
+}  // namespace conclave::rollout

@@ -1,0 +1,592 @@
+#include "conclave/rollout/permit/acquire_machine.h"
+
+#include <algorithm>
+
+#include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
+#include "conclave/rollout/plan/windows.h"
+#include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/stored/change.h"
+#include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/permit_keeper.h"
+#include "conclave/session/key_part.h"
+
+namespace conclave::rollout {
+namespace {
+
+using machine::Clocks;
+
+// A watch may stay silent after the store was wiped or restored, so waiting hosts also poll.
+constexpr Duration kHeadPollInterval = std::chrono::seconds(10);
+constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
+constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
+constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
+constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
+constexpr std::size_t kPlanWatchSlot = 0;
+constexpr std::size_t kBlockerWatchSlot = 1;  // Watches the key that keeps the host waiting.
+constexpr std::size_t kFirstServiceSlot = 2;
+constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
+constexpr std::size_t kLongestRecheckFailure = 1024;
+
+}  // namespace
+
+const RolloutRefusal* AcquireMachine::Reading::find(RolloutReason reason) const {
+  const auto found = std::ranges::find(obstacles, reason, &RolloutRefusal::reason);
+  return found == obstacles.end() ? nullptr : &*found;
+}
+
+AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
+                               std::uint64_t seed, bool surveys)
+    : keys_(rollout),
+      request_(std::move(request)),
+      waits_(waits),
+      surveys_(surveys),
+      random_(seed),
+      token_(session::hex16(random_.next())),
+      own_zone_(request_.zone) {}
+
+void AcquireMachine::start(Clocks clocks) {
+  since_ms_ = clocks.wall_ms;
+  read(clocks);
+}
+
+void AcquireMachine::send(Clocks clocks, Request sent, Txn txn) {
+  pending_ = sent;
+  read_at_ = Instant::max();
+  alarm_.cancel();
+  actions_.emplace_back(
+      machine::SendTxn{++request_id_, std::move(txn), clocks.now + machine::kRequestTimeout});
+}
+
+void AcquireMachine::read(Clocks clocks, Request request) {
+  is_read_stale_ = false;
+  Txn txn = Snapshot::request(keys_, request_.id);
+  services_.request(txn);
+  if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
+  txn.success.emplace_back(gate_.request(rank_));
+  send(clocks, request, std::move(txn));
+}
+
+void AcquireMachine::on_txn(Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer) {
+  if (phase_ == Phase::ended || request != request_id_) return;
+  const Request sent = std::exchange(pending_, Request::none);
+  if (sent == Request::note) return read(clocks, Request::read_after_note);
+  if (!answer) {
+    const Errc code = answer.error().code;
+    if (sent == Request::admission && code != Errc::unavailable && machine::is_transient(code)) {
+      attempt_.is_in_doubt = true;
+    }
+    if (code != Errc::not_found || lease_ == 0) return on_error(clocks, answer.error());
+    had_outage_ = true;
+    drop_lease(clocks);
+    return read(clocks);
+  }
+  if (sent == Request::read || sent == Request::read_after_note) {
+    return on_read(clocks, sent, *answer);
+  }
+  end_outage();
+  if (sent == Request::admission) {
+    if (answer->succeeded) return end(clocks, RolloutAdmission{attempt_.permit.permit(false)});
+    phase_ = std::max(phase_, Phase::queued);
+  }
+  read(clocks);
+}
+
+void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answer) {
+  Result<Snapshot> snapshot =
+      Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
+  if (!snapshot) return end(clocks, snapshot.error());
+  // If the store was restored from a backup, give upgrading hosts time to recreate their lost
+  // permits, as after an outage. This host may have been idle during the restore and seen no error.
+  if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
+  if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
+      !CONCLAVE_PLANTED(waiter_goes_first)) {
+    grace_until_ = clocks.now + semaphore::kReinstatementGrace;
+  }
+  const std::size_t last = answer.results.size() - 1;
+  Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
+  if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
+  reading.capacity = services_.take(reading.snapshot, answer, request_);
+  if (reading.capacity && surveys_) reading.answer = answer;
+  reading.follows_note = sent == Request::read_after_note;
+  decide(clocks, reading);
+}
+
+void AcquireMachine::decide(Clocks clocks, Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  Change change(keys_, snapshot, clocks.wall_ms);
+  if (const std::optional<std::int64_t> lost = restores_.lost_approval(snapshot)) {
+    change.pause_after_restore(*lost, "the store has gone back, as " + request_.id +
+                                          " has seen, and may have forgotten a stop or a pause");
+    return send(clocks, Request::update, change.txn());
+  }
+  done_refusal_.reset();
+  if (snapshot.own() == nullptr) {
+    const Record& record = snapshot.record;
+    done_as_other_machine_ = record.state == RolloutHost::State::done && !record.machine.empty() &&
+                             record.machine != request_.machine;
+  }
+  if (auto refusal = final_refusal(keys_, snapshot, request_)) {
+    return refuse(clocks, reading, *std::move(refusal));
+  }
+  if (request_.rechecks_only) {
+    return end(clocks,
+               RolloutAdmission{.refusal = {RolloutReason::done, request_.id + " owes no recheck"},
+                                .is_due = true});
+  }
+  const StoredPlan& plan = snapshot.plan.value();
+  if (const Holder* own = snapshot.own()) {
+    return end(clocks, RolloutAdmission{SavedPermit{*own, plan}.permit(own->token != token_)});
+  }
+  if (snapshot.tally_revision != attempt_.tally_revision) attempt_ = {};
+  if (attempt_.is_in_doubt) {
+    change.cancel_admissions();
+    return send(clocks, Request::update, change.txn());
+  }
+  if (giving_up_ || (!waits_ && outage_ && machine::is_store_full(*outage_))) {
+    return end(clocks, answer_without_permit());
+  }
+  if (!choose_queue(clocks, reading)) return read(clocks);
+  const Holder* overdue = unsettled_holder(snapshot, clocks.wall_ms);
+  if (overdue != nullptr && reading.gate.ahead.empty()) {
+    change.settle_overdue(*overdue);
+    return send(clocks, Request::update, change.txn());
+  }
+  const Result<Windows> windows = Windows::parse(plan.terms.windows, plan.terms.blackouts,
+                                                 request_.use_plan_zone ? plan.local_zone : "");
+  if (!windows) return end(clocks, Error{Errc::refused, windows.error().message});
+  reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
+  reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms);
+  if (auto lack =
+          reading.capacity ? reading.capacity->obstacle(request_.drain_host) : std::nullopt) {
+    reading.obstacles.push_back(*std::move(lack));
+  }
+  if (!reading.obstacles.empty()) is_needed_by_group_ = false;
+  if (is_needed_by_group_) return survey_groups(clocks, reading);
+  const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
+  if (lease_ == 0 && alone && reading.obstacles.empty() && (phase_ == Phase::direct || !waits_) &&
+      clocks.now >= grace_until_) {
+    return survey_groups(clocks, reading);
+  }
+  if (write_note(clocks, reading)) return;
+  if (!waits_) {
+    report_waiting(clocks, reading);
+    return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
+  }
+  // Leave the queue if an operator has put the host on hold or its maintenance window is closed.
+  // Otherwise it would block the hosts behind it, whose clocks or time zones may differ.
+  if ((reading.find(RolloutReason::window_closed) != nullptr &&
+       !CONCLAVE_PLANTED(closed_window_blocks)) ||
+      (snapshot.hold && !CONCLAVE_PLANTED(held_host_blocks))) {
+    drop_lease(clocks);
+    return wait(clocks, reading, "", false);
+  }
+  queue_up(clocks, reading);
+}
+
+// Handles a host that will get no permit. Normally this ends the request with `refusal`. But a host
+// that has upgraded might still have to repeat its health check before the next wave. If the
+// request carries that check's result, the result is stored. Otherwise the caller is told to run
+// the check once it is due, and a request that cannot wait for that ends with `refusal`.
+void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
+  const Snapshot& snapshot = reading.snapshot;
+  if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
+      !is_same_machine(snapshot.record.machine, request_.machine)) {
+    return end(clocks, RolloutAdmission{.refusal = std::move(refusal)});
+  }
+  const std::optional<RolloutRecheck>& check = request_.rechecked;
+  const bool is_due = are_rechecks_due(snapshot, clocks.wall_ms);
+  if (check && (!check->failure.empty() || check->ticket == snapshot.ended_revision)) {
+    Change change(keys_, snapshot, clocks.wall_ms);
+    change.end_recheck(check->failure.substr(0, kLongestRecheckFailure));
+    return send(clocks, Request::update, change.txn());
+  }
+  if (is_due || !waits_) {
+    return end(clocks, RolloutAdmission{.refusal = std::move(refusal),
+                                        .recheck = is_due ? snapshot.ended_revision : 0});
+  }
+  done_refusal_ = std::move(refusal);
+  drop_lease(clocks);
+  wait(clocks, reading, keys_.soak_timer, false);
+}
+
+// Derives the host's zone and queue priority from the plan. Returns false if the caller must read
+// the store again. That is the case if the zone or the priority has changed, or if the last read
+// lacks the instances of the services that must keep a minimum up.
+bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
+  const bool is_next =
+      reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
+  if (services_.needs(services, is_next, is_read_stale_) && !reading.capacity) return false;
+
+  std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
+  if (zone.empty()) zone = own_zone_;
+  std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
+                                !services.empty() && phase_ == Phase::yielding);
+  if (zone == request_.zone && rank == rank_) return true;
+  drop_lease(clocks);
+  zone_.queue = keys_.zone_queue(zone);
+  request_.zone = std::move(zone);
+  rank_ = std::move(rank);
+  return false;
+}
+
+// Writes a key that makes the rollout's status show this host even if it is in no queue. The key is
+// needed while the host waits for a maintenance window. If the plan has a list of hosts, the key
+// also shows that this host has made a request. Returns false if there is nothing to write.
+bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
+  const std::int64_t until_ms = closed == nullptr ? 0 : closed->until_ms;
+  const bool is_unknown =
+      snapshot.plan.value().has_list && !snapshot.noted && snapshot.record_revision == 0;
+  const bool is_news = is_unknown || (closed != nullptr && until_ms != snapshot.noted_until_ms);
+  if (!is_news || reading.follows_note) return false;
+  Change change(keys_, snapshot, clocks.wall_ms);
+  change.put(Keys::of(keys_.notes, request_.id),
+             session::encode_record(Waiter{request_.id, request_.zone, since_ms_, until_ms}));
+  send(clocks, Request::note, change.txn());
+  return true;
+}
+
+void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
+  if (lease_ == 0) {
+    if (!refusal_ && !reading.obstacles.empty()) report_waiting(clocks, reading);
+    pending_ = Request::lease;
+    actions_.emplace_back(machine::SendGrant{static_cast<LeaseId>(random_.next() >> 1) | 1,
+                                             request_.ttl, clocks.now + machine::kRequestTimeout});
+    return;
+  }
+  if (!zone_.queue.empty() && !reading.zone.taken) return join_queue(clocks, snapshot, zone_);
+  const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
+  if (!reading.gate.taken) {
+    if (!reading.zone.ahead.empty()) return wait(clocks, reading, reading.zone.ahead, false);
+    if (zone_full) return wait(clocks, reading, keys_.holders, true);
+    return join_queue(clocks, snapshot, gate_);
+  }
+  if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
+  if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
+  // Move to the back of the queue if upgrading this host would leave too few instances up, and no
+  // running upgrade will bring any back. A host behind this one may be able to upgrade.
+  if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
+      std::exchange(phase_, Phase::yielding) != Phase::yielding) {
+    return read(clocks);
+  }
+  if (!reading.obstacles.empty() || clocks.now < grace_until_) {
+    return wait(clocks, reading, keys_.shared, true);
+  }
+  survey_groups(clocks, reading);
+}
+
+void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
+  if (ticket.key.empty()) {
+    ticket.key = ticket.queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
+  }
+  const Waiter waiter{request_.id,
+                      request_.zone,
+                      since_ms_,
+                      0,
+                      request_.drain_host,
+                      request_.drain_aliases,
+                      request_.fingerprint,
+                      request_.drain_names};
+  send(clocks, Request::update,
+       {.success = {Put{ticket.key, session::encode_record(waiter), lease_}}});
+}
+
+void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
+  RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
+  if (clocks.now < grace_until_) {
+    refusal.text = "after an outage, hosts at work have " +
+                   std::to_string(semaphore::kReinstatementGrace.count()) +
+                   " s to put their permits back";
+  }
+  if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
+  if (done_refusal_)
+    refusal = {RolloutReason::soaking, "the recheck follows when the wave has ended and soaked"};
+  // Report the reason for waiting only when it changes, or when a new version was started. Starting
+  // a version deletes the reasons that hosts have published, so ours must be published again.
+  const std::int64_t round = reading.snapshot.round();
+  if (std::exchange(refused_round_, round) == round && refusal_ == refusal) return;
+  refusal_ = refusal;
+  actions_.emplace_back(Fact(std::move(refusal)));
+}
+
+// Waits for a change to the plan or to the key `watched`. If `is_first` is true, no host is ahead
+// in the queue, so this host also wakes up when a deadline or the wait between waves ends.
+void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::string& watched,
+                          bool is_first) {
+  end_outage();
+  report_waiting(clocks, reading);
+  watch(kPlanWatchSlot, keys_.plan, reading.snapshot.revision);
+  watch(kBlockerWatchSlot, watched, reading.snapshot.revision);
+  watch_instances(reading);
+  if (is_read_stale_) return read(clocks);
+  std::int64_t wake_ms = reading.window_changes_ms;
+  const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
+    if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
+  };
+  zone_permits_.clear();
+  if (is_first) {
+    for (const RolloutRefusal& obstacle : reading.obstacles) wake_by(obstacle.until_ms);
+    for (const Holder& holder : reading.snapshot.holders) {
+      wake_by(holder.deadline_ms);
+      if (holder.zone == request_.zone) zone_permits_.push_back(Keys::of(keys_.holders, holder.id));
+    }
+  }
+  const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
+                                      random_.below(kQueuePollIntervalSeconds));
+  read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
+  if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
+  if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
+  if (is_first || done_refusal_) read_at_ = std::min(read_at_, timers_.next_end());
+  if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
+  alarm_.set(clocks, wake_ms);
+}
+
+void AcquireMachine::watch_instances(const Reading& reading) {
+  const std::vector<RolloutPlan::KeepUp>& services = reading.snapshot.plan.value().terms.keep_up;
+  std::size_t slot = kFirstServiceSlot;
+  if (reading.find(RolloutReason::keep_up) != nullptr && reading.gate.taken &&
+      reading.gate.ahead.empty()) {
+    for (const RolloutPlan::KeepUp& term : services) {
+      watch(slot++, registry::service_prefix(term.service), reading.snapshot.revision);
+    }
+  } else if (!services.empty() && lease_ != 0) {
+    watch(slot++, services_.own_instance(), services_.revision());
+  }
+  for (; watched_.contains(slot); ++slot) watch(slot, "", 0);
+}
+
+// A `key` that ends with a slash is watched as a prefix. An empty `key` stops the watch.
+void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_t revision) {
+  if (std::exchange(watched_[slot], key) == key) return;
+  const auto id = static_cast<machine::WatchId>(slot);
+  if (key.empty()) {
+    actions_.emplace_back(machine::StopWatch{id});
+    return;
+  }
+  const bool is_deletion_awaited = slot == kBlockerWatchSlot && key != keys_.shared;
+  actions_.emplace_back(machine::StartWatch{id,
+                                            {.key = key,
+                                             .range_end = key.ends_with('/') ? prefix_end(key) : "",
+                                             .start_revision = revision + 1,
+                                             .no_put = is_deletion_awaited,
+                                             .seen_revision = revision}});
+}
+
+void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNotice& notice) {
+  using Kind = WatchNotice::Kind;
+  if (phase_ == Phase::ended || notice.kind == Kind::created || notice.kind == Kind::progress)
+    return;
+  std::string& watched = watched_.at(static_cast<std::size_t>(id));
+  if (static_cast<std::size_t>(id) >= kFirstServiceSlot) services_.on_instance_changed();
+  if (notice.kind != Kind::events) {
+    if (notice.error.reason == ErrorReason::store_replaced) had_outage_ = true;
+    watched.clear();
+    if (pending_ == Request::none) read_at_ = clocks.now + std::chrono::seconds(1);
+    return;
+  }
+  if (pending_ != Request::none) {
+    is_read_stale_ = true;
+    return;
+  }
+  const auto frees_zone = [this](const Event& event) {
+    return std::ranges::count(zone_permits_, event.kv.key) > 0;
+  };
+  if (watched != keys_.holders || std::ranges::any_of(notice.events, frees_zone)) read(clocks);
+}
+
+void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
+  if (!surveys_) return admit(clocks, reading, {});
+  pending_ = Request::survey;
+  surveyed_ = reading;
+  read_at_ = clocks.now + kSurveyPollInterval;
+  actions_.emplace_back(Fact(SurveyWanted{}));
+}
+
+// Adds the names that the survey has found for this machine to the request. Returns whether any of
+// them is new.
+bool AcquireMachine::learn_names(const GroupSurvey& survey) {
+  bool has_learned = false;
+  for (const auto& [found, known] : {std::pair(&survey.aliases, &request_.drain_aliases),
+                                     std::pair(&survey.shared_names, &request_.drain_names)}) {
+    for (const std::string& name : *found) {
+      if (std::ranges::count(*known, name) > 0) continue;
+      known->push_back(name);
+      has_learned = true;
+    }
+  }
+  return has_learned;
+}
+
+void AcquireMachine::apply_survey(Clocks clocks) {
+  if (!survey_) {
+    read_at_ = clocks.now + kSurveyPollInterval;
+    return;
+  }
+  pending_ = Request::none;
+  const Result<GroupSurvey> survey = std::exchange(survey_, std::nullopt).value();
+  Reading reading = std::exchange(surveyed_, std::nullopt).value();
+  if (!survey) return on_error(clocks, survey.error());
+  // Instances under a new name were counted as another machine's, so keep_up must be judged again.
+  // That takes no request, because a host with a short timeout has no time left for one.
+  if (learn_names(*survey) && reading.capacity) {
+    reading.capacity = services_.take(reading.snapshot, reading.answer, request_);
+    if (auto lack = reading.capacity.value().obstacle(request_.drain_host)) {
+      if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(lack)});
+      reading.obstacles = {*std::move(lack)};
+      report_waiting(clocks, reading);
+      return read(clocks);
+    }
+  }
+  auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
+  const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
+  if (!refusal) {
+    // The maintenance window might have closed while the caller was checking the health of the
+    // cluster and the elections.
+    const bool is_late =
+        reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
+    if (has_left_queue || is_late || had_outage_) return read(clocks);
+    return admit(clocks, reading, *survey);
+  }
+  if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(refusal)});
+  reading.obstacles = {*std::move(refusal)};
+  drop_lease(clocks);
+  wait(clocks, reading, "", false);
+}
+
+void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSurvey& survey) {
+  const Snapshot& snapshot = reading.snapshot;
+  Change change(keys_, snapshot, clocks.wall_ms);
+  // Give each attempt its own token. An earlier attempt whose reply was lost may have created a
+  // permit that was revoked since, and the two permits must not be confused.
+  token_ = session::hex16(random_.next());
+  Holder permit = change.admit(request_, token_, survey.lines(), survey.own_services);
+  attempt_ = {{std::move(permit), snapshot.plan.value()}, snapshot.tally_revision};
+  for (const std::string& key : {gate_.key, zone_.key}) {
+    if (!key.empty()) change.erase(key);
+  }
+  Txn txn = change.txn();
+  txn.compares.insert(txn.compares.end(), survey.guards.begin(), survey.guards.end());
+  if (reading.capacity) reading.capacity->guard(request_.drain_host, txn.compares);
+  send(clocks, Request::admission, std::move(txn));
+}
+
+void AcquireMachine::on_grant(Clocks clocks, const Result<Grant>& answer) {
+  if (phase_ == Phase::ended) return;
+  pending_ = Request::none;
+  if (!answer) return on_error(clocks, answer.error());
+  lease_ = answer->id;
+  renew_at_ = clocks.now + Duration(request_.ttl) / 3;
+  read(clocks);
+}
+
+void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
+  const bool current = std::exchange(renewing_, 0) == lease_;
+  if (phase_ == Phase::ended || lease_ == 0) return;
+  renew_at_ = clocks.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
+  if (answer || !current) return;
+  had_outage_ = true;
+  if (answer.error().code == Errc::not_found) drop_lease(clocks);
+  // The renewal has failed. Read the store now, because only a failed transaction makes us report
+  // an outage to the caller.
+  is_read_stale_ = true;
+  if (pending_ == Request::none) read(clocks);
+}
+
+void AcquireMachine::drop_lease(Clocks clocks) {
+  gate_.key.clear();
+  zone_.key.clear();
+  renew_at_ = Instant::max();
+  if (lease_ == 0) return;
+  ++revoking_;
+  actions_.emplace_back(machine::SendRevoke{std::exchange(lease_, 0), clocks.now + kRevokeTimeout});
+}
+
+void AcquireMachine::on_revoke(Clocks /*clocks*/, const Result<void>& /*answer*/) {
+  if (--revoking_ == 0 && deferred_end_) actions_.emplace_back(Fact(*deferred_end_));
+}
+
+void AcquireMachine::on_error(Clocks clocks, const Error& error) {
+  if (!machine::is_transient(error.code) && !machine::is_store_full(error) &&
+      error.code != Errc::not_found) {
+    return end(clocks, error);
+  }
+  if (!outage_) actions_.emplace_back(Fact(machine::Outage{error}));
+  outage_ = error;
+  had_outage_ = had_outage_ || machine::is_transient(error.code);
+  read_at_ = clocks.now + backoff_.next(random_);
+}
+
+void AcquireMachine::end_outage() {
+  backoff_.reset();
+  if (std::exchange(outage_, std::nullopt)) actions_.emplace_back(Fact(machine::OutageOver{}));
+}
+
+Instant AcquireMachine::timer() const {
+  if (phase_ == Phase::ended) return Instant::max();
+  return std::min(
+      {read_at_, renew_at_, alarm_.timer(), giving_up_ ? giving_up_->by : Instant::max()});
+}
+
+void AcquireMachine::on_timer(Clocks clocks) {
+  if (phase_ == Phase::ended) return;
+  if (giving_up_ && clocks.now >= giving_up_->by) return end(clocks, answer_without_permit());
+  if (clocks.now >= renew_at_) {
+    renew_at_ = Instant::max();
+    if (renewing_ == 0) {
+      renewing_ = lease_;
+      actions_.emplace_back(machine::SendRenew{lease_, clocks.now + machine::kRequestTimeout});
+    }
+  }
+  if (!alarm_.rings(clocks) && clocks.now < read_at_) return;
+  read_at_ = Instant::max();
+  if (pending_ == Request::survey) return apply_survey(clocks);
+  if (pending_ == Request::none) read(clocks);
+}
+
+void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
+  // If the caller has just delivered the health of the cluster and the elections, try for the
+  // permit despite the timeout. Reading that health is slow while a member is dead, so a host with
+  // a short timeout would otherwise never upgrade.
+  if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) apply_survey(clocks);
+  if (phase_ == Phase::ended || giving_up_) return;
+  giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
+  if (pending_ != Request::admission && !attempt_.is_in_doubt) end(clocks, answer_without_permit());
+}
+
+Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
+  if (pending_ == Request::admission || attempt_.is_in_doubt) {
+    return Error{Errc::unknown_outcome, "the cluster has not answered, so " + request_.id +
+                                            " may hold a permit of " + keys_.name + ": ask again"};
+  }
+  if (giving_up_ && giving_up_->is_cancelled)
+    return Error{Errc::cancelled, "the wait was interrupted"};
+  if (outage_ && machine::is_store_full(*outage_)) return *outage_;
+  if (outage_) return Error{Errc::unavailable, outage_->message, outage_->reason};
+  if (done_refusal_) return RolloutAdmission{.refusal = *done_refusal_};
+  if (refusal_) return RolloutAdmission{.refusal = *refusal_};
+  if (phase_ != Phase::direct)
+    return RolloutAdmission{.refusal = {RolloutReason::queued, "others were faster"}};
+  return Error{Errc::unavailable, "no answer from the cluster in time"};
+}
+
+// Ends the request. The result is delivered only after the lease is revoked, so that the host
+// leaves no key in a queue. A new permit is delivered at once, as granting it deleted those keys.
+void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
+  phase_ = Phase::ended;
+  if (answer) answer->done_as_other_machine = done_as_other_machine_;
+  const bool is_new_permit = answer && answer->permit && !answer->permit->resumed;
+  drop_lease(clocks);
+  if (revoking_ > 0 && !is_new_permit) {
+    deferred_end_ = machine::Ended<Value>{std::move(answer)};
+  } else {
+    actions_.emplace_back(Fact(machine::Ended<Value>{std::move(answer)}));
+  }
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,206 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/base/random.h"
+#include "conclave/machine/actions.h"
+#include "conclave/machine/operation.h"
+#include "conclave/machine/store_timer.h"
+#include "conclave/rollout/permit/waiting.h"
+#include "conclave/rollout/rules/capacity.h"
+#include "conclave/rollout/rules/groups.h"
+#include "conclave/rollout/stored/entries.h"
+
+namespace conclave::rollout {
+
+// Requests a rollout's permit until the host is admitted or refused. See machine/operation.h.
+//
+// This state machine reads the rollout, takes one step, and reads again. A watch event only causes
+// a read. The first host in each zone's queue joins the main queue (Keys::gate), whose first host
+// is admitted. Every host watches the plan. What else it watches depends on its state:
+//
+//   behind another host                     that host's key
+//   first in a zone that is full            the permits of the zone
+//   first in the main queue                 all keys that an admission depends on
+//   on hold, or maintenance window closed   nothing; the host is in no queue and has no lease
+//   needed by one of its groups             nothing; the host polls their state (groups.h)
+//   awaiting its second health check        Keys::soak_timer; the host is in no queue
+//
+// The queues only order the hosts and reduce contention. The compares of the admitting transaction
+// enforce the limits, so correctness does not depend on the host's lease being valid.
+class AcquireMachine {
+ public:
+  using Value = RolloutAdmission;
+  // Tells the caller to read a GroupSurvey (groups.h), and to pass it to on_survey().
+  struct SurveyWanted {};
+  // Notifications for the caller. A RolloutRefusal is sent whenever the reason for waiting changes.
+  using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
+                            machine::Ended<Value>>;
+  using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
+                              machine::SendRevoke, machine::StartWatch, machine::StopWatch, Fact>;
+
+  // `seed` must be unique to this request. If `waits` is false, a host that cannot get a permit at
+  // once is refused instead of queued.
+  AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
+                 bool surveys = false);
+
+  void start(machine::Clocks clocks);
+  void give_up(machine::Clocks clocks, bool cancelled);
+
+  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_grant(machine::Clocks clocks, const Result<Grant>& answer);
+  void on_renew(machine::Clocks clocks, const Result<Renewal>& answer);
+  void on_revoke(machine::Clocks clocks, const Result<void>& answer);
+  void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
+  void on_timer(machine::Clocks clocks);
+  // Delivers the health of the cluster and the elections. The next on_timer() call acts on it.
+  void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
+
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  Instant timer() const;
+
+ private:
+  // The phase only advances in this order, and never goes back.
+  enum class Phase : std::uint8_t {
+    direct,  // The host may skip the queue if no host is waiting and no rule forbids it.
+    queued,  // The host has lost a race for a permit, so it always queues.
+    // Upgrading this host would leave too few instances of a service up, and no other host is
+    // upgrading. The host moves to the back of the queue, so that it does not block the others.
+    yielding,
+    ended,  // The result is known, but a request to revoke the lease may still be in flight.
+  };
+  enum class Request : std::uint8_t {
+    none,
+    read,
+    lease,
+    update,
+    note,
+    read_after_note,
+    survey,
+    admission
+  };
+  // The latest transaction that this host has sent to take a permit.
+  struct Attempt {
+    SavedPermit permit{};
+    // The transaction succeeds only if the count of started hosts still has this mod_revision.
+    std::int64_t tally_revision = 0;
+    bool is_in_doubt = false;  // The transaction got no reply, so it may have succeeded.
+  };
+  // The caller has given up, but we wait until `by` to learn whether we were granted a permit.
+  struct GivingUp {
+    Instant by;
+    bool is_cancelled = false;
+  };
+  // The result of one read of the store, and the reasons why the host cannot have a permit yet.
+  struct Reading {
+    Snapshot snapshot;
+    QueueTicket::Place gate;
+    QueueTicket::Place zone{};
+    std::vector<RolloutRefusal> obstacles{};
+    // The instances of the services that must keep a minimum up, if this read included them.
+    std::optional<Capacity> capacity{};
+    // When a maintenance window next opens or closes, or 0 if that is far in the future.
+    std::int64_t window_changes_ms = 0;
+    // True if the host has just tried to write the key that shows it as waiting. Do not try again.
+    bool follows_note = false;
+    // The reply that `capacity` was made from, in case the survey finds further names of the host.
+    TxnResult answer{};
+
+    const RolloutRefusal* find(RolloutReason reason) const;
+  };
+
+  void read(machine::Clocks clocks, Request request = Request::read);
+  void send(machine::Clocks clocks, Request sent, Txn txn);
+  void on_read(machine::Clocks clocks, Request sent, const TxnResult& answer);
+  void decide(machine::Clocks clocks, Reading& reading);
+  void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
+  bool choose_queue(machine::Clocks clocks, const Reading& reading);
+  bool write_note(machine::Clocks clocks, const Reading& reading);
+  void queue_up(machine::Clocks clocks, const Reading& reading);
+  void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
+  void survey_groups(machine::Clocks clocks, const Reading& reading);
+  bool learn_names(const GroupSurvey& survey);
+  void apply_survey(machine::Clocks clocks);
+  void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
+  void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
+            bool is_first);
+  void watch(std::size_t slot, const std::string& key, std::int64_t revision);
+  void watch_instances(const Reading& reading);
+  void report_waiting(machine::Clocks clocks, const Reading& reading);
+  void on_error(machine::Clocks clocks, const Error& error);
+  void end_outage();
+  void drop_lease(machine::Clocks clocks);
+  Result<RolloutAdmission> answer_without_permit() const;
+  void end(machine::Clocks clocks, Result<RolloutAdmission> answer);
+
+  Keys keys_;
+  RolloutRequest request_;
+  const bool waits_;
+  const bool surveys_;
+  Random random_;
+  std::string token_;
+  // The zone in the caller's request. It applies unless the plan assigns the host another zone.
+  std::string own_zone_;
+  std::int64_t since_ms_ = 0;
+
+  Phase phase_ = Phase::direct;
+  Request pending_ = Request::none;
+  std::uint64_t request_id_ = 0;
+  bool is_read_stale_ = false;  // The store may have changed since the latest read was sent.
+  Attempt attempt_{};
+  bool done_as_other_machine_ = false;
+  std::optional<RolloutRefusal> refusal_{};
+  std::int64_t refused_round_ = 0;
+  // While an upgraded host waits for its second health check, the answer to return on a timeout.
+  std::optional<RolloutRefusal> done_refusal_{};
+  std::optional<Error> outage_{};
+  Backoff backoff_ = machine::kRetryBackoff;
+  // True if the store was unreachable or lost our lease since the latest read. The store may then
+  // have lost permits too.
+  bool had_outage_ = false;
+  // After an outage, this host waits until this time, so that upgrading hosts can first write their
+  // lost permits back.
+  Instant grace_until_ = Instant::min();
+
+  // The rollout's state, kept while the caller reads the health of the cluster and the elections.
+  std::optional<Reading> surveyed_{};
+  std::optional<Result<GroupSurvey>> survey_{};
+  bool is_needed_by_group_ = false;
+
+  RestoreDetector restores_{};
+  machine::TimerWatch timers_{};
+  CapacityReader services_{};
+
+  LeaseId lease_ = 0;
+  LeaseId renewing_ = 0;
+  int revoking_ = 0;
+  std::string rank_ = "0";
+  QueueTicket gate_{keys_.gate};
+  QueueTicket zone_{keys_.zone_queue(own_zone_)};
+  std::map<std::size_t, std::string> watched_{};  // The watched key for each watch id.
+  std::vector<std::string> zone_permits_{};
+
+  Instant read_at_ = Instant::max();
+  Instant renew_at_ = Instant::max();
+  WallClockAlarm alarm_{};
+  std::optional<GivingUp> giving_up_{};
+  // The result, held back until the lease is revoked.
+  std::optional<machine::Ended<Value>> deferred_end_{};
+  std::vector<Action> actions_{};
+};
+
+// Implements Rollout::acquire(), or try_acquire() if `waits` is false. The optional `survey` reads
+// the health of the cluster and of the host's elections. It runs on this thread before each attempt
+// to take a permit, and may block.
+Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
+                                        const RolloutRequest& request, bool waits, RolloutWait wait,
+                                        const std::function<Result<GroupSurvey>()>& survey = {});
+
+}  // namespace conclave::rollout

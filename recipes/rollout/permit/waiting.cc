@@ -1,0 +1,57 @@
+#include "conclave/rollout/permit/waiting.h"
+
+#include <algorithm>
+
+#include "conclave/base/bytes.h"
+#include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/rules/obstacles.h"
+
+namespace conclave::rollout {
+
+// Canaries and retrying hosts go first, because other hosts might be waiting for them. A host with
+// no service instance up also goes early, because its upgrade might repair an instance. A key is
+// this prefix followed by digits, and higher keys go first. So a letter puts a host ahead of the
+// others with the same first digit, and "-" puts it behind them.
+std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
+  const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0 &&
+                      !CONCLAVE_PLANTED(canary_queues_last);
+  if (is_exempt) return canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
+  if (yields) return canary ? "2-" : "0-";
+  return canary ? "2" : (snapshot.record.begun ? "1" : "0");
+}
+
+// Queues are ordered by descending key, so the host ahead of us has the next higher key. Before we
+// have joined, read from the prefix `rank`, which finds the host that we would queue behind.
+Get QueueTicket::request(const std::string& rank) const {
+  return {.key = key.empty() ? queue + rank : key,
+          .range_end = prefix_end(queue),
+          .limit = 2,
+          .keys_only = true};
+}
+
+QueueTicket::Place QueueTicket::place_in(const OpResult& answer) const {
+  Place place;
+  for (const KeyValue& kv : std::get<GetResult>(answer).kvs) {
+    place.taken = place.taken || kv.key == key;
+    if (kv.key != key && place.ahead.empty()) place.ahead = kv.key;
+  }
+  return place;
+}
+
+void WallClockAlarm::set(machine::Clocks clocks, std::int64_t time_ms) {
+  time_ms_ = time_ms;
+  set_at_ = clocks;
+  check_at_ = time_ms == 0 ? Instant::max() : clocks.now;
+}
+
+bool WallClockAlarm::rings(machine::Clocks clocks) {
+  constexpr std::int64_t kCheckEveryMs = 5000;
+  if (clocks.now < check_at_) return false;
+  const std::int64_t left_ms = std::min(time_ms_ - clocks.wall_ms, kCheckEveryMs);
+  const std::chrono::milliseconds by_wall(clocks.wall_ms - set_at_.wall_ms + kCheckEveryMs);
+  const bool is_due = left_ms <= 0 || by_wall < clocks.now - set_at_.now;
+  check_at_ = is_due ? Instant::max() : clocks.now + std::chrono::milliseconds(left_ms);
+  return is_due;
+}
+
+}  // namespace conclave::rollout

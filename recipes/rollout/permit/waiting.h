@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/machine/operation.h"
+#include "conclave/rollout/stored/entries.h"
+
+// Helpers for a waiting host: its place in a queue, and an alarm for a time of day. They do no I/O.
+namespace conclave::rollout {
+
+// Returns the host's priority as a prefix for its queue keys; higher prefixes go first. Set
+// `is_exempt` if the plan keeps a minimum of service instances up, but none of those instances is
+// up on this host. Set `yields` to let other hosts pass, because upgrading this host would leave
+// too few instances up even while no other host is upgrading.
+std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields);
+
+// A host's place in one queue. A host waits first in its zone's queue, and then in the main queue.
+struct QueueTicket {
+  struct Place {
+    bool taken = false;
+    std::string ahead{};  // The key just ahead of ours, or ahead of where we would join.
+  };
+
+  // The queue's key prefix, or "" if this is a zone queue and the host has no zone.
+  std::string queue{};
+  std::string key{};  // Empty until the host joins the queue.
+
+  Get request(const std::string& rank) const;
+  Place place_in(const OpResult& answer) const;
+};
+
+// An alarm for a wall-clock time. It keeps working if the clock is adjusted meanwhile.
+class WallClockAlarm {
+ public:
+  // A `time_ms` of 0 turns the alarm off.
+  void set(machine::Clocks clocks, std::int64_t time_ms);
+  void cancel() { check_at_ = Instant::max(); }
+  // Returns true once the set time is reached; call it at timer(). It also returns true if the
+  // clock was set back, because that may have moved the clock into a maintenance window.
+  bool rings(machine::Clocks clocks);
+  Instant timer() const { return check_at_; }
+
+ private:
+  std::int64_t time_ms_ = 0;
+  machine::Clocks set_at_{};
+  Instant check_at_ = Instant::max();
+};
+
+}  // namespace conclave::rollout

@@ -1,0 +1,98 @@
+#include "conclave/rollout/plan/time_zones.h"
+
+#include <algorithm>
+#include <array>
+#include <ctime>
+#include <filesystem>
+#include <fstream>
+#include <system_error>
+
+#include <absl/time/civil_time.h>
+
+#include "conclave/base/text/letter_case.h"
+
+namespace conclave::rollout {
+namespace {
+
+// Returns this machine's time zone. Fails if TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3"
+// instead of a zone's name, because Abseil would silently use UTC.
+Result<absl::TimeZone, std::string> zone_of_machine() {
+  const absl::TimeZone zone = absl::LocalTimeZone();
+  if (zone != absl::UTCTimeZone()) return zone;
+  for (const int month : {1, 7}) {
+    const std::time_t time = absl::ToTimeT(absl::FromCivil(absl::CivilDay(2026, month, 1), zone));
+    std::tm shown{};
+    if (::localtime_r(&time, &shown) != nullptr && shown.tm_gmtoff != 0) {
+      return std::string("the local time zone cannot be read: let TZ name one, as Europe/Berlin");
+    }
+  }
+  return zone;
+}
+
+}  // namespace
+
+// Rejects names that could escape tzdata: `name` comes from the store, and Abseil opens any path.
+Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone) {
+  const std::string lower = lower_cased(name);
+  if (lower == "local" || lower == "localtime") {
+    return local_zone.empty() ? zone_of_machine() : zone_of(local_zone, {});
+  }
+  if (lower == "utc") return absl::UTCTimeZone();
+  const bool plain =
+      name.front() != '/' &&
+      lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789/_+-") == std::string::npos;
+  absl::TimeZone zone;
+  if (plain && absl::LoadTimeZone(std::string(name), &zone)) return zone;
+  return "this machine knows no time zone " + std::string(name) +
+         " (names such as Europe/Berlin come from the package tzdata; old ones such as CET may "
+         "need tzdata-legacy)";
+}
+
+std::string local_zone_name() {
+  const Result<absl::TimeZone, std::string> own = zone_of_machine();
+  if (!own) return "";
+  // Abseil's name for the zone is the value of TZ, or else the path /etc/localtime.
+  std::error_code ignored;
+  std::string name = own->name();
+  if (name.starts_with('/') || name == "localtime") {
+    const std::string path = name.starts_with('/') ? name : "/etc/localtime";
+    if (std::filesystem::is_symlink(path, ignored)) {
+      name = std::filesystem::read_symlink(path, ignored).string();
+    }
+    constexpr std::string_view kFolder = "zoneinfo/";
+    if (const std::size_t at = name.rfind(kFolder); at != std::string::npos) {
+      name.erase(0, at + kFolder.size());
+    } else {
+      name.clear();
+      std::ifstream("/etc/timezone") >> name;
+    }
+  }
+  if (name.empty()) name = "UTC";
+  // The name is only a guess, so check that it gives this machine's times in winter and in summer.
+  const Result<absl::TimeZone, std::string> named = zone_of(name, {});
+  return named && has_same_clocks(*named, *own) ? name : "";
+}
+
+bool has_same_clocks(const absl::TimeZone& one, const absl::TimeZone& other) {
+  return std::ranges::all_of(std::array{1, 7}, [&](int month) {
+    const absl::CivilDay day(2026, month, 1);
+    return absl::FromCivil(day, one) == absl::FromCivil(day, other);
+  });
+}
+
+std::string reading_of_zone(const std::string& name) {
+  const std::string lower = lower_cased(name);
+  if (lower == "est" || lower == "mst") {
+    return "is read without summer time; a name such as America/New_York follows the clocks";
+  }
+  if (lower == "cet" || lower == "met" || lower == "eet" || lower == "wet") {
+    return "is read with summer time; a name such as Europe/Berlin says so";
+  }
+  if (lower.starts_with("etc/gmt") && lower.size() > 8 && lower[8] != '0') {
+    return std::string("is read as UTC") + (lower[7] == '+' ? "-" : "+") + lower.substr(8) +
+           ", because the names in Etc/ have the opposite sign";
+  }
+  return "";
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,210 @@
+#include "conclave/rollout/rules/capacity.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/registry/entries.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/rollout/planted_bugs.h"
+
+namespace conclave::rollout {
+namespace {
+
+// By default, etcd allows at most 128 compares in a transaction.
+constexpr std::size_t kMostInstanceCompares = 112;
+
+// Returns the canonical form of `drain_host`, or "" if that is not a valid host.
+std::string machine_named(const std::string& drain_host) {
+  const Result<std::string> name = registry::checked_host(drain_host);
+  return name ? *name : "";
+}
+
+// Returns the part of a fingerprint that survives a reboot.
+std::string without_boot(const std::string& fingerprint) {
+  return fingerprint.substr(0, fingerprint.find('/') + 1);
+}
+
+}  // namespace
+
+void Aliases::add(KnownMachine machine) {
+  if (machine.hosts.empty()) return;
+  for (const std::string& host : machine.hosts) indices_.emplace(host, machines_.size());
+  if (!machine.fingerprint.empty()) indices_.emplace(machine.fingerprint, machines_.size());
+  if (machine.may_have_rebooted && !machine.fingerprint.empty()) {
+    indices_.emplace(without_boot(machine.fingerprint), machines_.size());
+  }
+  if (machine.hosts.size() > 1) with_aliases_.insert(machine.hosts.begin(), machine.hosts.end());
+  machines_.push_back(std::move(machine));
+}
+
+std::string Aliases::machine_of(const Location& instance) const {
+  const std::string& fingerprint = instance.origin.fingerprint;
+  for (const std::string& key : {fingerprint, instance.host, without_boot(fingerprint)}) {
+    for (auto [each, end] = indices_.equal_range(key); each != end; ++each) {
+      const KnownMachine& machine = machines_[each->second];
+      if (match(machine, instance) == Match::yes) return machine.hosts.front();
+    }
+  }
+  // The instance is on another machine that has the same address as a known one.
+  if (indices_.contains(instance.host)) return instance.host + " " + fingerprint;
+  return instance.host;
+}
+
+void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) {
+  for (const RolloutPlan::KeepUp& term : terms) {
+    const std::string prefix = registry::service_prefix(term.service);
+    txn.success.emplace_back(Get{.key = prefix, .range_end = prefix_end(prefix)});
+  }
+}
+
+Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
+                   const std::vector<Holder>& holders, const TxnResult& answer, Aliases aliases) {
+  for (const Holder& holder : holders) aliases.add(KnownMachine::of_permit(holder));
+  for (const RolloutPlan::KeepUp& term : terms) services_.push_back({term});
+  for (const OpResult& result : answer.results) {
+    if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs, aliases);
+  }
+  for (const Holder& holder : holders) {
+    const std::string name = machine_named(holder.drain_host);
+    if (name.empty()) unknown_holder_ = holder.id;
+    for (Service& service : services_) {
+      const auto found = service.machines.find(name);
+      if (found == service.machines.end() || CONCLAVE_PLANTED(holders_count_as_up)) continue;
+      service.staying -= found->second.staying();
+      found->second.has_permit = true;
+    }
+  }
+}
+
+// The keys are sorted, so an instance's override key comes directly after the instance's own key.
+void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
+  for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
+    const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
+    if (!name) continue;
+    if (name->kind == registry::EntryName::Kind::override_) {
+      known_machines_.insert(registry::host_mark_of(*kv).host);
+      continue;
+    }
+    const auto service = std::ranges::find_if(
+        services_, [&name](const Service& one) { return one.term.service == name->service; });
+    const Result<Instance> instance = registry::decode_instance(*name, *kv);
+    if (service == services_.end() || !instance) continue;
+    const std::string machine = aliases.machine_of(Location::of_instance(*name, *kv));
+    known_machines_.insert(machine);
+    UpInstance up{name->id, kv->mod_revision};
+    std::optional<InstanceOverride> decided;
+    if (const auto next = kv + 1;
+        next != kvs.end() && next->key == registry::override_key(name->service, name->id)) {
+      up.override_revision = next->mod_revision;
+      if (auto read = registry::decode_override(*next)) decided = *std::move(read);
+    }
+    if (!registry::gets_requests(*instance, decided)) continue;
+    service->machines[machine].instances.push_back(std::move(up));
+    ++service->up;
+    ++service->staying;
+  }
+}
+
+std::vector<std::int64_t> Capacity::instances_up() const {
+  std::vector<std::int64_t> counts(services_.size());
+  std::ranges::transform(services_, counts.begin(), &Service::up);
+  return counts;
+}
+
+std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
+                                                 const Machine& machine) const {
+  const std::string rule =
+      "keep-up " + service.term.service + "=" + std::to_string(service.term.instances) + ": ";
+  if (!unknown_holder_.empty()) {
+    return RolloutRefusal{RolloutReason::keep_up,
+                          rule + unknown_holder_ + " is at work, and has named no --drain-host"};
+  }
+  const std::int64_t left = service.staying - machine.staying();
+  if (left >= service.term.instances) return std::nullopt;
+  return RolloutRefusal{RolloutReason::keep_up, rule + "only " + std::to_string(left) +
+                                                    (left == 1 ? " instance" : " instances") +
+                                                    " would stay up"};
+}
+
+std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host) const {
+  const std::string name = machine_named(drain_host);
+  for (const Service& service : services_) {
+    const auto own = service.machines.find(name);
+    if (own == service.machines.end()) continue;
+    if (auto found = obstacle(service, own->second)) return found;
+  }
+  return std::nullopt;
+}
+
+std::optional<RolloutRefusal> Capacity::obstacle_for_all() const {
+  for (const Service& service : services_) {
+    const Machine* smallest = nullptr;
+    for (const auto& [name, machine] : service.machines) {
+      if (machine.has_permit) continue;
+      if (smallest == nullptr || machine.staying() < smallest->staying()) smallest = &machine;
+    }
+    if (smallest == nullptr) continue;
+    if (auto found = obstacle(service, *smallest)) return found;
+  }
+  return std::nullopt;
+}
+
+bool Capacity::knows(const std::string& drain_host) const {
+  return known_machines_.contains(machine_named(drain_host));
+}
+
+std::string Capacity::instance_on(const std::string& drain_host) const {
+  const std::string name = machine_named(drain_host);
+  for (const Service& service : services_) {
+    const auto own = service.machines.find(name);
+    if (own == service.machines.end()) continue;
+    return registry::instance_prefix(service.term.service, own->second.instances.front().id);
+  }
+  return "";
+}
+
+// Compares each instance separately. One range compare over the service would miss a deleted
+// instance. It would also fail whenever any instance changes, which is constant in a large fleet.
+void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
+  if (CONCLAVE_PLANTED(instances_not_compared)) return;
+  const std::string own = machine_named(drain_host);
+  for (const auto& [term, machines, all_up, staying] : services_) {
+    std::int64_t needed = machines.contains(own) ? term.instances : 0;
+    for (const auto& [name, machine] : machines) {
+      if (name == own || machine.has_permit) continue;
+      for (const UpInstance& up : machine.instances) {
+        if (needed-- <= 0 || compares.size() >= kMostInstanceCompares) break;
+        compares.push_back(modified_at(registry::instance_key(term.service, up.id), up.revision));
+        compares.push_back(
+            modified_at(registry::override_key(term.service, up.id), up.override_revision));
+      }
+    }
+  }
+}
+
+std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const TxnResult& answer,
+                                             const RolloutRequest& request) {
+  if (!snapshot.plan || requested_.empty() || requested_ != snapshot.plan->terms.keep_up) {
+    return std::nullopt;
+  }
+  Aliases aliases;
+  aliases.add(KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint,
+                               request.drain_names));
+  Capacity capacity(requested_, snapshot.holders, answer, std::move(aliases));
+  known_ = requested_;
+  own_instance_ = capacity.instance_on(request.drain_host);
+  revision_ = answer.revision;
+  return capacity;
+}
+
+bool CapacityReader::needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next,
+                           bool is_stale) {
+  const bool is_needed = is_next || known_ != services;
+  if (is_needed) wanted_ = services;
+  if (!is_needed && !is_stale) wanted_.clear();
+  return is_needed && !services.empty();
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,187 @@
+#include "conclave/rollout/rules/groups.h"
+
+#include <algorithm>
+
+#include "conclave/base/text/display.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/rollout/planted_bugs.h"
+#include "conclave/rollout/rules/obstacles.h"
+
+namespace conclave::rollout {
+namespace {
+
+constexpr std::int64_t kLeaderCooldownMs = 3'600'000;
+
+bool leads_here(const Group::Member& member) {
+  return member.is_own && member.leads;
+}
+
+bool keeps_lost_data_here(const Group::Member& member) {
+  return member.is_own && member.keeps_lost_data;
+}
+
+bool could_lead_elsewhere(const Group::Member& member) {
+  return !member.is_own && member.may_lead;
+}
+
+bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
+  if (permit.groups.empty()) return is_permit_at(permit, member.hosts);
+  return std::ranges::count(permit.groups, group.line_of(member)) > 0;
+}
+
+// Whether `permit` belongs to another machine of the group. A candidate leaves its election while
+// it reboots, so also check the elections that were stored in the permit when it was granted.
+bool is_permit_of_other_member(const Holder& permit, const Group& group) {
+  const auto is_its = [&](const Group::Member& one) { return is_permit_of(permit, group, one); };
+  const auto member = std::ranges::find_if(group.members, is_its);
+  if (member != group.members.end()) return !member->is_own;
+  return !group.election.empty() &&
+         std::ranges::count(elections_in(permit.groups), group.election) > 0;
+}
+
+std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
+                                                const std::vector<Holder>& permits) {
+  const std::string refuses = group.text() + " cannot spare this host ";
+  const std::string resume =
+      "; end that with conclave elect " + shell_word(group.election) + " --resume";
+  // A pause refills no server, so a restart could destroy the last copy. That also holds for a
+  // member that counts as down, whose service may still be running.
+  if (group.is_paused && std::ranges::any_of(group.members, keeps_lost_data_here)) {
+    return RolloutRefusal{RolloutReason::group_busy,
+                          refuses + "while another server lacks its data in a pause" + resume};
+  }
+  const auto would_go_down = [](const Group::Member& one) { return one.is_own && !one.is_down; };
+  if (std::ranges::none_of(group.members, would_go_down)) return std::nullopt;
+  const auto other = std::ranges::find_if(
+      permits, [&](const Holder& permit) { return is_permit_of_other_member(permit, group); });
+  std::optional<RolloutRefusal> busy;
+  if (other != permits.end()) {
+    busy = {RolloutReason::group_busy, refuses + "while " + other->id + " holds a permit"};
+  }
+  if (busy && group.has_positions) return busy;
+  // The end of a pause lets a leader hand over, which helps only if another machine can lead.
+  if (group.is_paused && group.has_positions && std::ranges::any_of(group.members, leads_here) &&
+      std::ranges::any_of(group.members, could_lead_elsewhere)) {
+    return RolloutRefusal{RolloutReason::group_busy, refuses + "during its pause" + resume};
+  }
+  // Waiting for the members' health cannot help a group that is too small anyway.
+  if (group.cannot_spare_host()) return busy;
+
+  std::int64_t staying = 0;
+  bool has_leader = false;
+  std::vector<std::string> unhealthy;
+  for (const Group::Member& member : group.members) {
+    const auto is_its = [&](const Holder& permit) { return is_permit_of(permit, group, member); };
+    if (member.is_own || std::ranges::any_of(permits, is_its)) continue;
+    bool stays = member.is_healthy;
+    if (CONCLAVE_PLANTED(dead_member_counts)) stays = true;
+    if (!stays || member.is_drained) unhealthy.push_back(member.name);
+    staying += stays ? 1 : 0;
+    has_leader = has_leader || (stays && member.may_lead && !member.is_drained);
+  }
+  if (staying >= group.needed && has_leader) return std::nullopt;
+  if (busy) return busy;
+  return RolloutRefusal{RolloutReason::group_short, refuses + "until " + joined(unhealthy, " or ") +
+                                                        " is healthy and in service"};
+}
+
+// A host's upgrade script can postpone the upgrade. If the host leads an election, each such
+// attempt costs a failover, because the leader steps down before the script runs. So this returns a
+// reason to wait for an hour after a postponement, and otherwise nullopt. The wait ends early if an
+// operator starts or resumes the rollout, or if another host finishes.
+std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& snapshot,
+                                              const GroupSurvey& survey, std::int64_t now_ms) {
+  const std::int64_t since_ms = survey.not_now_ms;
+  if (since_ms <= std::max(snapshot.ended_ms, snapshot.plan.value().approval()) ||
+      now_ms < since_ms || now_ms >= since_ms + kLeaderCooldownMs) {
+    return std::nullopt;
+  }
+  for (const Group& group : survey.groups) {
+    if (std::ranges::none_of(group.members, leads_here) ||
+        std::ranges::none_of(group.members, could_lead_elsewhere)) {
+      continue;
+    }
+    return RolloutRefusal{RolloutReason::group_busy,
+                          "this host leads " + group.election +
+                              ", and its command has said \"not now\" within the last hour; to try "
+                              "again at once, run conclave rollout resume " +
+                              shell_word(keys.name),
+                          since_ms + kLeaderCooldownMs};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string Group::text() const {
+  return election.empty() ? "the cluster" : "the election " + election;
+}
+
+void Group::mark_own(const std::vector<Match>& matches) {
+  const Match best = std::ranges::count(matches, Match::yes) > 0 ? Match::yes : Match::namesake;
+  for (std::size_t i = 0; i < members.size(); ++i) members[i].is_own = matches.at(i) == best;
+}
+
+bool Group::cannot_spare_host() const {
+  return std::ranges::count(members, false, &Member::is_own) < needed ||
+         std::ranges::none_of(members, could_lead_elsewhere);
+}
+
+std::vector<std::string> GroupSurvey::lines() const {
+  std::vector<std::string> all;
+  for (const Group& group : groups) {
+    for (const Group::Member& member : group.members) {
+      if (member.is_own) all.push_back(group.line_of(member));
+    }
+  }
+  return all;
+}
+
+std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
+  std::vector<std::string> names;
+  for (const std::string& line : lines) {
+    if (!line.starts_with('\t')) names.push_back(line.substr(0, line.find('\t')));
+  }
+  return names;
+}
+
+KnownMachine machine_guessed_from(const Holder& permit) {
+  KnownMachine machine = KnownMachine::of_permit(permit);
+  for (const std::string& name : {permit.address, permit.id}) {
+    if (const auto host = registry::checked_host(name)) machine.hosts.push_back(*host);
+  }
+  return machine;
+}
+
+bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
+  const KnownMachine machine = machine_guessed_from(permit);
+  return std::ranges::any_of(hosts, [&machine](const std::string& host) {
+    return match(machine, {.host = host}) == Match::yes;
+  });
+}
+
+std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
+                                             const GroupSurvey& survey, std::int64_t now_ms) {
+  if (snapshot.plan.value().terms.ignore_groups) return std::nullopt;
+  std::vector<Holder> permits = snapshot.holders;
+  permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
+  if (CONCLAVE_PLANTED(group_ignores_permits)) permits.clear();
+  if (CONCLAVE_PLANTED(other_rollouts_ignored)) permits = snapshot.holders;
+  for (const Group& group : survey.groups) {
+    std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
+    if (!refusal) continue;
+    if (refusal->reason != RolloutReason::group_short) return refusal;
+    const std::string name = shell_word(keys.name);
+    refusal->text += std::ranges::count(canaries_due(snapshot), snapshot.id) > 0
+                         ? "; if the repair needs this version, run conclave rollout skip " + name +
+                               " " + shell_word(snapshot.id)
+                         : "; to accept an outage instead, run conclave rollout set " + name +
+                               " --ignore-groups";
+    return refusal;
+  }
+  if (CONCLAVE_PLANTED(service_is_no_group)) permits.clear();
+  if (auto refusal = service_obstacle(survey.services, permits, survey.machine)) return refusal;
+  return leader_cooldown(keys, snapshot, survey, now_ms);
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "conclave/rollout/status/kept_services.h"
+#include "conclave/rollout/stored/entries.h"
+
+namespace conclave::rollout {
+
+// A rollout's timers are keys that expire with a lease. etcd restarts all lease TTLs when its Raft
+// leader changes, so a reader remembers the timers it has seen, and also times them itself.
+struct SeenTimers {
+  std::mutex mutex;
+  machine::TimerWatch watch;
+};
+
+Result<RolloutState> read_state(Store& store, const std::string& name, SeenTimers& timers);
+
+// Computes the result of Rollout::status() without I/O. `kvs` holds all keys of the rollout.
+// `snapshot` must have been built from those keys, and must have a plan.
+RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<KeyValue>& kvs,
+                      const KeptServices& services, std::int64_t now_ms);
+
+}  // namespace conclave::rollout

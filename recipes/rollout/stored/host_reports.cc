@@ -1,0 +1,115 @@
+#include "conclave/rollout/stored/host_reports.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "conclave/base/os/stop.h"
+#include "conclave/session/await.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave::rollout {
+namespace {
+
+constexpr std::chrono::seconds kReportTimeout(1);
+// A host that asks every few seconds stores an unchanged report only this often.
+constexpr std::int64_t kRepeatIntervalMs = 600'000;
+constexpr Duration kLongestRenewalInterval = std::chrono::seconds(3);
+
+// Renews `lease`, or gets a new lease if that one is 0 or has expired. Returns 0 if there is none.
+LeaseId renewed_lease(Store& store, LeaseId lease, std::chrono::seconds ttl) {
+  const Instant deadline = store.executor().now() + kReportTimeout;
+  if (lease != 0) {
+    const auto renewal = session::await_inline<Result<Renewal>>(
+        store,
+        [&store, lease, deadline](Store::Done<Renewal> done) {
+          store.renew(lease, deadline, std::move(done));
+        },
+        {.deadline = deadline});
+    if (renewal || renewal.error().code != Errc::not_found) return lease;
+  }
+  const auto grant =
+      session::await_inline<Result<Grant>>(store,
+                                           [&store, ttl, deadline](Store::Done<Grant> done) {
+                                             store.grant(ttl, 0, deadline, std::move(done));
+                                           },
+                                           {.deadline = deadline});
+  return grant ? grant->id : 0;
+}
+
+}  // namespace
+
+void HostReport::describe(session::FieldCodec& codec) {
+  codec.always("kind", kind);
+  codec.if_set("text", text);
+  codec.if_set("token", token);
+  codec.always("since_ms", since_ms);
+  codec.if_set("repeated_ms", repeated_ms);
+}
+
+void CheckIn::describe(session::FieldCodec& codec) {
+  codec.always("time_ms", time_ms);
+  codec.always("every_ms", every);
+}
+
+bool HostReporter::write(const std::string& prefix, HostReport report, bool keeps_time,
+                         LeaseId lease) const {
+  const std::string key = Keys::of(prefix, id_);
+  report.since_ms = report.repeated_ms = store_.executor().wall_clock_ms();
+  if (keeps_time) {
+    const Result<GetResult> read = session::read(store_, {.key = key}, kReportTimeout);
+    if (!read) return false;
+    for (const KeyValue& kv : read->kvs) {
+      const auto stored = session::decode_record<HostReport>(session::Fields::of(kv.value));
+      if (stored.kind != report.kind || stored.token != report.token) continue;
+      const bool is_recent = report.repeated_ms - stored.repeated_ms < kRepeatIntervalMs;
+      if (stored.text == report.text && kv.lease == lease && is_recent) return true;
+      report.since_ms = stored.since_ms;
+    }
+  }
+  Txn txn{.compares = {exists(keys_.plan)},
+          .success = {Put{key, session::encode_record(report), lease}}};
+  const Result<TxnResult> written = session::commit(store_, std::move(txn), kReportTimeout);
+  return written && written->succeeded;
+}
+
+void HostReporter::report(HostReport report) const {
+  write(keys_.reports, std::move(report), /*keeps_time=*/true);
+}
+
+void HostReporter::keep_reporting(const HostReport& report, std::chrono::seconds ttl,
+                                  const std::stop_token& stop) const {
+  LeaseId lease = 0;
+  LeaseId reported_on = 0;
+  do {
+    lease = renewed_lease(store_, lease, ttl);
+    if (lease != 0 && lease != reported_on &&
+        write(keys_.reports, report, /*keeps_time=*/true, lease)) {
+      reported_on = lease;
+    }
+  } while (sleep_for(std::min(Duration(ttl) / 3, kLongestRenewalInterval), stop));
+}
+
+void HostReporter::withdraw() const {
+  Txn txn{.success = {Delete{Keys::of(keys_.reports, id_)}}};
+  static_cast<void>(session::commit(store_, std::move(txn), kReportTimeout));
+}
+
+void HostReporter::report_postponed(std::string why) const {
+  withdraw();
+  write(keys_.postponements, {"postponed", std::move(why)}, /*keeps_time=*/true);
+}
+
+void HostReporter::report_success() const {
+  write(keys_.successes, {"done"}, /*keeps_time=*/false);
+}
+
+Result<void> HostReporter::check_in(std::chrono::milliseconds every, Duration timeout) const {
+  const Put put{Keys::of(keys_.check_ins, id_),
+                session::encode_record(CheckIn{store_.executor().wall_clock_ms(), every})};
+  const Result<TxnResult> written =
+      session::commit(store_, {.compares = {exists(keys_.plan)}, .success = {put}}, timeout);
+  if (!written) return written.error();
+  return written->succeeded ? Result<void>() : no_such_rollout(keys_);
+}
+
+}  // namespace conclave::rollout

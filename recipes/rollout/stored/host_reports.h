@@ -1,0 +1,67 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <stop_token>
+#include <string>
+#include <utility>
+
+#include "conclave/rollout/stored/entries.h"
+
+namespace conclave::rollout {
+
+inline constexpr const char* kRebootingActivity = "rebooting";
+
+// A host's report of what it is doing. It is only displayed, and never affects who gets a permit.
+struct HostReport {
+  std::string kind{};  // One of the values of RolloutHost::activity, such as "draining".
+  std::string text{};
+  std::string token{};  // The token of the host's permit, or empty if the host has no permit.
+  std::int64_t since_ms = 0;
+  // When the host last made this report, to within some minutes. Release 0.5 does not store it.
+  std::int64_t repeated_ms = 0;
+
+  void describe(session::FieldCodec& codec);
+};
+
+// A host's sign of life, with its promise to give the next one within `every`.
+struct CheckIn {
+  std::int64_t time_ms = 0;
+  std::chrono::milliseconds every{};
+
+  void describe(session::FieldCodec& codec);
+};
+
+// Writes one host's reports. A report must not delay an upgrade, so each request waits for at most
+// a second, and errors are ignored. The store must outlive this object.
+class HostReporter {
+ public:
+  HostReporter(Store& store, const std::string& rollout, std::string id)
+      : store_(store), keys_(rollout), id_(std::move(id)) {}
+
+  // Keeps the stored `since_ms` if the report's kind and token are unchanged.
+  void report(HostReport report) const;
+  // Blocks until `stop`, and keeps the report on a lease meanwhile. Readers then know that the host
+  // is still waiting for this reason. If the process dies, the report is gone after `ttl`.
+  void keep_reporting(const HostReport& report, std::chrono::seconds ttl,
+                      const std::stop_token& stop) const;
+  void withdraw() const;
+  // Reports a postponed upgrade. The time of the first postponement stays until the host succeeds.
+  void report_postponed(std::string why) const;
+  // Stores the time of a successful upgrade. A plan without a version has no other trace of it.
+  void report_success() const;
+  // Stores a CheckIn. Unlike the reports, this waits for `timeout`.
+  // Errors: not_found if the rollout does not exist; those of a transaction.
+  Result<void> check_in(std::chrono::milliseconds every, Duration timeout) const;
+
+ private:
+  // Returns whether the store has the report.
+  bool write(const std::string& prefix, HostReport report, bool keeps_time,
+             LeaseId lease = 0) const;
+
+  Store& store_;
+  Keys keys_;
+  std::string id_;
+};
+
+}  // namespace conclave::rollout
