@@ -8,6 +8,11 @@ project(conclave VERSION 0.7.0 LANGUAGES CXX)
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"
   ${PROJECT_IS_TOP_LEVEL})
+option(CONCLAVE_CORE_ONLY "only the server, the client and the four recipes; no command, failover or rollouts" OFF)
+set(CONCLAVE_HAS_COMMAND OFF)
+if(CONCLAVE_SERVER AND NOT CONCLAVE_CORE_ONLY)
+  set(CONCLAVE_HAS_COMMAND ON)
+endif()
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 set(CONCLAVE_HAS_TESTS OFF)
 # Another project's BUILD_SHARED_LIBS does not count, because that project would not install our libraries.
@@ -15,8 +20,10 @@ option(CONCLAVE_SHARED "build the client and the recipes as shared libraries" OF
 if(PROJECT_IS_TOP_LEVEL AND BUILD_SHARED_LIBS)
   set(CONCLAVE_SHARED ON)
 endif()
-set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock plain_election semaphore registry failover rollout once
-    shards)
+set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock plain_election semaphore registry)
+if(NOT CONCLAVE_CORE_ONLY)
+  list(APPEND CONCLAVE_CLIENT_ROOMS failover rollout once shards)
+endif()
 if(PROJECT_IS_TOP_LEVEL)
   option(BUILD_TESTING "tests, benchmarks and demos, all of which need the server" ON)
   include(ConclaveSettings)
@@ -40,15 +47,7 @@ conclave_add_rooms(
   recipes/election
   recipes/semaphore
   recipes/registry
-  recipes/failover
-  recipes/rollout
-  recipes/once
-  recipes/shards
 )
-# Conclave::election has offered both parts in every release.
-add_library(conclave_election INTERFACE)
-add_library(Conclave::election ALIAS conclave_election)
-target_link_libraries(conclave_election INTERFACE conclave_failover conclave_plain_election)
 # Users link a recipe alone, and get the client with it. Here the recipes do without, so that their tests need no gRPC.
 if(PROJECT_IS_TOP_LEVEL)
   target_link_libraries(conclave_session INTERFACE $<INSTALL_INTERFACE:Conclave::client>)
@@ -74,6 +73,24 @@ if(CONCLAVE_SERVER)
     kvcore/proxy
     kvcore/conclaved
     kvcore/embedded
+  )
+endif()
+
+# The rooms above are the core. Those below are built on it.
+add_library(conclave_election INTERFACE)
+add_library(Conclave::election ALIAS conclave_election)
+target_link_libraries(conclave_election INTERFACE conclave_plain_election)
+if(NOT CONCLAVE_CORE_ONLY)
+  conclave_add_rooms(recipes/failover recipes/rollout recipes/once recipes/shards)
+  # Programs that were written for releases up to 0.6 expect failover from this target.
+  target_link_libraries(conclave_election INTERFACE conclave_failover)
+elseif(CONCLAVE_HAS_TESTS)
+  # The simulations use shards as one of their loads. The core's install leaves them out.
+  conclave_add_rooms(recipes/shards)
+  set_property(DIRECTORY recipes/shards PROPERTY EXCLUDE_FROM_ALL ON)
+endif()
+if(CONCLAVE_HAS_COMMAND)
+  conclave_add_rooms(
     tools/runner
     tools/bridges/http
     tools/bridges/catalog
@@ -98,9 +115,10 @@ else()
   set_property(DIRECTORY PROPERTY EXCLUDE_FROM_ALL ON)
 endif()
 if(CONCLAVE_HAS_TESTS)
-  conclave_add_rooms(demos/play demos/master_slave demos/os_upgrade demos/api_gateway bench)
   enable_testing()
-  conclave_add_rooms(packaging/reference)
+  if(CONCLAVE_HAS_COMMAND)
+    conclave_add_rooms(demos/play demos/master_slave demos/os_upgrade demos/api_gateway bench packaging/reference)
+  endif()
   add_subdirectory(tests)
 endif()
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_ID MATCHES "^(GNU|Clang)$" AND NOT CONCLAVE_SANITIZE STREQUAL "fuzzer"

@@ -5,7 +5,7 @@
 BUILD ?= build
 JOBS ?= $(shell nproc)
 PRESET ?= default
-PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current shared arm64
+PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current core shared arm64
 
 help:
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
@@ -138,4 +138,4 @@ format:
 	@git ls-files '*.cc' '*.h' | xargs clang-format -i
 
 clean:
-	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-lint build-fuzz build-debug build-library build-shared build-arm64
+	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-lint build-fuzz build-debug build-core build-library build-shared build-arm64

@@ -16,7 +16,10 @@ conclave_install_rooms(Client ${client_rooms} election)
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
                          etcd_snapshot node server embedded)
-  install(TARGETS conclaved conclave RUNTIME COMPONENT programs)
+  install(TARGETS conclaved RUNTIME COMPONENT programs)
+endif()
+if(CONCLAVE_HAS_COMMAND)
+  install(TARGETS conclave RUNTIME COMPONENT programs)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/hooks DESTINATION ${CMAKE_INSTALL_DATADIR}/conclave
           USE_SOURCE_PERMISSIONS COMPONENT programs)
 endif()

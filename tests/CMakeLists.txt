@@ -8,6 +8,13 @@ endif()
 file(GLOB test_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/system/*/CMakeLists.txt)
+if(CONCLAVE_CORE_ONLY)
+  # These folders test the core, and need nothing else.
+  set(units auth base client conclaved election embedded etcd_snapshot front lease linearizability listener lmdb lock machine
+      mvcc node proxy raft raft_scenarios registry replica semaphore session tls transport wal watch)
+  list(JOIN units | units)
+  list(FILTER test_lists INCLUDE REGEX "/(support|unit/(${units})|sim/(cluster|mutants|recipes)|system/(api|client|recipes))/[^/]*$")
+endif()
 foreach(list IN LISTS test_lists)
   get_filename_component(folder ${list} DIRECTORY)
   add_subdirectory(${folder})
@@ -19,4 +26,4 @@ add_custom_target(core_tests DEPENDS ${core_tests})
 
 # `make test` builds this target: all that the tests labelled quick need.
 get_property(quick_tests GLOBAL PROPERTY CONCLAVE_TESTS_quick)
-add_custom_target(quick_tests DEPENDS ${quick_tests} sim conclave conclaved)
+add_custom_target(quick_tests DEPENDS ${quick_tests} sim $<TARGET_NAME_IF_EXISTS:conclave> conclaved)

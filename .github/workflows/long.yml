@@ -43,7 +43,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [debian-12, debian-13, debian-12-root, debian-13-root, current, shared, arm64]
+        part: [debian-12, debian-13, debian-12-root, debian-13-root, current, core, shared, arm64]
     runs-on: ubuntu-latest
     timeout-minutes: 150
     container:

@@ -39,6 +39,25 @@ plant_bugs(registry registry/following/directory_*.cc registry/following/missing
            registry/other_forms.cc registry/registration_*.cc registry/registry_core.cc)
 plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/share.cc)
 
+add_test(NAME recipes_sim_long COMMAND recipes_sim_test --gtest_filter=LockSimulation.Holds*)
+set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=50000")
+add_test(NAME semaphore_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreSimulation.Holds*)
+set_tests_properties(semaphore_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=30000")
+add_test(NAME semaphore_crowd_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreCrowdSimulation.Holds*)
+set_tests_properties(semaphore_crowd_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")
+add_test(NAME registry_sim_long COMMAND recipes_sim_test --gtest_filter=RegistrySimulation.Holds*)
+set_tests_properties(registry_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
+add_test(NAME shards_sim_long COMMAND recipes_sim_test --gtest_filter=ShardsSimulation.Holds*)
+set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
+
+if(CONCLAVE_CORE_ONLY)
+  return()
+endif()
 # One program for both: with every switch off, these sources do what the shipped ones do.
 set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(runner_sim_test
@@ -59,19 +78,4 @@ endif()
 
 add_test(NAME runner_sim_long COMMAND runner_sim_test)
 set_tests_properties(runner_sim_long PROPERTIES TIMEOUT 3600 LABELS long
-  ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
-add_test(NAME recipes_sim_long COMMAND recipes_sim_test --gtest_filter=LockSimulation.Holds*)
-set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 3600 LABELS long
-  ENVIRONMENT "CONCLAVE_SIM_SEEDS=50000")
-add_test(NAME semaphore_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreSimulation.Holds*)
-set_tests_properties(semaphore_sim_long PROPERTIES TIMEOUT 3600 LABELS long
-  ENVIRONMENT "CONCLAVE_SIM_SEEDS=30000")
-add_test(NAME semaphore_crowd_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreCrowdSimulation.Holds*)
-set_tests_properties(semaphore_crowd_sim_long PROPERTIES TIMEOUT 3600 LABELS long
-  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")
-add_test(NAME registry_sim_long COMMAND recipes_sim_test --gtest_filter=RegistrySimulation.Holds*)
-set_tests_properties(registry_sim_long PROPERTIES TIMEOUT 3600 LABELS long
-  ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
-add_test(NAME shards_sim_long COMMAND recipes_sim_test --gtest_filter=ShardsSimulation.Holds*)
-set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -28,6 +29,17 @@ class Configure(Rig):
                               "-DPKG_CONFIG_EXECUTABLE=/bin/false", "-DCONCLAVE_LDNS_LIBRARY=OFF")
         self.assertEqual(done.stderr.count("CMake Error"), 1, done.stderr)
         self.assertIn(": gRPC, spdlog, ldns.", " ".join(done.stderr.split()))
+
+    def test_the_core_needs_nothing_that_is_built_on_it(self) -> None:
+        done = self.configure("--preset", "core", "-DPKG_CONFIG_EXECUTABLE=/bin/false", "-DCONCLAVE_LDNS_LIBRARY=OFF",
+                              "-DCONCLAVE_UTF8PROC_LIBRARY=OFF", "-DCONCLAVE_MUSTACHE_INCLUDE_DIR=OFF")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        rules = (self.folder / "build.ninja").read_text()
+        # CMake takes the name of a room that is not built for a library of the system.
+        self.assertNotIn("-lconclave_", rules)
+        self.assertEqual(set(re.findall(r"\b(recipes|tools)/(\w+)/libconclave_", rules)),
+                         {("recipes", room) for room in "machine session lock election semaphore registry shards".split()})
+        self.assertEqual(set(re.findall(r"^build bin/(conclave\w*):", rules, re.M)), {"conclaved"})
 
     def test_without_apt_the_set_up_only_looks(self) -> None:
         def set_up(*programs: str) -> subprocess.CompletedProcess[str]:

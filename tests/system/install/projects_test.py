@@ -91,6 +91,10 @@ class Examples(Project):
         with self.subTest("election"):
             lines = self.lines_of(*[[built / "election", self.endpoints, name] for name in "ab"])
             self.assertIn("".join(line[0] for line in lines), ["aaabbb", "bbbaaa"])
+        with self.subTest("a program that only campaigns has no failover in it"):
+            symbols = subprocess.check_output(["nm", "--demangle", built / "election"], text=True)
+            self.assertIn("conclave::Election::Election(", symbols)
+            self.assertNotRegex(symbols, r"conclave::election::(Candidate|HandOver|decide)")
         with self.subTest("semaphore"):
             lines = self.lines_of(*[[built / "semaphore", self.endpoints, name] for name in "abcd"])
             at_work = [sum(1 if line.endswith("begins") else -1 for line in lines[:end + 1]) for end in range(len(lines))]

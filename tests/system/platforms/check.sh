@@ -83,6 +83,16 @@ check_current() {
   beside_ours Cluster "$work/$part/bin"
 }
 
+check_core() {
+  scripts/setup.sh quick
+  configure core
+  ninja -C "$work/$part" -j "$JOBS"
+  scripts/run_tests.py "$work/$part" -LE 'long|etcd'
+  cmake --install "$work/$part" --prefix "$work/$part/prefix"
+  cmake -S demos/examples -B "$work/$part/examples" -G Ninja -DCMAKE_PREFIX_PATH="$work/$part/prefix"
+  ninja -C "$work/$part/examples" -j "$JOBS"
+}
+
 check_shared() {
   scripts/setup.sh test
   configure shared
@@ -111,7 +121,7 @@ case "$part" in
   debian-13) follow_readme trixie tester ;;
   debian-12-root) follow_readme bookworm root ;;
   debian-13-root) follow_readme trixie root ;;
-  current | shared | arm64) "check_$part" ;;
+  current | core | shared | arm64) "check_$part" ;;
   *)
     echo "there is no platform '$part'; make help lists them" >&2
     exit 2

@@ -34,28 +34,36 @@ conclave_test(recipes_semaphore_test
 target_compile_definitions(recipes_semaphore_test PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" PERMIT_HOLDER="$<TARGET_FILE:permit_holder>")
 add_dependencies(recipes_semaphore_test permit_holder conclaved)
-# The registry and shards, too.
+# The registry, too.
 conclave_test(recipes_registry_test
   SOURCES registry_test.cc
   LINKS conclave_client conclave_embedded conclave_registry
   LABELS etcd)
 target_compile_definitions(recipes_registry_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_registry_test conclaved)
+function(recipe_on_store recipe name)
+  add_test(NAME recipes_${recipe}_${name}_test COMMAND recipes_${recipe}_test)
+  set_tests_properties(recipes_${recipe}_${name}_test PROPERTIES TIMEOUT 900 LABELS processes ENVIRONMENT "${ARGN}")
+endfunction()
+function(recipe_on_our_stores recipe)
+  recipe_on_store(${recipe} embedded CONCLAVE_TEST_SERVER=embedded)
+  recipe_on_store(${recipe} conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
+  recipe_on_store(${recipe} members CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved> CONCLAVE_TEST_MEMBERS=3)
+endfunction()
+recipe_on_our_stores(semaphore)
+recipe_on_our_stores(registry)
+
+# The other tests also use recipes that are built on the core.
+if(CONCLAVE_CORE_ONLY)
+  return()
+endif()
 conclave_test(recipes_shards_test
   SOURCES shards_test.cc
   LINKS conclave_client conclave_embedded conclave_shards
   LABELS etcd)
 target_compile_definitions(recipes_shards_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_shards_test conclaved)
-function(recipe_on_store recipe name)
-  add_test(NAME recipes_${recipe}_${name}_test COMMAND recipes_${recipe}_test)
-  set_tests_properties(recipes_${recipe}_${name}_test PROPERTIES TIMEOUT 900 LABELS processes ENVIRONMENT "${ARGN}")
-endfunction()
-foreach(recipe IN ITEMS semaphore registry shards)
-  recipe_on_store(${recipe} embedded CONCLAVE_TEST_SERVER=embedded)
-  recipe_on_store(${recipe} conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
-  recipe_on_store(${recipe} members CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved> CONCLAVE_TEST_MEMBERS=3)
-endforeach()
+recipe_on_our_stores(shards)
 # Readers, several locks, tokens and the waits without a thread.
 conclave_test(recipes_lock_modes_test
   SOURCES handles_test.cc lock_modes_test.cc

@@ -20,6 +20,8 @@ from pages import files_of  # noqa: E402
 # The folders from the ground up. One may include those before it, and no other.
 FLOORS = ["common", "client", "kvcore", "recipes", "tools/runner", "tools/bridges", "tools/console", "tools/setup", "tools/cli",
           "packaging", "bench"]
+# CMakeLists.txt lists the rooms of the core first.
+FIRST_ROOM_BEYOND_CORE = "failover"
 COLUMNS_MAX = 100
 # Stubs of the wire come from api's second target; test programs and demos may use whatever they test.
 GRPC_ROOMS = {"kvcore/listener", "kvcore/transport", "kvcore/conclaved", "client", "tools/bridges/xds"}
@@ -47,8 +49,9 @@ KEY_ROOT = r"(?<![\w)\]])\+[a-z]+/"
 FILE_IN_COMMENT = r"(?<![\w/.<-])(?:[\w/]+\.(?:h|cc|proto|cmake|md)|\w+/[\w/]+\.(?:py|sh))\b"
 
 # The rooms of the map; demos may use whatever they show.
-ROOM_FOLDERS = [folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
-                for folder in rooms.split() if not folder.startswith("demos/")]
+ROOM_FOLDERS = list(dict.fromkeys(
+    folder for rooms in re.findall(r"conclave_add_rooms\(([^)]*)\)", (ROOT / "CMakeLists.txt").read_text())
+    for folder in rooms.split() if not folder.startswith("demos/")))
 
 
 # The released target `election` links both the plain election and failover.
@@ -109,6 +112,15 @@ def check_floors(findings):
             own, theirs = floor_of[room], floor_of[other]
             if not {own, theirs} & unknown and FLOORS.index(theirs) > FLOORS.index(own):
                 findings.append(f"room {room} in {own}/ depends on room {other} in {theirs}/, a floor above it")
+
+
+def check_core(findings: list[str]) -> None:
+    """The core depends on nothing that is built on it."""
+    rooms = [pathlib.Path(folder).name for folder in ROOM_FOLDERS]
+    core = set(rooms[:rooms.index(FIRST_ROOM_BEYOND_CORE)])
+    for room, others in sorted(permissions().items()):
+        if room in core:
+            findings += [f"room {room} of the core depends on room {other}" for other in sorted(others & set(rooms) - core)]
 
 
 def check_command(findings: list[str]) -> None:
@@ -225,6 +237,7 @@ def main():
     findings = []
     check_includes(findings)
     check_floors(findings)
+    check_core(findings)
     check_command(findings)
     check_errors(findings)
     check_key_roots(findings, files)
