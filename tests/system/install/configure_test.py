@@ -31,9 +31,9 @@ class Configure(Rig):
         self.assertIn(": gRPC, spdlog, ldns.", " ".join(done.stderr.split()))
 
     def test_the_core_needs_nothing_that_is_built_on_it(self) -> None:
-        done = self.configure("--preset", "core", "-DPKG_CONFIG_EXECUTABLE=/bin/false", "-DCONCLAVE_LDNS_LIBRARY=OFF",
-                              "-DCONCLAVE_UTF8PROC_LIBRARY=OFF", "-DCONCLAVE_MUSTACHE_INCLUDE_DIR=OFF")
+        done = self.configure("--preset", "core")
         self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertNotRegex((self.folder / "CMakeCache.txt").read_text(), "LDNS|UTF8PROC|MUSTACHE")
         rules = (self.folder / "build.ninja").read_text()
         # CMake takes the name of a room that is not built for a library of the system.
         self.assertNotIn("-lconclave_", rules)
