@@ -14,7 +14,7 @@ target_link_libraries(conclave_sim PRIVATE conclave_warnings
                              conclave_client conclave_session conclave_plain_election conclave_registry
                              conclave_semaphore conclave_shards)
 
-conclave_program(sim SOURCES main.cc LINKS conclave_sim)
+conclave_program(sim SOURCES main.cc LINKS conclave_sim costly_checks)
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(sim PRIVATE PkgConfig::JEMALLOC)
 endif()

@@ -21,7 +21,7 @@ endforeach()
 
 conclave_program(mutants
   SOURCES bugs.cc checks.cc child.cc main.cc ${planted} ${tests}
-  LINKS conclave_sim conclave_test_member GTest::gmock GTest::gtest)
+  LINKS conclave_sim conclave_test_member costly_checks GTest::gmock GTest::gtest)
 target_compile_definitions(mutants PRIVATE CONCLAVE_PLANTED_BUGS)
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(mutants PRIVATE PkgConfig::JEMALLOC)

@@ -1,18 +1,27 @@
 #include "tests/sim/recipes/seeds.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <iostream>
 #include <map>
+#include <string_view>
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/base/check.h"
+#include "conclave/base/digest.h"
 
 namespace conclave::sim {
 namespace {
 
 // A long run goes on after a violation, so that one rare fault does not hide the next.
 constexpr int kFailuresMax = 10;
+constexpr std::string_view kSeedMark = "\ntrying seed ";
 
 std::uint64_t number_from_environment(const char* name) {
   const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): before any thread
@@ -38,18 +47,56 @@ std::uint64_t first_seed_for(const std::string& bug) {
   return known.contains(bug) ? known.at(bug) : 1;
 }
 
-// A seed that finds the bug; 0: none.
-std::uint64_t seed_that_finds(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
+// Writes each seed to stderr before it runs, so that what ends the search follows its seed.
+bool search_for(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
   const std::uint64_t first = first_seed_for(bug.name);
   for (std::uint64_t tried = 0; tried < seeds_max; ++tried) {
     const std::uint64_t seed = (first - 1 + tried) % seeds_max + 1;
+    std::cerr << kSeedMark << seed << ": ";
     const std::vector<std::string> violations = run(seed).violations;
     if (violations.empty() || violations[0].find(bug.violation) == std::string::npos) continue;
-    const std::string line = violations[0].substr(0, violations[0].find('\n'));
-    std::cout << bug.name << ": seed " << seed << ": " << line << "\n";
-    return seed;
+    std::cerr << violations[0].substr(0, violations[0].find('\n')) << "\n";
+    return true;
   }
-  return 0;
+  return false;
+}
+
+// A seed that finds the bug; 0: none. A failed assertion ends its process, so a child searches.
+std::uint64_t seed_that_finds(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
+  std::array<int, 2> ends{};
+  CONCLAVE_CHECK(::pipe(ends.data()) == 0, "cannot open a pipe");
+  std::cout.flush();
+  const pid_t child = ::fork();
+  CONCLAVE_CHECK(child >= 0, "cannot start a process");
+  if (child == 0) {
+    const rlimit no_core_file{};
+    ::setrlimit(RLIMIT_CORE, &no_core_file);
+    ::dup2(ends[1], STDERR_FILENO);
+    *bug.is_on = true;
+    // An exception must end the child here, or GoogleTest would go on with the next case in it.
+    [&]() noexcept { ::_exit(search_for(bug, seeds_max, run) ? 0 : 1); }();
+  }
+  ::close(ends[1]);
+  std::string output;
+  std::array<char, 4096> buffer{};
+  for (ssize_t size = 0; (size = ::read(ends[0], buffer.data(), buffer.size())) > 0;) {
+    output.append(buffer.data(), static_cast<std::size_t>(size));
+  }
+  ::close(ends[0]);
+  int status = 0;
+  ::waitpid(child, &status, 0);
+
+  const std::size_t mark = output.rfind(kSeedMark);
+  if (mark == std::string::npos) return 0;
+  const std::string last = output.substr(mark + kSeedMark.size());
+  const bool by_assertion = last.find("conclave: broken invariant at ") != std::string::npos;
+  if (status != 0 && !by_assertion) {
+    if (WIFSIGNALED(status)) ADD_FAILURE() << bug.name << " crashes seed " << last;
+    return 0;
+  }
+  std::cout << bug.name << ": found by " << (by_assertion ? "an assertion" : "the checker")
+            << " with seed " << last;
+  return std::stoull(last);
 }
 
 }  // namespace
@@ -72,6 +119,7 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
   const auto [first, last] = seeds(usually);
   std::map<std::string, int> sums;
   int failures = 0;
+  Digest digest = 0;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     const SimReport report = run(seed);
     if (!report.violations.empty()) {
@@ -79,9 +127,13 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
                     << "\nreplay: " << replay_command(seed);
       if (++failures == kFailuresMax) return;
     }
-    for (const auto& [what, count] : report.counts) sums[what] += count;
+    for (const auto& [what, count] : report.counts) {
+      sums[what] += count;
+      digest = digest_of(std::to_string(digest) + what + std::to_string(count));
+    }
   }
   for (const auto& [what, sum] : sums) std::cout << what << ": " << sum << "\n";
+  std::cout << "digest: " << std::hex << digest << std::dec << "\n";
   if (last - first + 1 < std::min<std::uint64_t>(usually, 101)) return;
   for (const std::string& what : must_happen) EXPECT_GT(sums[what], 0) << what;
 }
@@ -89,9 +141,7 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
 void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
                        const std::vector<PlantedBug>& bugs) {
   for (const PlantedBug& bug : bugs) {
-    *bug.is_on = true;
     const std::uint64_t seed = seed_that_finds(bug, seeds_max, run);
-    *bug.is_on = false;
     if (seed == 0) {
       ADD_FAILURE() << "no seed finds " << bug.name;
     } else {

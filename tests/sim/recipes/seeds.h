@@ -21,7 +21,8 @@ bool is_replay();
 
 // Runs seeds(usually), and fails the test at a violation, with the command that repeats it.
 // A run in which nothing happens proves nothing, so each of `must_happen` must have been counted,
-// unless the environment asks for only a few seeds.
+// unless the environment asks for only a few seeds. It prints a digest of what each run has
+// counted, which a refactoring must not change.
 void expect_no_violation(std::uint64_t usually, const SeedRun& run,
                          const std::vector<std::string>& must_happen);
 
@@ -34,7 +35,8 @@ struct PlantedBug {
 #define PLANTED_BUG(room, bug) #bug, &::conclave::room::planted_bugs.bug
 
 // Turns on each bug in turn, and fails the test unless one of the first `seeds_max` seeds finds it.
-// That seed must pass without the bug.
+// That seed must pass without the bug. A failed CONCLAVE_CHECK finds a bug too, whatever its
+// `violation`, and the output says which bugs were found so.
 void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
                        const std::vector<PlantedBug>& bugs);
 
