@@ -26,8 +26,10 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
   const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
-  // The record of a run outlives its holder, so a transient semaphore creates none.
-  terms.has_run = !carries_limit && (!config_.demand.id.empty() || limit.limit.failure_budget > 0);
+  // The record of a run outlives its holder, so a transient semaphore creates none until there is
+  // a checkpoint to keep.
+  terms.has_run = carries_limit ? previous != nullptr
+                                : !config_.demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
   terms.taken_up = previous != nullptr;
   terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left

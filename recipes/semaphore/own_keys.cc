@@ -74,17 +74,16 @@ void OwnKeys::remove_holder(RunEnd run_end) {
   }
   const PermitTerms& terms = *config_.terms;
   const std::string timer = requests_.keys().timer(config_.demand.id);
+  // In a transient semaphore, the first checkpoint creates the run.
+  const bool may_have_run = terms.has_run || !terms.checkpoint_key.empty();
   if (terms.has_run && run_end == RunEnd::unused && terms.replaced_run) {
     removal.with.emplace_back(Put{.key = terms.run_key, .value = terms.replaced_run->encode()});
-  } else if (terms.has_run && run_end != RunEnd::unfinished) {
+  } else if (may_have_run && run_end != RunEnd::unfinished) {
     Txn in_time{.compares = {exists(timer)}};
     auto& deletes = run_end == RunEnd::finished_if_in_time ? in_time.success : removal.with;
     deletes.emplace_back(Delete{.key = terms.run_key});
     if (!terms.checkpoint_key.empty()) deletes.emplace_back(Delete{.key = terms.checkpoint_key});
     if (!in_time.success.empty()) removal.with.emplace_back(std::move(in_time));
-  } else if (terms.has_transient_checkpoint()) {
-    removal.with.emplace_back(Delete{.key = terms.checkpoint_key});
-    removal.otherwise.emplace_back(requests_.delete_own_checkpoint());
   }
   if (!terms.own.timer.empty()) removal.with.emplace_back(Delete{.key = timer, .prev_kv = true});
   actions_.emplace_back(std::move(removal));

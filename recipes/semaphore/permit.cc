@@ -14,12 +14,24 @@ namespace {
 
 using semaphore::RunEnd;
 
-// `lease` is 0 for a checkpoint that outlives its holder.
+// "…/c/ID" becomes "…/r/ID". An encoded id has no slash.
+std::string run_key_of(std::string checkpoint_key) {
+  checkpoint_key.at(checkpoint_key.rfind('/') - 1) = 'r';
+  return checkpoint_key;
+}
+
+// The holder of a transient semaphore may have no stored run yet. Its checkpoint needs one, by
+// which the next holder takes it up, and an operator can remove it.
 Result<void> put_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
-                            LeaseId lease, Duration timeout) {
+                            const std::optional<HolderInfo>& transient_holder, Duration timeout) {
   if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
-  const Result<TxnResult> answer =
-      txn.then(Put{.key = key, .value = std::move(bytes), .lease = lease}).commit(timeout);
+  txn.then(Put{.key = key, .value = std::move(bytes)});
+  if (transient_holder) {
+    const Put run{.key = run_key_of(key),
+                  .value = semaphore::Run{.info = *transient_holder}.encode()};
+    txn.then(Txn{.compares = {absent(run.key)}, .success = {run}});
+  }
+  const Result<TxnResult> answer = txn.commit(timeout);
   if (!answer) return answer.error();
   return {};
 }
@@ -106,8 +118,9 @@ Result<void> Permit::save_checkpoint(std::string bytes) {
   if (terms_->checkpoint_key.empty()) {
     return Error{Errc::invalid_argument, "id must be given to a permit that has a checkpoint"};
   }
-  const bool is_transient = !terms_->own.transient_limit.empty();
-  return put_checkpoint(txn(), terms_->checkpoint_key, std::move(bytes), is_transient ? lease() : 0,
+  std::optional<HolderInfo> transient_holder;
+  if (!terms_->own.transient_limit.empty()) transient_holder = terms_->demand.info;
+  return put_checkpoint(txn(), terms_->checkpoint_key, std::move(bytes), transient_holder,
                         std::chrono::seconds(5));
 }
 
@@ -119,7 +132,7 @@ Result<void> Permit::fail(const std::string& reason) {
     const Result<TxnResult> read = txn().then(Get{.key = key}).commit();
     if (!read) return read.error();
     const auto& stored = std::get<GetResult>(read->results.at(0)).kvs;
-    // The store has no run if the permit has no id and the semaphore does not count failures.
+    // The store has no run if there is neither a failure to count nor anything to take up.
     if (stored.empty()) return {};
     semaphore::Run run;
     // A run that was overdue may have been counted.
@@ -161,15 +174,17 @@ Result<void> check_checkpoint(const std::string& bytes) {
 Result<void> write_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
                               Duration timeout) {
   const Instant deadline = Timeout(timeout).deadline_from(BootClock::now());
-  // Only the holder's key tells whether the semaphore is transient, and which lease the holder has.
+  // Only the holder's key tells whether the semaphore is transient.
   const std::string holder_key = txn.build().compares.front().key;
   const Result<TxnResult> read = GuardedTxn(txn).then(Get{.key = holder_key}).commit(timeout);
   if (!read) return read.error();
-  LeaseId lease = 0;
+  std::optional<HolderInfo> transient_holder;
   for (const KeyValue& holder : std::get<GetResult>(read->results.at(0)).kvs) {
-    if (session::Fields::of(holder.value).has("transient_limit")) lease = holder.lease;
+    if (!session::Fields::of(holder.value).has("transient_limit")) continue;
+    transient_holder = HolderInfo::decode(holder.value).value_or(HolderInfo());
   }
-  return put_checkpoint(std::move(txn), key, std::move(bytes), lease, deadline - BootClock::now());
+  return put_checkpoint(std::move(txn), key, std::move(bytes), transient_holder,
+                        deadline - BootClock::now());
 }
 
 }  // namespace conclave::semaphore

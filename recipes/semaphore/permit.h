@@ -57,8 +57,7 @@ class [[nodiscard]] Permit : private Holding {
   std::optional<HolderInfo> taken_over_from() const;
 
   // Read and save the run's progress, in a format of your choice. The store keeps the checkpoint
-  // when the holder dies or fails, for the next holder of the same id, unless the semaphore is
-  // transient. Both calls wait up to 5 s.
+  // when the holder dies or fails, for the next holder of the same id. Both calls wait up to 5 s.
   // Errors: not_held: the permit is lost, and nothing was written. invalid_argument: the permit has
   // no id, or the checkpoint exceeds 1 MiB. Others: as for txn().
   Result<std::optional<std::string>> checkpoint() const;  // nullopt: there is none

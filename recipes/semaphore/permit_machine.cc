@@ -153,9 +153,7 @@ class PermitMachine final : public session::ClaimMachine {
     if (deleted && !durable && !moment.session_valid()) {
       return on_session_lost(session::overdue_renewal_error());
     }
-    if (!deleted || config_.terms->has_transient_checkpoint()) {
-      own_keys_.remove_holder(RunEnd::unfinished);
-    }
+    if (!deleted) own_keys_.remove_holder(RunEnd::unfinished);
     watches_.stop_all();
     if (own_keys_.has_unanswered_write()) own_keys_.remove_all();
     const std::string what = deleted ? "deleted " : "overwritten ";

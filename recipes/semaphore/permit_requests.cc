@@ -401,15 +401,6 @@ Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
   if (terms.has_run) {
     txn.success.emplace_back(
         Put{.key = terms.run_key, .value = Run{.info = demand_.info}.encode()});
-  } else if (run != nullptr && !terms.checkpoint_key.empty()) {
-    // Release 0.5 stores runs for a transient semaphore too. Delete such a run, and move its
-    // checkpoint to our lease, so that neither outlives this holder.
-    const Put move{.key = terms.checkpoint_key, .lease = config_.lease, .ignore_value = true};
-    txn.success.emplace_back(Delete{.key = terms.run_key});
-    txn.success.emplace_back(Txn{.compares = {exists(move.key)}, .success = {move}});
-  } else if (!terms.checkpoint_key.empty()) {
-    // An earlier holder whose key was deleted might not have removed its checkpoint yet.
-    txn.success.emplace_back(Delete{.key = terms.checkpoint_key});
   }
   if (seen.level == Level::outside) {
     add_nobody_waits(txn.compares);
@@ -420,14 +411,6 @@ Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
     if (!zone_key_.empty()) txn.success.emplace_back(Delete{.key = zone_key_});
   }
   return or_look(Request::Kind::admission, seen.level, std::move(txn));
-}
-
-Txn PermitRequests::delete_own_checkpoint() const {
-  const std::string& key = config_.terms->checkpoint_key;
-  const std::string holders_of_id = holder_key_.substr(0, holder_key_.rfind('+') + 1);
-  return {.compares = {{.key = key, .target = Compare::Target::lease, .number = config_.lease},
-                       no_key_in(holders_of_id, holders_of_id)},
-          .success = {Delete{.key = key}}};
 }
 
 Request PermitRequests::take_over(const Holder& earlier, Run run, const Holder& own) const {

@@ -83,8 +83,6 @@ class PermitRequests {
   Request count(const Reading& seen, const StoredLimit& limit,
                 const std::vector<Run>& failed) const;
   Compare no_older_waiter(Level level) const;
-  // Deletes the checkpoint of a transient semaphore, unless it belongs to a later holder of the id.
-  Txn delete_own_checkpoint() const;
 
   // Fails with Errc::refused if the response or the stored limit is malformed.
   Result<Reading> read(const Request& request, const TxnResult& response) const;

@@ -38,8 +38,6 @@ struct PermitTerms {
   std::atomic<bool> store_full = false;           // only a full store delays the admission
   std::atomic<RunEnd> run_end = RunEnd::finished;
 
-  // Only a transient semaphore has an id without a run. Its checkpoint ends with the permit.
-  bool has_transient_checkpoint() const { return !has_run && !checkpoint_key.empty(); }
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {
     return uncounted || (own.timer.empty() && own.is_overdue(wall_clock_ms));

@@ -31,8 +31,9 @@ struct SemaphoreOptions {
   // Does not store the limit, so the semaphore is gone when nobody holds or waits, also after a
   // crash. Use it for names that come and go, such as one for each order. Every contender must
   // then name the limit. A limit that an operator or another contender has stored stays. It cannot
-  // be combined with durable permits or a failure budget. A run and its checkpoint end with their
-  // permit, so the next holder with the same id starts afresh.
+  // be combined with durable permits or a failure budget. A run that has saved a checkpoint
+  // stays until a holder with its id finishes it, or forget() removes it. Other runs end with their
+  // permits.
   bool transient = false;
 };
 

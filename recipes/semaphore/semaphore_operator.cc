@@ -166,9 +166,6 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
     Txn txn{.compares = {created_at(kv.key, kv.create_revision)}, .success = {Delete{kv.key}}};
     if (!holder->timer.empty())
       txn.success.emplace_back(Delete{.key = keys.timer(id), .prev_kv = true});
-    if (!holder->transient_limit.empty() && !holder->id.empty()) {
-      txn.success.emplace_back(Delete{.key = keys.checkpoint(id)});
-    }
     // The run is not a failure, but somebody else may have to finish it.
     Run run{.id = id, .state = Run::State::failed, .reason = "released by an operator"};
     run.counted = true;

@@ -46,7 +46,6 @@ struct RemoveKey {
   // A key without which no delayed request can create `key`. The same transaction deletes it,
   // whether `key` exists or not.
   std::string prerequisite{};
-  std::vector<Op> otherwise{};  // carried out instead of `with`, if the key is gone already
 };
 
 // A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more

@@ -20,7 +20,6 @@ Txn removal_of(const RemoveKey& what) {
                                         : exists(what.key));
   txn.success.emplace_back(Delete{what.key});
   txn.success.insert(txn.success.end(), what.with.begin(), what.with.end());
-  txn.failure = what.otherwise;
   if (!what.prerequisite.empty()) {
     txn.success.emplace_back(Delete{what.prerequisite});
     txn.failure.emplace_back(Delete{what.prerequisite});

@@ -1,4 +1,4 @@
-// Nothing stays of a transient semaphore, however its holders end.
+// Nothing stays of a transient semaphore, except the checkpoint of a run that has not finished.
 
 #include <chrono>
 #include <functional>
@@ -29,44 +29,75 @@ class TransientSemaphoreTest : public test::SemaphoreTest {
   }
   std::vector<std::string> names() { return Semaphore::names(store_).value(); }
 
-  const std::vector<std::string> none_;
-};
-
-TEST_F(TransientSemaphoreTest, LeavesNoKeyHoweverItsHolderEnds) {
   using End = std::function<void(const std::string& name, Session&, std::optional<Permit>&)>;
-  const std::map<std::string, End> ends{
+  const std::map<std::string, End> releases_{
       {"released", [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->release()); }},
-      {"unused", [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->release_unused()); }},
+      {"unused", [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->release_unused()); }}};
+  const std::map<std::string, End> interruptions_{
       {"failed",
        [](auto&, auto&, auto& permit) { EXPECT_TRUE(permit->fail("bad") && permit->release()); }},
       {"dropped", [](auto&, auto&, auto& permit) { permit.reset(); }},
       {"closed", [](auto&, auto& session, auto&) { EXPECT_TRUE(session.close()); }},
-      {"killed", [&](auto&, auto& session, auto&) { store_.expire(session.lease()); }},
-      {"taken away", [&](auto& name, auto&, auto&) {
+      {"killed", [this](auto&, auto& session, auto&) { store_.expire(session.lease()); }},
+      {"deleted",
+       [this](auto&, auto&, auto& permit) {
+         EXPECT_TRUE(session::commit(store_, {.success = {Delete{.key = permit->key()}}}));
+       }},
+      {"taken away", [this](auto& name, auto&, auto&) {
          EXPECT_TRUE(Semaphore::release_holder(store_, name, "job"));
        }}};
-  for (const auto& [name, end] : ends) {
-    Session session = open(store_);
-    std::optional<Permit> permit =
-        transient(session, name).acquire({.zone = "a", .id = "job"}).value();
+  const std::vector<std::string> none_;
+};
+
+TEST_F(TransientSemaphoreTest, LeavesNoKeyWithoutACheckpointHoweverItsHolderEnds) {
+  for (const auto& ends : {releases_, interruptions_}) {
+    for (const auto& [name, end] : ends) {
+      Session session = open(store_);
+      std::optional<Permit> permit =
+          transient(session, name).acquire({.zone = "a", .id = "job"}).value();
+      end(name, session, permit);
+      EXPECT_EQ(names(), none_);
+    }
+  }
+}
+
+TEST_F(TransientSemaphoreTest, AReleaseRemovesTheCheckpoint) {
+  for (const auto& [name, end] : releases_) {
+    std::optional<Permit> permit = transient(session_, name).acquire({.id = "job"}).value();
     ASSERT_TRUE(permit->save_checkpoint("half"));
-    EXPECT_EQ(permit->checkpoint().value(), "half");
-    end(name, session, permit);
+    end(name, session_, permit);
     EXPECT_EQ(names(), none_);
   }
 }
 
-TEST_F(TransientSemaphoreTest, TheCheckpointOfAChildProcessEndsWithTheHolder) {
+TEST_F(TransientSemaphoreTest, ACheckpointOutlastsInterruptionsUntilARunFinishes) {
+  for (const auto& [name, end] : interruptions_) {
+    SCOPED_TRACE(name);
+    for (const bool is_first : {true, false}) {
+      Session session = open(store_);
+      std::optional<Permit> permit = transient(session, name).acquire({.id = "job"}).value();
+      EXPECT_EQ(permit->taken_up(), !is_first);
+      EXPECT_TRUE(!is_first || permit->save_checkpoint("half"));
+      end(name, session, permit);
+    }
+    EXPECT_TRUE(transient(session_, name).acquire({.id = "job"}).value().release_unused());
+    Permit last = transient(session_, name).acquire({.id = "job"}).value();
+    EXPECT_TRUE(last.taken_up());
+    EXPECT_EQ(last.checkpoint().value(), "half");
+    ASSERT_TRUE(last.release());
+    EXPECT_EQ(names(), none_);
+  }
+}
+
+TEST_F(TransientSemaphoreTest, AnOperatorRemovesTheCheckpointOfAChildProcess) {
   Session session = open(store_);
-  const Permit brief = transient(session).acquire({.id = "job"}).value();
-  const Permit usual = Semaphore(session, "u", test::limit_of(1)).acquire({.id = "job"}).value();
-  const std::string kept = semaphore::Keys("u").checkpoint("job");
-  ASSERT_TRUE(semaphore::write_checkpoint(usual.txn(), kept, "half"));
-  ASSERT_TRUE(
-      semaphore::write_checkpoint(brief.txn(), semaphore::Keys("s").checkpoint("job"), "half"));
-  EXPECT_EQ(brief.checkpoint().value(), "half");
+  const Permit permit = transient(session).acquire({.id = "a/job"}).value();
+  const semaphore::Keys keys("s");
+  ASSERT_TRUE(semaphore::write_checkpoint(permit.txn(), keys.checkpoint("a/job"), "half"));
   store_.expire(session.lease());
-  EXPECT_EQ(keys_left(), (std::vector<std::string>{kept, semaphore::Keys("u").run("job")}));
+  EXPECT_EQ(keys_left(), (std::vector<std::string>{keys.checkpoint("a/job"), keys.run("a/job")}));
+  ASSERT_TRUE(Semaphore::forget(store_, "s", "a/job"));
+  EXPECT_EQ(names(), none_);
 }
 
 TEST_F(TransientSemaphoreTest, LeavesNoKeyWhenAWaiterGivesUp) {
@@ -102,34 +133,12 @@ TEST_F(TransientSemaphoreTest, FinishesARunThatAnEarlierReleaseHasLeft) {
   EXPECT_EQ(names(), none_);
 }
 
-TEST_F(TransientSemaphoreTest, ARunThatAnEarlierReleaseHasLeftEndsWithItsNextHolder) {
-  const semaphore::Keys keys("s");
-  ASSERT_TRUE(session::commit(
-      store_, {.success = {Put{.key = keys.run("job"), .value = semaphore::Run{}.encode()},
-                           Put{.key = keys.checkpoint("job"), .value = "half"}}}));
-  const Permit permit = transient(session_).acquire({.id = "job"}).value();
-  store_.expire(session_.lease());
-  EXPECT_EQ(names(), none_);
-}
-
-TEST_F(TransientSemaphoreTest, ACheckpointEndsWhenSomebodyDeletesTheHoldersKey) {
-  for (const bool releases : {true, false}) {
-    Permit permit = transient(session_).acquire({.id = "job"}).value();
-    ASSERT_TRUE(permit.save_checkpoint("half"));
-    ASSERT_TRUE(session::commit(store_, {.success = {Delete{.key = permit.key()}}}));
-    if (releases) {
-      EXPECT_FALSE(permit.release());
-    }
-    while (!names().empty()) std::this_thread::sleep_for(1ms);
-  }
-}
-
 TEST_F(TransientSemaphoreTest, ALostHolderLeavesTheCheckpointOfItsSuccessorAlone) {
   Permit first = transient(session_).acquire({.id = "job"}).value();
   ASSERT_TRUE(first.save_checkpoint("first"));
   ASSERT_TRUE(session::commit(store_, {.success = {Delete{.key = first.key()}}}));
   Permit second = transient(session_).acquire({.id = "job"}).value();
-  EXPECT_EQ(second.checkpoint().value(), std::nullopt);
+  EXPECT_EQ(second.checkpoint().value(), "first");
   ASSERT_TRUE(second.save_checkpoint("second"));
   EXPECT_FALSE(first.release());
   EXPECT_EQ(second.checkpoint().value(), "second");
