@@ -1,3 +1,8 @@
+// An acknowledged write survives because of the order of these steps. An entry is applied only when
+// it is committed and in this member's synced log. The store gets only whole entries. The log lets
+// an entry go only when the store has it for good. A linearizable read is answered only when the
+// index that the leader has confirmed is applied.
+
 #include "conclave/replica/replica.h"
 
 #include <algorithm>
@@ -6,6 +11,7 @@
 #include <utility>
 
 #include "conclave/api/limits.h"
+#include "conclave/base/check.h"
 #include "conclave/base/planted_bugs.h"
 #include "conclave/replica/membership/cluster_start.h"
 
@@ -319,6 +325,9 @@ Result<void> Replica::apply_slice(Instant now) {
 }
 
 Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
+  const raft::Log& log = core_.raft.log();
+  CONCLAVE_CHECK(entry.index <= log.committed() && entry.index <= log.persisted(),
+                 "an entry is committed and on this member's disk before it is applied");
   checkpoints_.entry_applied();
   if (entry.term > core_.state.applied_term()) proposals_.lose_before(entry.term);
   if (entry.kind == raft::EntryKind::config_change) return apply_config(entry);

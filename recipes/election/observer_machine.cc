@@ -1,5 +1,9 @@
+// The leader is the candidate with the lowest create revision. The user misses no leader that the
+// watch has shown, because each change is reported before the next revision is applied.
+
 #include "conclave/election/observer_machine.h"
 
+#include "conclave/base/costly_check.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
@@ -47,6 +51,7 @@ void ObserverMachine::take(Instant, const machine::Loaded& loaded) {
 }
 
 void ObserverMachine::take(Instant, const machine::Advanced& advanced) {
+  CONCLAVE_COSTLY_CHECK(reported_ == leader(), "the user knows the leader of the last revision");
   for (const Event& event : advanced.events) {
     std::erase_if(candidates_, [&](const auto& entry) { return entry.second.key == event.kv.key; });
     if (event.type == Event::Type::put) add(event.kv);

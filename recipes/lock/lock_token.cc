@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/lock/planted_bugs.h"
@@ -126,6 +127,7 @@ class TokenMachine {
 
   // Only one request is in flight at a time, so requests need no ids.
   void send(Instant now, Step step) {
+    if (step != Step::read) check_keys_for(step);
     step_ = step;
     retry_at_ = Instant::max();
     const Instant deadline = std::min(now + machine::kRequestTimeout, request_.deadline);
@@ -147,6 +149,16 @@ class TokenMachine {
       case Step::revoke:
         return emit(machine::SendRevoke{found_.front().lease, deadline});
     }
+  }
+
+  void check_keys_for(Step step) const {
+    const auto has_fence = [this](const KeyValue& kv) {
+      return kv.create_revision == request_.held.fence().revision;
+    };
+    CONCLAVE_CHECK(!found_.empty() && std::ranges::all_of(found_, has_fence),
+                   "a token acts only on keys that have its fence");
+    CONCLAVE_CHECK(missing_.empty() || step == Step::revoke,
+                   "a token that has lost a lock can only release the others");
   }
 
   void on_keys_read(Instant now) {

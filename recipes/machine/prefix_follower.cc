@@ -1,9 +1,14 @@
+// The caller's cache is right because each watch starts just after the revision that the caller has
+// last heard of. Where that is impossible, the follower reports a Loaded before any further event.
+// It sends one probe at a time, and none while it loads. timer() checks this after each step.
+
 #include "conclave/machine/prefix_follower.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 
 namespace conclave::machine {
 namespace {
@@ -241,6 +246,11 @@ void PrefixFollower::on_timer(Instant now) {
 }
 
 Instant PrefixFollower::timer() const {
+  CONCLAVE_CHECK(phase_ != Phase::watching || (next_.kvs.empty() && !next_.gap),
+                 "the caller hears of a load or a gap before the watch goes on");
+  CONCLAVE_CHECK(!probe_ || phase_ == Phase::watching || phase_ == Phase::ended,
+                 "a probe does not take the place of a page");
+  CONCLAVE_CHECK(!probe_ || probe_at_ == Instant::max(), "one probe is under way at a time");
   return std::min({retry_at_, reload_at_, is_watching() ? probe_at_ : Instant::max()});
 }
 

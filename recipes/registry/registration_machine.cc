@@ -1,8 +1,13 @@
+// Two processes with the same id never fight over its key. A process writes the key only if it is
+// absent, its own or an older process's, and deletes only its own. It decides by a value that it
+// does not doubt, and the transaction compares that value.
+
 #include "conclave/registry/registration_machine.h"
 
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/registry/planted_bugs.h"
 
 namespace conclave::registry {
@@ -185,6 +190,8 @@ void RegistrationMachine::compare_own(Txn& txn) const {
 
 Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
                                std::vector<OtherForm> forms) {
+  CONCLAVE_CHECK(!own_in_doubt_ && (!own_ || is_ours() || !(announcer_of(*own_) > me_)),
+                 "a newer process keeps the key");
   Txn txn;
   if (!CONCLAVE_PLANTED(take_back)) compare_own(txn);
   writes_key_ = true;
@@ -203,6 +210,7 @@ Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
 }
 
 Txn RegistrationMachine::erase() {
+  CONCLAVE_CHECK(!own_in_doubt_ && is_ours(), "a process deletes only its own key");
   Txn txn;
   if (!CONCLAVE_PLANTED(withdraw_anybody)) compare_own(txn);
   writes_key_ = false;
@@ -326,6 +334,9 @@ RegistrationState RegistrationMachine::state() const {
 }
 
 void RegistrationMachine::report() {
+  CONCLAVE_CHECK((!done_ || gone_) && (!gone_ || leaving_), "only a withdrawal ends the machine");
+  CONCLAVE_CHECK(!asking_ || (loaded_ && retry_at_ == Instant::max()),
+                 "a transaction follows the first read, and is retried only after its response");
   RegistrationStatus standing{state(), change_, decided_, problem_};
   if (standing == reported_) return;
   reported_ = standing;

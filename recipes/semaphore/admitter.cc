@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/check.h"
 #include "conclave/semaphore/planted_bugs.h"
 
 namespace conclave::semaphore {
@@ -23,13 +24,19 @@ Result<StoredLimit> Admitter::limit_in_force(const std::optional<StoredLimit>& s
 }
 
 Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms) {
+  const Demand& demand = config_.demand;
+  CONCLAVE_CHECK(!limit.frozen && has_room(limit, seen.usage, demand) &&
+                     zone_has_room(limit, seen.usage, demand),
+                 "an admission keeps the limits");
+  CONCLAVE_CHECK(seen.first || config_.only_if_free, "only a try passes older waiters");
+  CONCLAVE_CHECK(holder_of_id(seen.holders, demand.id) == nullptr, "an id has one holder");
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
-  const bool carries_limit = config_.demand.transient && limit.mod_revision == 0;
+  const bool carries_limit = demand.transient && limit.mod_revision == 0;
   // The record of a run outlives its holder, so a transient semaphore creates none until there is
   // a checkpoint to keep.
-  terms.has_run = carries_limit ? previous != nullptr
-                                : !config_.demand.id.empty() || limit.limit.failure_budget > 0;
+  terms.has_run =
+      carries_limit ? previous != nullptr : !demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
   terms.taken_up = previous != nullptr;
   terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/semaphore/planted_bugs.h"
 #include "conclave/session/fields.h"
 
@@ -35,9 +36,16 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
   }
 
   std::vector<Op> admissions;
+  std::int64_t held_weight = seen.usage.weight + config_.demand.weight;
+  std::int64_t highest_slot = config_.terms->own.slot;
   for (auto& [waiter, fields] : admitted) {
     const std::size_t place = CONCLAVE_PLANTED(batch_shares_a_slot) ? 1 : admissions.size() + 1;
-    fields.set("slot", seen.usage.free_slots.at(place));
+    const std::int64_t slot = seen.usage.free_slots.at(place);
+    held_weight += weight_of(waiter->value);
+    CONCLAVE_CHECK(held_weight <= limit.limit.total_weight(), "a batch keeps the limit");
+    CONCLAVE_CHECK(slot > highest_slot, "the slots of a batch differ");
+    highest_slot = slot;
+    fields.set("slot", slot);
     fields.set("since_ms", std::max(now_ms, fields.bounded_number("since_ms")));
     fields.set("batch", std::ssize(admitted) + 1);
     // A waiter's key ends with its lease, so this compare also ensures that the lease exists.

@@ -151,7 +151,9 @@ std::int64_t latest_pin_ms(std::string_view value) {
 }
 
 std::int64_t weight_of(std::string_view value) {
-  return std::max<std::int64_t>(1, number_after("weight=", value).value_or(1));
+  // More than any limit, and so small that the sum of foreign keys' weights cannot overflow.
+  constexpr std::int64_t kHeaviest = 2'000'000'000;
+  return std::clamp<std::int64_t>(number_after("weight=", value).value_or(1), 1, kHeaviest);
 }
 
 std::int64_t slot_of(std::string_view value) {

@@ -1,8 +1,11 @@
 #include "conclave/semaphore/permit_keeper.h"
 
+#include "conclave/base/check.h"
+
 namespace conclave::semaphore {
 
 void PermitKeeper::send(Instant now, Request request, Txn txn) {
+  CONCLAVE_CHECK(pending_ == Request::none, "requests have no ids, so only one may be under way");
   pending_ = request;
   read_at_ = Instant::max();
   // Force a new watch, because after a restore the old one may wait for a far-off revision.

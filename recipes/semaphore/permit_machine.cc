@@ -1,3 +1,20 @@
+// The invariant: after each admission, the holders' weights fit the limit and the zone's limit, and
+// no two holders have the same slot. Admitter and Batch assert that of the state that the contender
+// has read. These compares ensure that the store has gained no holder since:
+//
+// - On arrival: no holder's key is newer than the read, the limit is unchanged, and the queues are
+//   empty.
+// - From the queue: the same compares of the holders and the limit, and the contender's key at the
+//   gate is still the one that it has read.
+// - After a release, without another read: those of the queue. Also, each key that the events show
+//   as released is absent, and no older waiter is at the gate.
+// - In a batch: those of the first waiter, whose transaction contains the batch. Each other waiter
+//   is admitted only if its key at the gate is unchanged, and its holder's key is absent.
+// - By a takeover, which adds no weight and keeps the slot: the earlier holder's key has the create
+//   revision that was read, and the same transaction deletes it.
+//
+// A contender with a run also compares that run's key. permit_requests.cc builds the transactions.
+
 #include "conclave/semaphore/permit_machine.h"
 
 #include <algorithm>
@@ -121,6 +138,7 @@ class PermitMachine final : public session::ClaimMachine {
 
   // 4. Hold the permit until the user releases it, or the holder's key is lost.
   void hold(Moment moment, std::int64_t create_revision) {
+    CONCLAVE_CHECK(underway(), "a permit is granted once, and only during the wait");
     retry_at_ = recheck_at_ = Instant::max();
     forget_holders();
     watches_.note_batch(config_.terms->own.batch);
@@ -262,8 +280,12 @@ class PermitMachine final : public session::ClaimMachine {
   }
 
   Instant timer() const override {
+    const Instant claim_timer = ClaimMachine::timer();
+    CONCLAVE_CHECK(phase_ != Phase::holding || !own_keys_.is_queued(), "a holder is in no queue");
+    CONCLAVE_CHECK(!release_shortcut_.is_armed() || (phase_ == Phase::waiting && !pending_),
+                   "only a waiter without a request relies on its last read");
     if (!is_active()) return Instant::max();
-    return std::min({ClaimMachine::timer(), watches_.timer(), recheck_at_});
+    return std::min({claim_timer, watches_.timer(), recheck_at_});
   }
 
   void on_session_lost(const Error& reason) override {

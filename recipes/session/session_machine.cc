@@ -1,3 +1,8 @@
+// A session is safe because its validity counts from the sending of a request, which the store
+// cannot have received earlier. So the session ends here before its lease can end there, unless the
+// owner vouches for it. While it is open, a renewal is scheduled, and it wakes up when its validity
+// ends. Once it is lost, it never opens or renews again. timer() checks this after each step.
+
 #include "conclave/session/session_machine.h"
 
 #include <algorithm>
@@ -237,6 +242,14 @@ Instant SessionMachine::timer() const {
   Instant at = next_send_;
   if (phase_ == Phase::opening) at = std::min(at, open_deadline_);
   if (phase_ == Phase::open && !CONCLAVE_PLANTED(ignore_expiry)) at = std::min(at, valid_until());
+  if (phase_ == Phase::open) {
+    CONCLAVE_CHECK(!loss_, "a session that was lost stays lost");
+    CONCLAVE_CHECK(next_send_ != Instant::max(), "an open session has a renewal scheduled");
+    CONCLAVE_CHECK(at <= valid_until(), "an open session wakes up when its validity ends");
+  } else {
+    CONCLAVE_CHECK(vouched_until_ == Instant::min(), "only an open session is vouched for");
+    CONCLAVE_CHECK(phase_ != Phase::lost || at == Instant::max(), "a lost session sends no more");
+  }
   return at;
 }
 

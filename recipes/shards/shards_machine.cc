@@ -1,3 +1,6 @@
+// No two members work on one shard. The user is told only of shards whose keys name this member,
+// and the machine deletes such a key only after the user has given the shard back.
+
 #include "conclave/shards/shards_machine.h"
 
 #include <algorithm>
@@ -5,6 +8,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/costly_check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -263,6 +267,8 @@ void ShardsMachine::give(Txn& txn) const {
     if (txn.success.size() == kChangesMax) return;
     const bool early = CONCLAVE_PLANTED(hand_over_early) && !share_.keeps(shard);
     if (!mine.given_back && !early) continue;
+    CONCLAVE_CHECK(!std::ranges::binary_search(reported_, shard, {}, &OwnedShard::number),
+                   "the user has stopped working on a shard before its key is deleted");
     const std::string key = shard_key(shard);
     txn.success.emplace_back(change_if(created_at(key, mine.create_revision), Delete{key}));
   }
@@ -339,8 +345,20 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
   act(now);
 }
 
+// The driver asks for the timer after each step, so this is the place for the checks.
 Instant ShardsMachine::timer() const {
+  CONCLAVE_CHECK(asking_ || !probing_, "a probe is a transaction under way");
   if (out_) return Instant::max();
+  const auto is_mine = [this](const OwnedShard& shard) {
+    const auto owner = owners_.find(shard.number);
+    return owner != owners_.end() && owner->second.member == id_ &&
+           owner->second.create_revision == shard.fence.revision;
+  };
+  CONCLAVE_COSTLY_CHECK(std::ranges::all_of(reported_, is_mine),
+                        "the user works only on shards whose keys name this member");
+  const auto differs = [this](const auto& one) { return one.second.shards != config_.shards; };
+  CONCLAVE_COSTLY_CHECK(members_with_other_number_ == std::ranges::count_if(members_, differs),
+                        "the members with another number of shards are counted");
   const Instant next = std::min(follower_.timer(), share_.timer());
   if (asking_) return next;
   if (revision_ < done_at_) return std::min(next, wait_until_);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/api/server_name.h"
+#include "conclave/base/costly_check.h"
 #include "conclave/base/overloaded.h"
 #include "conclave/base/planted_bugs.h"
 
@@ -225,6 +226,12 @@ void Reads::expire(Instant now) {
   std::erase_if(waiting_, expired);
   std::erase_if(in_round_, expired);
   std::erase_if(confirmed_, [&](const auto& confirmed) { return expired(confirmed.second); });
+  if (!costly_checks_are_on) return;
+  std::uint64_t bytes = 0;
+  for (const Waiting& read : waiting_) bytes += read.bytes;
+  for (const Waiting& read : in_round_) bytes += read.bytes;
+  for (const auto& [index, read] : confirmed_) bytes += read.bytes;
+  CONCLAVE_CHECK(bytes == waiting_bytes_, "each read that waits is counted once");
 }
 
 void Reads::abandon(Refusal refusal) {

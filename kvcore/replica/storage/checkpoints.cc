@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/base/planted_bugs.h"
 
 namespace conclave::replica {
@@ -46,6 +47,7 @@ void Checkpoints::take_batch(Instant now) {
       entry_count_ < options.batch_entries && pending.byte_count < options.batch_bytes) {
     return;
   }
+  CONCLAVE_CHECK(!core_.state.is_amid_entry(), "the store gets only whole entries");
   core_.output.batch = core_.state.take_batch();
   CONCLAVE_CHECK(core_.output.batch != nullptr, "a batch with the applied index is never empty");
   batch_out_ = true;
@@ -71,6 +73,10 @@ std::uint64_t Checkpoints::number_of_current() {
 void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_in_use_bytes,
                                   raft::Index kept_from) {
   CONCLAVE_CHECK(batch_out_, "no batch was on its way");
+  const raft::Index stored_for_good = applied_in_committed_;
+  CONCLAVE_CHECK(
+      stored_for_good <= applied_in_batch_ && applied_in_batch_ <= core_.state.applied_index(),
+      "the store follows the applied state in order");
   batch_out_ = false;
   size_bytes_ = size_bytes;
   size_in_use_bytes_ = size_in_use_bytes;
@@ -89,6 +95,8 @@ void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_i
     index = compactable(is_too_long ? proven : std::min(proven, kept_from));
   }
   if (index <= core_.raft.log().compacted().index) return;
+  CONCLAVE_CHECK(index <= stored_for_good,
+                 "the log keeps what a power cut can take from the store");
   core_.raft.compact(index);
   core_.output.release_log = index;
 }

@@ -1,9 +1,15 @@
+// A change touches only its own entry, and adjusts the counts and indexes beside it. So these must
+// always agree with the entries, or a view would keep or drop the wrong instances. Tests count a
+// service again whenever its view is built.
+
 #include "conclave/registry/following/directory_state.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 
+#include "conclave/base/costly_check.h"
 #include "conclave/registry/planted_bugs.h"
 
 namespace conclave::registry {
@@ -299,6 +305,15 @@ bool DirectoryState::keeps_missing(const Service& service) const {
 
 // Merges the stale instances into the last view; both are sorted by id.
 void DirectoryState::refresh(Service& service) const {
+  const auto count = [&service](auto is_counted) {
+    return std::ranges::count_if(service.entries, is_counted,
+                                 [](const auto& one) -> const Entry& { return one.second; });
+  };
+  CONCLAVE_COSTLY_CHECK(service.available == count(&Entry::gets_requests) &&
+                            std::ssize(service.taken_out) == count(&Entry::is_taken_out),
+                        "the counts of a service agree with its entries");
+  CONCLAVE_CHECK(missing_since_.size() == missing_at_.size(),
+                 "each missing instance is in both indexes");
   if (keeps_missing(service)) {
     std::set<std::string> kept = service.missing.keep_all();
     service.stale.merge(kept);
@@ -319,6 +334,9 @@ void DirectoryState::refresh(Service& service) const {
   }
   instances.insert(instances.end(), next, old.end());
   service.stale.clear();
+  CONCLAVE_COSTLY_CHECK(
+      std::ranges::adjacent_find(instances, std::greater_equal<>(), id_of) == instances.end(),
+      "a view is sorted by id, and has each id once");
   if (std::ranges::equal(instances, old)) return;
   service.shown = std::make_shared<const ServiceView>(std::move(instances));
 }

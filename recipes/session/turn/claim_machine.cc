@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "conclave/base/check.h"
+
 namespace conclave::session {
 
 Error malformed_answer() {
@@ -38,7 +40,12 @@ Error ClaimMachine::timeout_error() const {
   return {Errc::unavailable, last_error_.message, last_error_.reason};
 }
 
+// A claim never waits for something that will not come. The driver asks for the timer after each
+// step, so this is the place to check that.
 Instant ClaimMachine::timer() const {
+  CONCLAVE_CHECK(phase_ != Phase::entering || pending_ || retry_at_ != Instant::max(),
+                 "a contender that enters has a request under way, or will send one");
+  CONCLAVE_CHECK(phase_ != Phase::abandoned || pending_, "an abandoned wait awaits a response");
   if (underway()) return std::min(retry_at_, deadline_);
   return phase_ == Phase::holding ? retry_at_ : Instant::max();
 }

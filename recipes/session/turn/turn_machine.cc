@@ -6,6 +6,10 @@
 //   3. watches the predecessor, and goes back to step 2 when that key is deleted,
 //   4. holds the lock once it has no predecessor, and deletes its key to release the lock.
 //
+// It is safe because a new key always has a higher create revision, so nobody can get ahead of a
+// contender that has seen no predecessor. The contender gets its turn at most once, and only while
+// its session is valid and it has lost none of its keys.
+//
 // These steps come first in this file, and the handling of failures follows. On a first reading,
 // skip `fast_path_`, which only saves requests, and CONCLAVE_PLANTED, which is only for tests.
 
@@ -56,6 +60,7 @@ void TurnMachine::watch_own_key(std::int64_t revision) {
 
 // Step 2: find the predecessor. `queues` has the keys that are older than ours, the nearest first.
 void TurnMachine::find_predecessor(Moment moment, Reads queues) {
+  CONCLAVE_CHECK(underway(), "a contender gets its turn once, and only during the wait");
   phase_ = Phase::waiting;
   if (const auto predecessor = keys_.find_predecessor(queues)) {
     return wait_behind(moment.now, *predecessor);
@@ -247,8 +252,12 @@ void TurnMachine::end(Error error) {
 }
 
 Instant TurnMachine::timer() const {
+  const Instant claim_timer = ClaimMachine::timer();
+  CONCLAVE_CHECK(!underway() || keys_.lost_count() == 0, "the loss of a key ends the wait");
+  CONCLAVE_CHECK(phase_ != Phase::holding || keys_.lost_count() < keys_.size(),
+                 "a holder has a key left");
   if (!underway() && phase_ != Phase::holding) return Instant::max();
-  return std::min(ClaimMachine::timer(), fast_path_.ends_at());
+  return std::min(claim_timer, fast_path_.ends_at());
 }
 
 void TurnMachine::on_timer(Moment moment) {

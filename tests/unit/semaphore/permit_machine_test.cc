@@ -400,6 +400,22 @@ TEST_F(BatchTest, EndsAtTheFirstWaiterThatDoesNotFit) {
   EXPECT_NE(store_.find(second.machine().key())->lease, store_.find(first.machine().key())->lease);
 }
 
+TEST_F(BatchTest, ForeignHoldersWithAbsurdFieldsBreakNoInvariant) {
+  set_limit(4);
+  const std::string foreign = Keys("s").zone_holders("");
+  const std::string huge = "weight=9223372036854775807\nslot=-1\n";
+  ASSERT_TRUE(store_.txn({.success = {Put{.key = foreign + "a", .value = huge},
+                                      Put{.key = foreign + "b", .value = "slot=1\n"},
+                                      Put{.key = foreign + "c", .value = "slot=1\nweight=-7\n"}}}));
+  Contender& first = join();
+  join();
+  join();
+  EXPECT_EQ(slots(), Slots{});
+  ASSERT_TRUE(store_.txn({.success = {Delete{.key = foreign + "a"}}}));
+  wake(first);
+  EXPECT_EQ(slots(), (Slots{0, 2}));
+}
+
 TEST_F(BatchTest, EndsAtAWaiterThatAdmitsItself) {
   for (const std::string kind : {"former release", "id", "zone"}) {
     contenders_.clear();
