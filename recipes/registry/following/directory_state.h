@@ -65,8 +65,9 @@ class DirectoryState {
   // Keeps every instance that goes missing before `end`. Live instances may lose their leases after
   // a store outage, and their keys in a restore.
   void keep_missing_until(Instant end) { keeps_missing_until_ = end; }
-  // For a directory of one service: `kvs` are keys of the whole registry at `revision`. The missing
-  // instances give way to those that have come to their addresses.
+  // Drops each missing instance whose address an instance of another service has taken since. A
+  // directory of one service does not watch the others, so it reads the whole registry at
+  // `revision`, and passes the keys as `kvs`.
   void yield_to(std::int64_t revision, const std::vector<KeyValue>& kvs);
   // Whether the views show a missing instance of this service.
   bool shows_missing(const std::string& name) const {
