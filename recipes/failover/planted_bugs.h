@@ -234,8 +234,8 @@ struct PlantedBugs {
   bool stores_every_replay_lag = false;
   // A candidate without hooks and without a position leads an election that judges positions.
   bool bystander_leads = false;
-  // A healthy leader hands over unasked, because its service has asked to be the last resort.
-  bool moves_last_resort_leader = false;
+  // A leader that commits with too few copies hands over unasked, because it is a last resort.
+  bool moves_lone_leader = false;
   // --go-alone ends when a replica has caught up that cannot acknowledge writes.
   bool alone_ends_without_acknowledger = false;
   // Candidates do not notice that a restore has removed the note about unreplicated writes.

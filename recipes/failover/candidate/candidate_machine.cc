@@ -154,7 +154,7 @@ void CandidateMachine::write_to_store(Instant now) {
   memory_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
-  place_.yield_to_drain(now);
+  place_.step_down_if_due(now);
   place_.preempt(now, role_.preemption());
   context_.reader.move_actions(context_.actions);
 }
@@ -393,9 +393,9 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   }
   // A follower watches the status of all candidates, to compare its position with the leader's.
   if (config.rank_changes && config.has_follow_hook()) return Interest::entries;
-  // A rollout wants this leader's host out of service. Watch the other candidates, to hand over
-  // once one can take over.
-  if (is_drained_ && config.stays() && place_.has_turn()) return Interest::entries;
+  // A leader that wants to step down watches the other candidates, until one can take over.
+  const bool steps_down = is_drained_ || place_.seeks_relief();
+  if (steps_down && config.stays() && place_.has_turn()) return Interest::entries;
   if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
   if (config.follows() || config.is_remembered || memory_.view().pause) return Interest::queue;
   // Read the election once, so that a mistyped command says at once why it does not campaign. Wait

@@ -262,6 +262,7 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   if (was_keyless) {
     ready_.key = key_;
   } else if (!resumes) {
+    was_last_resort_ = role_.notes().is_last_resort;
     ready_ = {.key = key_,
               .by_operator = given.by_operator,
               .round = given.round,
@@ -432,23 +433,23 @@ void CandidatePlace::answer_request(Instant now) {
   request_ = context_.send(now, std::move(txn));
 }
 
-void CandidatePlace::yield_to_drain(Instant now) {
+void CandidatePlace::step_down_if_due(Instant now) {
   const Snapshot* snapshot = snapshot_as_head();
   if (snapshot == nullptr || state_ != State::holding ||
       role_.state() != CandidateRole::State::leading)
     return;
-  if (CONCLAVE_PLANTED(moves_last_resort_leader) && role_.notes().is_last_resort &&
-      !snapshot->request && snapshot->queue.size() > 1 && may_send(now)) {
-    request_ = context_.send(now, request_txn(context_.keys, *snapshot, snapshot->queue[1], {}));
-  }
   const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
-  if (verdict.kind != DrainVerdict::Kind::hand_over || !may_send(now)) return;
-  const Signal request{.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
-  Txn txn = request_txn(context_.keys, *snapshot, *verdict.successor, request);
+  const bool is_drained = verdict.kind != DrainVerdict::Kind::none;
+  const Place* successor = verdict.successor;
+  if (!is_drained && seeks_relief()) successor = relief_for_last_resort(*snapshot, memory_.view());
+  if (successor == nullptr || !may_send(now)) return;
+  Signal request;
+  if (is_drained) request = {.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};
+  Txn txn = request_txn(context_.keys, *snapshot, *successor, request);
   // Fail if, since the snapshot, failover has been paused or a rollout has begun to take the
   // successor's host out of service.
   txn.compares.push_back(modified_at(context_.keys.memory, snapshot->memory_revision));
-  txn.compares.push_back(absent(context_.keys.drain(verdict.successor->entry.value())));
+  txn.compares.push_back(absent(context_.keys.drain(successor->entry.value())));
   request_ = context_.send(now, std::move(txn));
 }
 

@@ -45,8 +45,8 @@ class CandidatePlace {
   // Tells the requester that the service has refused to hand over. Call this only while a request
   // for a hand-over is pending, and is_asked() is true.
   void refuse_request(const std::string& why);
-  // Starts a hand-over if a rollout wants this leader's host out of service.
-  void yield_to_drain(Instant now);
+  // Starts a hand-over if a rollout wants this leader's host out of service, or if seeks_relief().
+  void step_down_if_due(Instant now);
   void preempt(Instant now, Preemption& preemption);
 
   // Failover is paused, so stop watching our queue key, but do not delete it. We must be leading.
@@ -86,6 +86,8 @@ class CandidatePlace {
   bool takes_back() const {
     return takes_back_ && state_ != State::out && state_ != State::leaving;
   }
+  // Whether this leader was elected as a last resort, and its service still asks to be one.
+  bool seeks_relief() const { return was_last_resort_ && role_.notes().is_last_resort; }
   void on_promoted() { takes_back_ = false; }
   Situation::Stage stage() const;
   Instant has_turn_since() const { return has_turn_since_; }
@@ -143,7 +145,8 @@ class CandidatePlace {
   Instant has_turn_since_{};
   bool takes_back_ = false;
   bool leads_without_key_ = false;
-  bool is_recording_ = false;  // the candidate has won, and waits until its term is stored
+  bool was_last_resort_ = false;  // when the candidate was elected
+  bool is_recording_ = false;     // the candidate has won, and waits until its term is stored
   // The candidate has served its only term. It exits unless the hand-over is cancelled.
   bool ends_unless_resumed_ = false;
 

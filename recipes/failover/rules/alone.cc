@@ -10,16 +10,29 @@
 
 namespace conclave::election {
 
+bool is_warning_of_too_few_copies(std::string_view warning) {
+  return warning.starts_with("as the primary, it acknowledges commits that fewer servers have");
+}
+
 bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies) {
-  // The hooks of release 0.5 report no number. They say `last-resort` if the number is too low.
-  return notes.copies != 0 ? notes.copies < copies : copies != 0 && notes.is_last_resort;
+  if (notes.copies != 0) return notes.copies < copies;
+  return copies != 0 && notes.is_last_resort &&
+         std::ranges::any_of(notes.warnings, is_warning_of_too_few_copies);
+}
+
+bool commits_with_too_few(const Entry& entry, std::int64_t copies) {
+  // Release 0.5 stores only the first four warnings, and may have dropped the one about copies.
+  const bool may_lack_warning =
+      !entry.supports.unreplicated_writes && entry.notes.warnings.size() >= 4;
+  return commits_with_too_few(entry.notes, copies) ||
+         (copies != 0 && entry.notes.is_last_resort && may_lack_warning);
 }
 
 bool has_unreplicated_writes(const Entry& entry) {
   if (entry.supports.unreplicated_writes) return entry.alone.has_unreplicated_writes;
   // A candidate of release 0.5 stores only what its hooks have reported last.
   return entry.upstreams == std::vector{entry.candidate} &&
-         commits_with_too_few(entry.notes, entry.copies);
+         commits_with_too_few(entry, entry.copies);
 }
 
 bool is_asked_to_go_alone(const Snapshot& snapshot, const Memory& memory) {

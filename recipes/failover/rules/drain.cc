@@ -1,6 +1,7 @@
 #include "conclave/failover/rules/drain.h"
 
 #include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/replay.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -89,6 +90,21 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
     }
   }
   return {DrainKind::stay, "no other candidate could take over"};
+}
+
+const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory) {
+  const Entry* leader = entry_of_head(snapshot);
+  if (leader == nullptr || !leader->notes.is_last_resort || !leader->settings.yields_to_drain) {
+    return nullptr;
+  }
+  if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
+    return nullptr;
+  }
+  bool is_alone = has_unreplicated_writes(*leader) || commits_with_too_few(*leader, leader->copies);
+  if (CONCLAVE_PLANTED(moves_lone_leader)) is_alone = false;
+  const Place* successor = is_alone ? nullptr : successor_for_drain(snapshot, memory, *leader);
+  if (successor == nullptr || successor->entry.value().notes.is_last_resort) return nullptr;
+  return successor;
 }
 
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,

@@ -29,6 +29,10 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
                              const Memory& memory);
 
+// The candidate to which a leader should hand over if it was elected as a last resort, or null. The
+// leader tries that once. It stays if an operator has chosen it, or if it has unreplicated writes.
+const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory);
+
 // Non-null if a rollout wants the host of the first candidate in the queue out of service.
 const Drain* drain_of_head(const Snapshot& snapshot);
 

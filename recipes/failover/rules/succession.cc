@@ -20,6 +20,12 @@ bool is_native(const Place& place) {
   return place.entry.has_value();
 }
 
+// Whether `own` would hand over again as soon as it had taken over from `leader`.
+bool would_hand_back(const Entry& own, const Entry& leader) {
+  return own.is_drained ||
+         (own.notes.is_last_resort && own.settings.yields_to_drain && !leader.notes.is_last_resort);
+}
+
 Txn while_unchanged(const Keys& keys, const Snapshot& snapshot, const Place& successor) {
   const KeyValue& head = snapshot.queue.front().kv;
   Txn txn;
@@ -162,8 +168,9 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   bool is_outdated = own != nullptr && own->entry && own->entry->reading.is_outdated;
   if (CONCLAVE_PLANTED(preempts_out_of_sync)) is_outdated = false;
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
-      !snapshot.ready || leader->entry->reading.is_outdated || own->entry->is_drained ||
-      own->entry->provenance.replay_lag != 0 || is_outdated) {
+      !snapshot.ready || leader->entry->reading.is_outdated ||
+      would_hand_back(*own->entry, *leader->entry) || own->entry->provenance.replay_lag != 0 ||
+      is_outdated) {
     higher_since_.reset();
     return std::nullopt;
   }

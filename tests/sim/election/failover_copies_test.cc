@@ -87,19 +87,44 @@ TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
   expect_rule_holds(run, {{PLANTED_BUG(election, counts_lost_copy), "write is lost"}});
 }
 
-TEST(CopiesSimulation, ALastResortLeadsForItsDataAndIsNotMoved) {
+// The last resort b is elected, because only b has the last writes. Then c catches up.
+void elect_last_resort(LaggingReplica& site) {
+  site.b->notes.is_last_resort = true;
+  FailoverSimulation::power_off(*site.a);
+  site.simulation.await_leader(10s);
+  EXPECT_EQ(site.simulation.leader(), site.b);
+  site.c->stalled_until = {};
+  site.simulation.advance(10s);
+}
+
+TEST(CopiesSimulation, ALastResortLeadsForItsDataAndThenHandsOver) {
+  LaggingReplica site(1);
+  elect_last_resort(site);
+  EXPECT_EQ(site.simulation.leader(), site.c);
+  EXPECT_FALSE(site.simulation.failed());
+}
+
+TEST(CopiesSimulation, ALastResortWithTooFewCopiesIsNotMoved) {
   const SeedRun run = [](std::uint64_t seed) {
     LaggingReplica site(seed);
-    site.b->notes.is_last_resort = true;
-    FailoverSimulation::power_off(*site.a);
-    site.simulation.await_leader(10s);
-    EXPECT_EQ(site.simulation.leader(), site.b);
-    site.c->stalled_until = {};
-    site.simulation.advance(10s);
+    site.b->is_misconfigured = true;
+    site.b->notes.warnings = {kCopiesWarningOfRelease05};
+    elect_last_resort(site);
     if (site.simulation.leader() != site.b) site.simulation.fail("the leader is moved");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, moves_last_resort_leader)}});
+  expect_rule_holds(run, {{PLANTED_BUG(election, moves_lone_leader), "is moved"}});
+}
+
+TEST(CopiesSimulation, ALeaderThatBecomesALastResortStaysAndCanBeReplaced) {
+  LaggingReplica site(1);
+  site.a->notes = {.warnings = {"the link to the other site is slow"}, .is_last_resort = true};
+  site.simulation.advance(10s);
+  EXPECT_EQ(site.simulation.leader(), site.a);
+  FailoverSimulation::power_off(*site.a);
+  site.simulation.await_leader(10s);
+  EXPECT_NE(site.simulation.leader(), nullptr);
+  EXPECT_FALSE(site.simulation.failed());
 }
 
 TEST(CopiesSimulation, ALeaderNeedsNoReportOnlyAfterACleanStopWithAllItsData) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "conclave/failover/rules/alone.h"
+
 namespace conclave::runner {
 
 void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
@@ -11,6 +13,10 @@ void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
   // A round that could not ask the service leaves standing what an earlier round has found.
   if (report.copies != 0) copies_ = report.copies;
   is_last_resort_ = report.is_last_resort || (is_last_resort_ && !has_passed);
+  if (has_passed) copies_warning_.clear();
+  for (const std::string& warning : report.warnings) {
+    if (election::is_warning_of_too_few_copies(warning)) copies_warning_ = warning;
+  }
   rounds_without_leader_ =
       report.cannot_reach_leader ? std::min(rounds_without_leader_ + 1, fall_) : 0;
   // The service counts as loading until it is healthy, which may take several checks that pass.
@@ -41,6 +47,7 @@ election::ServiceNotes NoteKeeper::notes() const {
   all.add({.warnings = flaws_.texts});
   all.add(of_hook_);
   all.add(of_check_);
+  all.add({.warnings = {copies_warning_}});
   return {.warnings = all.warnings,
           .check_error = check_error_,
           .hook_error = hook_error_,
