@@ -35,6 +35,11 @@ bool is_bystander(const CandidateStatus& candidate) {
   return reason_of(candidate) == election::Reason::no_service;
 }
 
+// A candidate that is unhealthy publishes that reason, even if it has --never-lead.
+bool is_barred(const CandidateStatus& candidate) {
+  return candidate.never_leads || election::is_bar(reason_of(candidate));
+}
+
 bool is_awaited(const ElectionStatus& status) {
   return std::ranges::any_of(status.absent,
                              [](const auto& one) { return one.max_lag || one.copies != 0; });
@@ -63,7 +68,7 @@ std::string leader_name(const ElectionStatus& status) {
 std::int64_t successor_lag(const ElectionStatus& status) {
   std::optional<std::int64_t> least;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::lag)) {
-    if (one->never_leads || is_acting(status, *one)) continue;
+    if (is_barred(*one) || is_acting(status, *one)) continue;
     if (!least || one->lag < least) least = one->lag;
   }
   return least.value_or(0);
@@ -241,7 +246,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
     // Skip the leader while failover is paused: if its process is down, its settings are unknown.
     const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
-    return !one.max_lag && !one.never_leads && !is_kept && !is_bystander(one);
+    return !one.max_lag && !is_kept && !is_barred(one);
   });
   if (!unbound.empty()) {
     out.problem("ignores_max_lag",
@@ -347,7 +352,7 @@ std::string vacancy_text(const ElectionStatus& status) {
   std::vector<std::string> missing;
   for (const auto* group : {&status.absent, &status.aside}) {
     for (const CandidateStatus& one : *group) {
-      if (is_held(one) || one.never_leads) continue;
+      if (is_held(one) || is_barred(one)) continue;
       missing.insert(one.is_last_leader ? missing.begin() : missing.end(), described(status, one));
     }
   }

@@ -131,7 +131,7 @@ struct CandidateConfig {
   // The session's TTL. It also limits how long this candidate waits for other candidates.
   Duration ttl = std::chrono::seconds(10);
   // True for a `conclave elect` without hooks, a position, a priority or a command. Such a
-  // candidate stays out of an election that judges positions; see rules/bystander.h.
+  // candidate stays out of an election that judges positions; see rules/eligibility.h.
   bool has_no_service = false;
   std::string fingerprint{};  // see own_fingerprint()
 };

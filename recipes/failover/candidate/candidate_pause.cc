@@ -6,6 +6,7 @@
 
 #include "conclave/base/digest.h"
 #include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/eligibility.h"
 
 namespace conclave::election {
 namespace {
@@ -165,7 +166,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if (!resuming_since_) resuming_since_ = now;
   if (pause.lease != 0) long_lease_ = pause.lease;
   const bool has_key = snapshot.is_head(pause.key);
-  const bool may_recover = has_key && !config.never_leads;
+  const bool may_recover = has_key && can_lead(snapshot, position_.entry(), When::ever);
   // While failover was paused, the service might have restarted without its data, or another
   // service might have accepted writes.
   const bool lacks_data = position_.lacks_data();

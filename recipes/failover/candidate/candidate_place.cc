@@ -9,6 +9,7 @@
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
 #include "conclave/failover/rules/drain.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -413,7 +414,7 @@ void CandidatePlace::answer_request(Instant now) {
       role_.state() == CandidateRole::State::demotion_failed) {
     cancelled_ = {snapshot->request_revision, RequestOutcome::cancelled};
   }
-  const bool is_entering = request != nullptr && snapshot->may_enter(request->entry);
+  const bool is_entering = request != nullptr && may_enter(*snapshot, request->entry);
   const bool is_cancelled = snapshot->request_revision == cancelled_.revision;
   const bool is_refused =
       role_.state() == CandidateRole::State::leading && !is_asked() && !is_entering;

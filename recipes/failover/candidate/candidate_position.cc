@@ -6,6 +6,7 @@
 
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
@@ -204,7 +205,7 @@ void CandidatePosition::advance(Instant now, const Placement& placement) {
     note_recovery(now);
     // Do not start the wait for a better candidate while failover is paused, as nobody can be
     // elected.
-    if (!facts_.settings.never_leads &&
+    if (can_lead(*snapshot, facts_, When::ever) &&
         !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
       if (awaits_loading(*snapshot, memory_.view(), facts_)) first_ttl_ends_.reset();
       note_first_ttl(now, placement);
@@ -453,8 +454,8 @@ Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
   Rank best;
   for (const auto& [candidate, record] : snapshot.records) {
     const Entry* entry = snapshot.entry_of(candidate);
-    if (candidate != context_.candidate && entry != nullptr && entry->is_fit() &&
-        !entry->settings.never_leads && is_in_sync(memory_.view(), *entry)) {
+    if (candidate != context_.candidate && entry != nullptr &&
+        can_lead(snapshot, *entry, When::after_pause) && is_in_sync(memory_.view(), *entry)) {
       best = std::max(best, entry->current_rank());
     }
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/failover/rules/drain.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/replay.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -27,7 +28,8 @@ const Place* successor_in(const Snapshot& snapshot, const std::string& successor
   for (const Place& place : snapshot.queue) {
     const bool is_named = name.host.empty() ? place.kv.value == name.value
                                             : place.entry && name.matches(*place.entry);
-    if (!is_named) continue;
+    const bool is_barred = place.entry && !can_lead(snapshot, *place.entry, When::ever);
+    if (!is_named || (is_barred && !snapshot.is_head(place.kv.key))) continue;
     if (newest != nullptr && obstacle_before(snapshot, place.kv.key) != nullptr) break;
     newest = &place;
     if (snapshot.is_head(place.kv.key)) break;
@@ -173,7 +175,9 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   for (const Entry& entry : snapshot.ineligible) {
     if (!config_.steps_down && !snapshot.resolve(config_.successor).matches(entry)) continue;
     if (config_.steps_down && entry.is_drained) continue;
-    if (!entry.waits_for_better() && !(config_.force && entry.is_held_by_max_lag())) continue;
+    const When when = config_.force ? When::if_forced : When::soon;
+    // A candidate without a reason is about to join the queue, and needs no invitation.
+    if (entry.reason == Reason::none || !can_lead(snapshot, entry, when)) continue;
     if (best == nullptr || Ranking::of(memory_, entry) > Ranking::of(memory_, *best)) best = &entry;
   }
   if (best == nullptr && config_.steps_down) {
@@ -262,7 +266,7 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   }
   if (!snapshot.is_head(former.key)) {
     if (!invited_.empty() && !successor_had_turn_ && snapshot.acting_leader() == nullptr) {
-      const bool is_entering = invited != nullptr || snapshot.may_enter(invited_);
+      const bool is_entering = invited != nullptr || may_enter(snapshot, invited_);
       if (is_entering && snapshot.invitation_for(invited_) != nullptr) return;
       if (!is_stored_) return ask(now, snapshot);
     }

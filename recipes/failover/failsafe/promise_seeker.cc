@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "conclave/failover/planted_bugs.h"
-#include "conclave/failover/rules/bystander.h"
+#include "conclave/failover/rules/eligibility.h"
 
 namespace conclave::election {
 namespace {

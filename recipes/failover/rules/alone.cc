@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "conclave/failover/planted_bugs.h"
-#include "conclave/failover/rules/bystander.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
 
 namespace conclave::election {
@@ -60,8 +60,7 @@ std::string candidate_ignoring_copies(const Snapshot& snapshot, const Entry& lea
   std::vector<const Entry*> known = snapshot.running();
   for (const Entry& record : std::views::values(snapshot.records)) known.push_back(&record);
   const auto found = std::ranges::find_if(known, [&](const Entry* entry) {
-    return entry->copies != leader.copies && !entry->settings.never_leads &&
-           !is_bystander(snapshot, *entry);
+    return entry->copies != leader.copies && can_lead(snapshot, *entry, When::ever);
   });
   return found != known.end() ? (*found)->process.label : "";
 }

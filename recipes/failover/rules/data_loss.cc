@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
 
 namespace conclave::election {
@@ -35,9 +36,8 @@ const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::strin
                        [&](const Entry& other) { return is_in_sync(memory, other); });
 }
 
-bool can_lead_after_pause(const Entry& running) {
-  return (running.is_fit() || running.reason == Reason::paused) && !running.settings.never_leads &&
-         !running.reading.is_missing;
+bool is_ready_after_pause(const Snapshot& snapshot, const Entry& running) {
+  return can_lead(snapshot, running, When::after_pause) && !running.reading.is_missing;
 }
 
 // Without a maximum lag, an emptied leader that nobody has followed is elected again, unless a
@@ -47,8 +47,8 @@ const Entry* unready_keeper_for_emptied(const Snapshot& snapshot, const Entry& e
   if (entry.max_lag || entry.position != 0 || !entry.has_lost_data() || last == nullptr) {
     return nullptr;
   }
-  const auto can_take_over = [](const Entry* other) {
-    return has_data(*other) && can_lead_after_pause(*other);
+  const auto can_take_over = [&snapshot](const Entry* other) {
+    return has_data(*other) && is_ready_after_pause(snapshot, *other);
   };
   if (std::ranges::any_of(snapshot.running(), can_take_over)) return nullptr;
   return best_ahead_of(snapshot.records, entry, [last](const Entry& other) {
@@ -124,7 +124,7 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
   if (std::string why = why_restore_would_be_undone(snapshot); !why.empty()) return why;
   const Entry* best = nullptr;
   for (const Entry* entry : snapshot.running()) {
-    if (!can_lead_after_pause(*entry) || !is_in_sync(snapshot.memory, *entry)) continue;
+    if (!is_ready_after_pause(snapshot, *entry) || !is_in_sync(snapshot.memory, *entry)) continue;
     if (best == nullptr || entry->position > best->position) best = entry;
   }
   if (best == nullptr) return {};
@@ -132,9 +132,10 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
   if (keeper == nullptr) keeper = unready_keeper_for_emptied(snapshot, *best);
   if (keeper == nullptr) return {};
   const Entry* running = snapshot.entry_of(keeper->candidate);
-  const Reason reason = running == nullptr  ? Reason::not_running
-                        : running->is_fit() ? Reason::no_position
-                                            : running->reason;
+  Reason reason = running != nullptr ? running->reason : Reason::not_running;
+  if (running != nullptr && can_lead(snapshot, *running, When::after_pause)) {
+    reason = Reason::no_position;
+  }
   return best->process.label + " has lost data in the pause, and " + keeper->process.label +
          ", which has them, cannot lead: " + sentence_of(reason) +
          "; bring it back, or accept the loss and resume with --force" +

@@ -2,6 +2,7 @@
 
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/replay.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -12,7 +13,7 @@ using DrainKind = DrainVerdict::Kind;
 
 // The checks are stricter than for a manual hand-over, since no operator is there to see a warning.
 bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
-  if (entry.is_drained || entry.reason != Reason::none) return false;
+  if (entry.is_drained) return false;
   if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;
   return entry.current_rank() && has_followed_last_term(memory, entry) && !entry.follow_runs() &&
          (!leader.max_lag || entry.settings.rank_changes);
@@ -26,7 +27,7 @@ const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
     const Entry& entry = snapshot.queue[i].entry.value();
-    if (!can_take_over(memory, leader, entry)) continue;
+    if (!can_lead(snapshot, entry, When::now) || !can_take_over(memory, leader, entry)) continue;
     if (best == nullptr || merit(entry) > merit(best->entry.value())) best = &snapshot.queue[i];
   }
   return best;
@@ -34,9 +35,10 @@ const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
 
 // Whether the candidate will become able to take over without an operator's help.
 bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entry& entry) {
-  if (entry.is_drained || entry.settings.never_leads || entry.follow_fails()) return false;
+  if (entry.is_drained || entry.follow_fails() || !can_lead(snapshot, entry, When::ever))
+    return false;
   if (entry.follow_runs() || entry.in_first_ttl || entry.reason == Reason::behind) return true;
-  if (!entry.is_fit()) return false;
+  if (!can_lead(snapshot, entry, When::if_forced)) return false;
   const bool is_entering = entry.reason == Reason::none && snapshot.place_of(entry.key) == nullptr;
   return is_entering || entry.reading.is_outdated || !has_followed_last_term(memory, entry);
 }

@@ -6,6 +6,7 @@
 #include "conclave/base/check.h"
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -181,17 +182,17 @@ bool Holders::has_successor(const Snapshot& snapshot) const {
   // Counts the candidates whose position would be unknown after the leader failed, starting with
   // the leader itself. If there are `copies_` of them, they alone might have an acknowledged write.
   std::int64_t silent = 1;
-  bool can_lead = false;
+  bool has_candidate = false;
   for (const auto& [candidate, record] : records_) {
     if (candidate == last->candidate || !includes(record)) continue;
     const Entry* running = snapshot.entry_of(candidate);
     if (is_current(running)) {
-      can_lead = can_lead || running->is_fit();
+      has_candidate = has_candidate || can_lead(snapshot, *running, When::if_forced);
     } else if (running == nullptr || running->copies == 0 || shares_history(record)) {
       ++silent;
     }
   }
-  return can_lead && silent < copies_;
+  return has_candidate && silent < copies_;
 }
 
 std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& absent) const {

@@ -70,6 +70,10 @@ Reason stored_reason(std::string_view code, std::string_view sentence);
 constexpr bool is_about_data(Reason reason) {
   return reason >= Reason::disputed && reason < Reason::better_absent;
 }
+// The reasons that bar_to_leading() gives, for `status`, which sees only the published reason.
+constexpr bool is_bar(Reason reason) {
+  return reason == Reason::no_service || reason == Reason::never_leads;
+}
 constexpr bool is_wait_for_absent(Reason reason) {
   return reason == Reason::better_absent || reason == Reason::store_may_be_wiped;
 }

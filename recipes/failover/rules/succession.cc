@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "conclave/failover/planted_bugs.h"
-#include "conclave/failover/rules/bystander.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
 #include "conclave/failover/rules/replay.h"
 
@@ -103,8 +103,8 @@ const Place* better_than(const Snapshot& snapshot, const Memory& memory,
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
     const std::optional<Entry>& entry = snapshot.queue[i].entry;
-    if (!entry || entry->reason != Reason::none || Ranking::of(memory, *entry) <= ranking) continue;
-    if (is_bystander(snapshot, *entry)) continue;
+    if (!entry || !can_lead(snapshot, *entry, When::now)) continue;
+    if (Ranking::of(memory, *entry) <= ranking) continue;
     best = &snapshot.queue[i];
     ranking = Ranking::of(memory, *entry);
   }
@@ -115,7 +115,7 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
   Snapshot in_service = snapshot;
   std::erase_if(in_service.queue, [&snapshot](const Place& place) {
     if (!place.entry || snapshot.is_head(place.kv.key)) return false;
-    if (is_bystander(snapshot, *place.entry)) return true;
+    if (!can_lead(snapshot, *place.entry, When::ever)) return true;
     if (CONCLAVE_PLANTED(ranks_ignore_drain)) return false;
     return place.entry->is_drained;
   });

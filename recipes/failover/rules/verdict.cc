@@ -12,8 +12,8 @@
 #include "conclave/base/text/display.h"
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
-#include "conclave/failover/rules/bystander.h"
 #include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -133,11 +133,12 @@ const Entry* better_absentee(const Situation& at) {
   const Entry* best = nullptr;
   Ranking highest{is_in_sync(at.memory, at.own), at.own.current_rank()};
   for (const auto& [candidate, record] : at.records) {
-    if (candidate == at.own.candidate || record.settings.never_leads) continue;
+    if (candidate == at.own.candidate || !can_lead(*at.snapshot, record, When::ever)) continue;
     const Entry* running = at.snapshot->entry_of(candidate);
     const bool has_led = is_last_leader(at.memory, record);
     Ranking ranking{is_in_sync(at.memory, record), likely_position(at.memory, record)};
-    if (running != nullptr && running->is_fit() && !running->reading.is_missing) {
+    if (running != nullptr && can_lead(*at.snapshot, *running, When::if_forced) &&
+        !running->reading.is_missing) {
       // The leadership can be passed only to a candidate that is in the queue and is not waiting
       // for others. A running candidate that has not got that far is therefore treated as absent.
       const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
@@ -234,8 +235,7 @@ std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
     return std::nullopt;
   const auto is_better = [&](const Entry* other) {
     return other->candidate != at.own.candidate && has_lost_data_of(at, *other) &&
-           !other->settings.never_leads &&
-           (other->reason == Reason::none || other->waits_for_better() || other->notes.is_loading);
+           can_lead(*at.snapshot, *other, other->notes.is_loading ? When::ever : When::soon);
   };
   const std::vector<const Entry*> running = at.snapshot->running();
   const auto better = std::ranges::find_if(running, is_better);
@@ -255,10 +255,9 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   // exempt, because its service is already promoted.
   if (at.own.notes.cannot_demote) return stay_out(Reason::cannot_demote);
   if (at.snapshot == nullptr) return at.last_objection;
-  if (is_bystander(*at.snapshot, at.own)) return stay_out(Reason::no_service);
-  bool never_leads = at.own.settings.never_leads;
-  if (CONCLAVE_PLANTED(never_lead_leads)) never_leads = false;
-  if (never_leads) return stay_out(Reason::never_leads);
+  if (const Reason bar = bar_to_leading(*at.snapshot, at.own); bar != Reason::none) {
+    return stay_out(bar);
+  }
   if (is_held_by_pause(*at.snapshot, at.memory, at.queue_key)) return stay_out(Reason::paused);
   if (at.clearance.kind == Clearance::Kind::unlisted && !is_forced(at)) {
     return stay_out(Reason::not_on_roster);
@@ -277,7 +276,7 @@ const Entry* rival_with_outdated_position(const Situation& at) {
   std::vector<const Entry*> rivals{&at.own};
   for (std::size_t i = 1; i < at.snapshot->queue.size(); ++i) {
     const std::optional<Entry>& entry = at.snapshot->queue[i].entry;
-    if (entry && entry->reason == Reason::none) rivals.push_back(&*entry);
+    if (entry && can_lead(*at.snapshot, *entry, When::now)) rivals.push_back(&*entry);
   }
   const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(at.memory, *entry); };
   if (!std::ranges::all_of(rivals, is_out_of_sync)) std::erase_if(rivals, is_out_of_sync);
@@ -293,7 +292,8 @@ bool owes_position(const Situation& at, const Entry& other) {
   const TermId ended = at.memory.vacant_after();
   if (ended == 0 || other.reading.after_term == ended) return false;
   // Wait even for an old leader that cannot lead again, since its final position defines our lag.
-  return is_last_leader(at.memory, other) || (other.is_fit() && is_in_sync(at.memory, other));
+  return is_last_leader(at.memory, other) ||
+         (can_lead(*at.snapshot, other, When::if_forced) && is_in_sync(at.memory, other));
 }
 
 // Whether --copies has shown that this candidate has every acknowledged write. Call this only for a
@@ -323,7 +323,7 @@ bool is_about_to_enter(const Situation& at, const Entry& other) {
   const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data() &&
                               will_meet_copies(at, other);
   return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
-         (other.reason == Reason::none || other.waits_for_better() || awaits_reports) &&
+         can_lead(*at.snapshot, other, awaits_reports ? When::if_forced : When::soon) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
 }
 
@@ -333,7 +333,7 @@ bool is_about_to_enter(const Situation& at, const Entry& other) {
 Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   const TermId ended = at.memory.vacant_after();
   if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
-  if (other.candidate == at.own.candidate || other.settings.never_leads ||
+  if (other.candidate == at.own.candidate || !can_lead(*at.snapshot, other, When::ever) ||
       !is_in_sync(at.memory, other)) {
     return Reason::none;
   }
@@ -469,7 +469,7 @@ bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry&
   if (snapshot.acting_leader() != nullptr) return false;
   const Ranking ranking{is_in_sync(memory, own), own.position};
   return std::ranges::any_of(snapshot.running(), [&](const Entry* other) {
-    if (!other->notes.is_loading || other->settings.never_leads ||
+    if (!other->notes.is_loading || !can_lead(snapshot, *other, When::ever) ||
         other->candidate == own.candidate)
       return false;
     if (own.in_first_ttl) return true;

@@ -389,11 +389,6 @@ const Entry* Snapshot::entry_at(std::string_view entry_key) const {
   return find_entry(*this, [&](const Entry& entry) { return entry.key == entry_key; });
 }
 
-bool Snapshot::may_enter(std::string_view entry_key) const {
-  const auto found = std::ranges::find(ineligible, entry_key, &Entry::key);
-  return found != ineligible.end() && found->is_fit();
-}
-
 const Signal* Snapshot::pending_request() const {
   return request && request->outcome() == RequestOutcome::pending ? &*request : nullptr;
 }

@@ -209,10 +209,6 @@ struct Entry {
   void set_reason(Reason why, std::string_view other = {});
   bool waits_for_better() const { return is_wait_for_absent(reason); }
   bool is_held_by_max_lag() const { return is_about_data(reason); }
-  // Whether the candidate could lead, if necessary with an operator's --force.
-  bool is_fit() const {
-    return reason == Reason::none || waits_for_better() || is_held_by_max_lag();
-  }
 
   void describe(session::FieldCodec& codec);
   std::string encode() const;
@@ -340,8 +336,6 @@ struct Snapshot {
   const Place* find(std::string_view key) const;
   const Place* place_of(std::string_view entry_key) const;
   const Entry* entry_at(std::string_view entry_key) const;
-  // Whether the candidate is outside the queue, but could join it if an operator invited it.
-  bool may_enter(std::string_view entry_key) const;
   const Drain* drain_of(const Entry& entry) const;
   const Signal* pending_request() const;
   // The first candidate in the queue, if it has been promoted or is a client such as etcdctl.

@@ -12,6 +12,7 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/stored/entries.h"
 
 namespace conclave::election {
@@ -265,6 +266,10 @@ const std::vector<Row>& rows() {
        {{"b", 980}, {"c", 990, Is::entering}},
        "wait: a better candidate is about to campaign: c",
        100},
+      {"c is ahead, and has not published yet that it never leads",
+       {{"b", 980}, {.name = "c", .position = 990, .is = Is::entering, .never_leads = true}},
+       "lead",
+       100},
 
       // --copies 2
       {"a is dead, and both replicas have reported",
@@ -490,7 +495,7 @@ TEST(Reasons, AReasonOfALaterReleaseKeepsItsCandidateOut) {
   const Entry entry = Entry::decode(Entry().encode() + "hindrance=it is new\nreason=new\n").value();
   EXPECT_EQ(entry.reason, Reason::unknown);
   EXPECT_EQ(entry.reason_text, "it is new");
-  EXPECT_FALSE(entry.is_fit());
+  EXPECT_FALSE(can_lead(Snapshot(), entry, When::after_pause));
 }
 
 TEST(StoredValues, AnEntryIsWrittenBackAsItWasRead) {

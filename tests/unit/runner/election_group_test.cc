@@ -75,6 +75,20 @@ TEST_F(PausedCache, TheLastCopyIsKeptEvenIfNobodyElseCanLead) {
   EXPECT_TRUE(waits_for_resume()) << refusal();
 }
 
+TEST_F(PausedCache, AMistypedCommandCannotLeadInThePlaceOfThisHost) {
+  servers_.resize(2);
+  servers_[1] = {.process = {.label = "pause", .host = "b"}, .settings = {.has_no_service = true}};
+  const election::Keys keys("cache");
+  const std::vector<KeyValue> kvs{
+      {.key = keys.entry(1, 1), .value = servers_[0].encode(), .lease = 1},
+      {.key = keys.entry(2, 1), .value = servers_[1].encode(), .lease = 2}};
+  const rollout::Group group = election_group("cache", kvs, {{"a"}});
+  ASSERT_EQ(group.members.size(), 2U);
+  for (const rollout::Group::Member& member : group.members) {
+    EXPECT_EQ(member.may_lead, member.is_own) << member.name;
+  }
+}
+
 TEST_F(PausedCache, TheEmptyServerItselfMayBeUpgraded) {
   servers_[0].position = 0;
   EXPECT_EQ(refusal(), "");

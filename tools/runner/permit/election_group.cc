@@ -5,6 +5,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/registry/host_match.h"
 
@@ -81,7 +82,7 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
     member->keeps_lost_data = std::ranges::any_of(running, [keeper = entry](const auto& other) {
       return lacks_data_of(*other.second, *keeper);
     });
-    member->may_lead = !entry->settings.never_leads;
+    member->may_lead = can_lead(snapshot, *entry, election::When::ever);
     group.has_positions = group.has_positions || (entry->settings.rank_changes && entry->position);
     group.needed = std::max(group.needed, entry->copies);
     ++member;

@@ -1,4 +1,4 @@
-#include "conclave/failover/rules/bystander.h"
+#include "conclave/failover/rules/eligibility.h"
 
 #include <algorithm>
 
@@ -26,6 +26,26 @@ bool judges_positions(const Snapshot& snapshot) {
 }
 
 }  // namespace
+
+Reason bar_to_leading(const Snapshot& snapshot, const Entry& entry) {
+  if (is_bystander(snapshot, entry)) return Reason::no_service;
+  if (CONCLAVE_PLANTED(never_lead_leads)) return Reason::none;
+  return entry.settings.never_leads ? Reason::never_leads : Reason::none;
+}
+
+bool can_lead(const Snapshot& snapshot, const Entry& entry, When when) {
+  if (bar_to_leading(snapshot, entry) != Reason::none) return false;
+  if (entry.reason == Reason::none) return true;
+  if (entry.waits_for_better()) return when >= When::soon;
+  if (entry.is_held_by_max_lag()) return when >= When::if_forced;
+  if (entry.reason == Reason::paused) return when >= When::after_pause;
+  return when == When::ever;
+}
+
+bool may_enter(const Snapshot& snapshot, std::string_view entry_key) {
+  const auto found = std::ranges::find(snapshot.ineligible, entry_key, &Entry::key);
+  return found != snapshot.ineligible.end() && can_lead(snapshot, *found, When::if_forced);
+}
 
 bool is_bystander(const Snapshot& snapshot, const Entry& entry) {
   if (CONCLAVE_PLANTED(bystander_leads)) return false;

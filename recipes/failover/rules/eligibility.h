@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "conclave/failover/stored/entries.h"
+
+namespace conclave::election {
+
+// Why the candidate never leads, whatever its health and its data, and even with --force. Returns
+// Reason::none if nothing bars it. This goes by the candidate's settings, because a candidate that
+// has stopped, or has not read the election yet, may not have published that reason.
+Reason bar_to_leading(const Snapshot& snapshot, const Entry& entry);
+
+// Each value includes the ones before it.
+enum class When : std::uint8_t {
+  now,          // the candidate is in the queue, or is about to join it
+  soon,         // it may first wait for a better candidate
+  if_forced,    // its data may be too old, which an operator can overrule
+  after_pause,  // a pause may keep it out of the queue
+  ever,         // it may be unhealthy, or not running
+};
+// Whether a candidate can lead, as the other candidates and the commands see it.
+bool can_lead(const Snapshot& snapshot, const Entry& entry, When when);
+
+// Whether the candidate is outside the queue, but could join it if an operator invited it.
+bool may_enter(const Snapshot& snapshot, std::string_view entry_key);
+
+// Whether `entry` is a `conclave elect` with nothing to run, in an election that chooses its leader
+// by replication positions. That is usually a mistyped command, such as `conclave elect db pause`.
+// Unlike a replica with --never-lead, a bystander takes no part in failsafe mode.
+//
+// While the present or last leader has no position, nobody is a bystander. So an election can move
+// to hooks one machine at a time.
+bool is_bystander(const Snapshot& snapshot, const Entry& entry);
+
+}  // namespace conclave::election

@@ -1,0 +1,167 @@
+// Who can lead, as a table. In each row, a leads with a position, and b is the other candidate.
+
+#include "conclave/failover/rules/eligibility.h"
+
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/failover/commands/hand_over.h"
+#include "conclave/failover/rules/alone.h"
+#include "conclave/failover/rules/drain.h"
+#include "conclave/failover/rules/succession.h"
+#include "conclave/failover/rules/verdict.h"
+#include "conclave/session/turn/turn_key.h"
+
+namespace conclave::election {
+namespace {
+
+struct Case {
+  const char* who;
+  Reason published;
+  std::optional<When> earliest;  // nullopt: it never leads
+  Entry::Settings settings{.rank_changes = true};
+};
+
+constexpr Entry::Settings kNeverLeads{.rank_changes = true, .never_leads = true};
+constexpr Entry::Settings kNoService{.has_no_service = true};
+
+constexpr Case kCases[] = {
+    {"a healthy replica", Reason::none, When::now},
+
+    {"one that waits for a better candidate", Reason::better_absent, When::soon},
+    {"one that allows for a wiped store", Reason::store_may_be_wiped, When::soon},
+
+    {"one that follows a disputed term", Reason::disputed, When::if_forced},
+    {"one that is out of sync", Reason::out_of_sync, When::if_forced},
+    {"one whose position cannot be read", Reason::no_position, When::if_forced},
+    {"one that is beyond --max-lag", Reason::behind, When::if_forced},
+    {"one that has yet to detach", Reason::detaching, When::if_forced},
+    {"one that may lack writes", Reason::may_lack_writes, When::if_forced},
+    {"one that is not on the failsafe roster", Reason::not_on_roster, When::if_forced},
+
+    {"one that a pause keeps out", Reason::paused, When::after_pause},
+
+    {"an unhealthy one", Reason::unhealthy, When::ever},
+    {"one whose demotion fails", Reason::demotion_fails, When::ever},
+    {"one that demotes a leftover", Reason::demotes_leftover, When::ever},
+    {"one whose on-demote cannot start", Reason::cannot_demote, When::ever},
+    {"one without a priority yet", Reason::priority_unknown, When::ever},
+    {"one that is ending", Reason::ending, When::ever},
+    {"one with a reason of a later release", Reason::unknown, When::ever},
+
+    {"one with --never-lead", Reason::never_leads, std::nullopt, kNeverLeads},
+    {"an unhealthy one with --never-lead", Reason::unhealthy, std::nullopt, kNeverLeads},
+    {"one with --never-lead that has just started", Reason::none, std::nullopt, kNeverLeads},
+    {"a mistyped command", Reason::no_service, std::nullopt, kNoService},
+    {"a mistyped command that came before the leader", Reason::none, std::nullopt, kNoService},
+};
+
+Snapshot election_with(const Case& row) {
+  const Entry a{.settings = {.rank_changes = true, .yields_to_drain = true},
+                .candidate = "a",
+                .copies = 2,
+                .key = "a"};
+  const Entry b{.process = {.label = "b", .host = ""},
+                .rank = 10,
+                .settings = row.settings,
+                .reason = row.published,
+                .candidate = "b",
+                .position = 10,
+                .key = "b"};
+  Snapshot snapshot{.queue = {{.kv = {.key = "a"}, .entry = a}}, .ready = Signal{}};
+  snapshot.records = {{"a", a}, {"b", b}};
+  if (row.published == Reason::none) {
+    snapshot.queue.push_back({.kv = {.key = "b"}, .entry = b});
+  } else {
+    snapshot.ineligible.push_back(b);
+  }
+  return snapshot;
+}
+
+TEST(Eligibility, FollowsTheTable) {
+  using enum When;
+  for (const Case& row : kCases) {
+    const Snapshot snapshot = election_with(row);
+    const Entry& b = snapshot.records.at("b");
+    for (const When when : {now, soon, if_forced, after_pause, ever}) {
+      EXPECT_EQ(can_lead(snapshot, b, when), row.earliest && when >= row.earliest)
+          << row.who << ", at step " << static_cast<int>(when);
+    }
+    EXPECT_EQ(is_bar(bar_to_leading(snapshot, b)), !row.earliest) << row.who;
+  }
+}
+
+TEST(Eligibility, OnlyACandidateThatCanLeadNowIsChosenAsSuccessor) {
+  for (const Case& row : kCases) {
+    SCOPED_TRACE(row.who);
+    Snapshot snapshot = election_with(row);
+    snapshot.drains[candidate_id("", "")] = {.host = "a", .revision = 1};
+    const bool is_chosen = row.earliest == When::now;
+    EXPECT_EQ(better_than(snapshot, snapshot.memory, kAnyRanking) != nullptr, is_chosen);
+    EXPECT_EQ(successor_of_step_down(snapshot, snapshot.memory) != nullptr, is_chosen);
+    EXPECT_EQ(decide_drain(snapshot, snapshot.memory).successor != nullptr, is_chosen);
+  }
+}
+
+// Whether `--hand-over b` sends its request, and so makes the leader demote its service.
+bool asks_for_hand_over(const Snapshot& election) {
+  const Keys keys("db");
+  std::vector<KeyValue> queue;
+  std::vector<KeyValue> own;
+  for (const Place& place : election.queue) {
+    const LeaseId lease = std::ssize(queue) + 1;
+    const std::string key = session::contender_key("db", lease, session::TurnKind::election, 2);
+    queue.push_back({.key = key, .value = place.kv.key, .lease = lease});
+    own.push_back(
+        {.key = keys.entry_of(key), .value = place.entry.value().encode(), .lease = lease});
+  }
+  own.push_back({.key = keys.ready, .value = Signal{.key = queue.front().key}.encode()});
+  HandOverMachine command({.name = "db", .successor = "b"});
+  command.start({});
+  for (auto actions = command.take_actions(); !actions.empty(); actions = command.take_actions()) {
+    for (const HandOverMachine::Action& action : actions) {
+      if (std::holds_alternative<machine::SendTxn>(action)) return true;
+      if (const auto* read = std::get_if<machine::SendGet>(&action)) {
+        command.on_get({}, read->request,
+                       GetResult{.revision = 7, .kvs = read->get.key == keys.queue ? queue : own});
+      }
+    }
+  }
+  return false;
+}
+
+TEST(Eligibility, AnOperatorCannotHandOverToACandidateThatNeverLeads) {
+  for (const Case& row : kCases) {
+    EXPECT_EQ(asks_for_hand_over(election_with(row)), row.earliest == When::now) << row.who;
+  }
+}
+
+TEST(Eligibility, ACandidateThatNeverLeadsHoldsNobodyUp) {
+  for (const Case& row : kCases) {
+    SCOPED_TRACE(row.who);
+    Snapshot snapshot = election_with(row);
+    Entry a = snapshot.records.at("a");
+    EXPECT_EQ(candidate_ignoring_copies(snapshot, a), row.earliest ? "b" : "");
+
+    // Both have stopped, and a starts again. The higher position is b's.
+    a.in_first_ttl = true;
+    a.copies = 0;
+    snapshot = {.ineligible = {a}, .records = snapshot.records};
+    const Verdict verdict = decide(
+        {.snapshot = &snapshot, .memory = snapshot.memory, .records = snapshot.records, .own = a});
+    EXPECT_EQ(verdict.reason, row.earliest ? Reason::better_absent : Reason::not_first);
+  }
+}
+
+TEST(Eligibility, ACandidateWithoutAServiceLeadsWhereNobodyHasAPosition) {
+  Snapshot snapshot = election_with({"a plain candidate", Reason::none, When::now, kNoService});
+  snapshot.queue.front().entry.value().settings.rank_changes = false;
+  EXPECT_TRUE(can_lead(snapshot, snapshot.records.at("b"), When::now));
+}
+
+}  // namespace
+}  // namespace conclave::election
